@@ -132,10 +132,8 @@ const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /v1/members", Nothing, "/v1/members", ""),
     ("get /v1/nodes/{node}/messages", Nothing, "/v1/nodes/A/messages", ""),
     ("get /v1/rights", Nothing, "/v1/rights", ""),
-    // The answer that there is no such newcomer needs no right. Changing the bank is a separate call, which has
-    // a unit test.
-    ("post /v1/members/{node}/add", Nothing, "/v1/members/D/add?within_ms=500", ""),
-    ("post /v1/members/{node}/replace", Nothing, "/v1/members/D/replace?within_ms=500", ""),
+    ("post /v1/members/{node}/add", Members, "/v1/members/D/add?within_ms=500", ""),
+    ("post /v1/members/{node}/replace", Members, "/v1/members/D/replace?within_ms=500", ""),
     ("post /v1/members/{node}/remove", Members, "/v1/members/D/remove", r#"{"heir": "A"}"#),
 ];
 
