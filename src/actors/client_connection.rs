@@ -44,11 +44,13 @@ mod opening;
 mod pulse;
 pub(crate) mod questions;
 mod referred;
+mod search;
 mod service;
 mod socket;
 mod upgrade;
 
 pub(crate) use pulse::Pulse;
+pub use search::ChainSearches;
 pub use service::{ClientPorts, Service};
 
 /// Maximum size of one client's open calls. A transfer counts as 1, any other call as [`QUESTION`].

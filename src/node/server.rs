@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use actix::{Actor, Addr};
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -29,9 +29,6 @@ use crate::store::{Store, StoreError, StoreThread};
 use crate::types::NodeId;
 use crate::wire::client::Status;
 use crate::wire::wall_clock_ms;
-
-/// Limit of concurrent searches through the whole chain, because each one keeps the store busy.
-const SEARCHES_MAX: usize = 2;
 
 /// Time for clients to receive their answers when the node stops.
 const FAREWELL: Duration = Duration::from_secs(5);
@@ -151,7 +148,7 @@ impl Server {
             let added = node.belong().added.clone();
             index.do_send(Feed { blocks: ports.blocks.clone(), head: ports.head.clone(), added });
         }
-        let service = Service { node: id, genesis, ports, searches: Arc::new(Semaphore::new(SEARCHES_MAX)) };
+        let service = Service { node: id, genesis, ports, searches: Arc::default() };
         let listener =
             ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
         let listener = listener.with_statements(index.map(Addr::recipient)).with_access(more.access).start();

@@ -16,7 +16,7 @@ use paxos_banking::ledger::{Genesis, HomeLimits};
 use paxos_banking::node::{Node, NodeConfig, Seams, Timing};
 use paxos_banking::store::StoreError;
 use paxos_banking::types::{AccountId, Amount, NodeId};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::task::LocalSet;
 use tokio::time::{sleep, timeout};
 
@@ -309,7 +309,7 @@ impl World {
             node: id,
             genesis: Arc::new(self.genesis.clone()),
             ports: node.node().client_ports(board.recipient()),
-            searches: Arc::new(Semaphore::new(2)),
+            searches: Arc::default(),
         };
         let access = Access { process, node: node.node().clone(), service };
         Ok(Running { process, node, access, paused: false })

@@ -56,9 +56,6 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 /// Time limit for a search of the whole chain.
 pub(super) const SEARCH: Duration = Duration::from_secs(60);
 
-/// Number of heights that a search reads at once, beginning with the newest.
-const SEARCH_STEP: u64 = 256;
-
 /// Answers the questions of one connection.
 pub(super) struct Answerer {
     pub(super) service: Service,
@@ -386,7 +383,7 @@ impl Service {
     }
 
     /// Reads about a page of blocks, beginning with `from`. The chain must have them.
-    async fn blocks(&self, from: Height, to: Height) -> Result<Vec<Arc<Block>>, Failure> {
+    pub(super) async fn blocks(&self, from: Height, to: Height) -> Result<Vec<Arc<Block>>, Failure> {
         let (reply_to, blocks) = oneshot::channel();
         let (request, reader) = (BlocksRequest { from, to }, BlocksReader::Blocks(reply_to));
         let read = ReadBlocks { request, bytes_max: CHAIN_PAGE_BYTES, reader };
@@ -449,43 +446,6 @@ impl Service {
         }
         Ok(())
     }
-
-    /// Searches the chain from the newest block down, until a block contains the id.
-    async fn search(&self, id: TransferId, height: Height, reads: &Reads) -> Result<Vec<Found>, Failure> {
-        let Ok(_permit) = self.searches.try_acquire() else {
-            return Err(failure(FailureCode::Busy, "other searches of the chain are under way; ask again"));
-        };
-        let mut end = height;
-        while end > Height(0) {
-            let start = Height(end.0.saturating_sub(SEARCH_STEP - 1).max(1));
-            let mut from = start;
-            let mut found = Vec::new();
-            while from <= end {
-                let blocks = self.blocks(from, end).await?;
-                let Some(last) = blocks.last() else { break };
-                from = last.height().next();
-                found.extend(
-                    blocks.iter().flat_map(|block| traces_in(block, id)).filter_map(|found| reads.shows(found)),
-                );
-            }
-            if !found.is_empty() {
-                return Ok(found);
-            }
-            end = Height(start.0 - 1);
-        }
-        Ok(Vec::new())
-    }
-}
-
-fn traces_in(block: &Block, id: TransferId) -> impl Iterator<Item = Found> {
-    let height = Some(block.height());
-    let entries = block.entries().filter(move |(entry, ..)| entry.operation.id == id);
-    entries.map(move |(Entry { origin, seq, operation }, time_ms, details)| {
-        let (from, to, amount) = operation.parts();
-        let trace = Trace { id, from, to, amount, verdict: Verdict::Approved(Approval { origin, seq, height }) };
-        let is_hold = matches!(operation.action, Action::Hold { .. });
-        Found::from(trace).described(time_ms, details).holding(is_hold)
-    })
 }
 
 /// Waits for the answer of a role. A role that is overloaded drops the question.

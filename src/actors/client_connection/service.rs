@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use actix::Recipient;
-use tokio::sync::Semaphore;
 
+use super::ChainSearches;
 use crate::actors::board::ReadStatus;
 use crate::actors::message::{
     Cancel, ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadLog, ReadMembers, ReadTrace,
@@ -54,6 +54,6 @@ pub struct Service {
     pub genesis: Arc<Genesis>,
     /// The interface to its roles.
     pub ports: Arc<ClientPorts>,
-    /// Limits the searches of the whole chain, over all connections.
-    pub searches: Arc<Semaphore>,
+    /// The searches of the chain for an id.
+    pub searches: Arc<ChainSearches>,
 }
