@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-
-use super::{Client, ClientError, Payment};
+use super::{Client, ClientError};
 use crate::ledger::{Action, Details, Found, Operation};
 use crate::types::{AccountId, Amount, TransferId};
 
@@ -17,9 +15,6 @@ const PAGES_MAX: usize = 10;
 
 /// The most blocks in which the payment is searched for.
 const BLOCKS_MAX: usize = 100;
-
-/// How far the time in an id may be ahead of the clock that approves it, in milliseconds: a minute, and some drift.
-const ID_AHEAD_MS: u64 = 120_000;
 
 /// The state of a hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,24 +77,6 @@ impl Client {
             }
         }
         None
-    }
-
-    /// Returns true if another site has paid the payee since the time of the hold's id. The payment may have ended a
-    /// hold with this id, and lists of holds only have open ones.
-    pub(super) async fn may_be_charged_elsewhere(&self, hold: &Payment, within: Duration) -> bool {
-        let since_ms = hold.id.unix_ms().saturating_sub(ID_AHEAD_MS);
-        let others = self.other_parts(hold.from, within).await.unwrap_or_default();
-        let paid = others.into_keys().map(async |part| {
-            let mut pages = self.statement(part, since_ms..u64::MAX, within);
-            for _ in 0..PAGES_MAX {
-                let Ok(Some(page)) = pages.next().await else { return false };
-                if page.told.entries.iter().any(|entry| entry.other == Some(hold.to)) {
-                    return true;
-                }
-            }
-            true
-        });
-        join_all(paid).await.contains(&true)
     }
 
     /// Finds the payment out of a hold. The statement of the payer or the payee has the blocks to look at.

@@ -31,17 +31,7 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn holds(&self, account: AccountId, deadline: Duration) -> Result<Heard<Vec<Hold>>, ClientError> {
-        self.holds_at(account.home(), account, deadline).await
-    }
-
-    /// Lists the open holds of an account, as this node knows them. If it is unreachable, another node answers.
-    async fn holds_at(
-        &self,
-        node: NodeId,
-        account: AccountId,
-        deadline: Duration,
-    ) -> Result<Heard<Vec<Hold>>, ClientError> {
-        let (node, told) = self.ask(Some(node), true, deadline, |_| Ask::Holds { account }).await?;
+        let (node, told) = self.ask(Some(account.home()), true, deadline, |_| Ask::Holds { account }).await?;
         let Told::Holds(told) = told else { return Err(self.no_answer(node, "holds")) };
         Ok(Heard { node, told })
     }
@@ -99,26 +89,41 @@ impl Client {
         {
             return self.charge_at(open.from, payment, wait, left()).await;
         }
+        let refusal = match self.charge_at_home(payment, wait, until).await? {
+            Some(receipt) if !lacks_hold(&receipt) && !has_expired(&receipt) => return Ok(receipt),
+            refusal => refusal,
+        };
+        self.charge_at_holders((payment, hold), wait, (until, deadline), refusal).await
+    }
+
+    /// Sends a payment out of a hold to the home of the payer. Returns `None` if the home cannot be reached.
+    async fn charge_at_home(
+        &self,
+        payment: &Payment,
+        wait: Wait,
+        until: Instant,
+    ) -> Result<Option<Receipt>, ClientError> {
         let soon = until.min(Instant::now() + LOOK_WITHIN);
-        let mut refusal = None;
-        match self.directory.connection(Some(account.home()), soon).await {
-            Ok(_) => {
-                let receipt = self.charge_at(account, payment, wait, left()).await?;
-                // A home with a new store rejects earlier ids. Another site may have the hold, or have made the
-                // payment.
-                if has_expired(&receipt)
-                    && let Some(first) = self.find_first(payment).await
-                {
-                    return Ok(first);
-                }
-                if !lacks_hold(&receipt) && !has_expired(&receipt) {
-                    return Ok(receipt);
-                }
-                refusal = Some(receipt);
-            }
-            Err(missing) if missing.for_good => return Err(ClientError::of(missing.error)),
-            Err(_) => {}
+        if let Err(missing) = self.directory.connection(Some(payment.from.home()), soon).await {
+            return if missing.for_good { Err(ClientError::of(missing.error)) } else { Ok(None) };
         }
+        let left = until.saturating_duration_since(Instant::now());
+        let receipt = self.charge_at(payment.from, payment, wait, left).await?;
+        // A home with a new store rejects earlier ids. Another site may have made the payment.
+        let first = if has_expired(&receipt) { self.find_first(payment).await } else { None };
+        Ok(first.or(Some(receipt)))
+    }
+
+    /// Sends a payment out of a hold to each site that has made a hold with that id, until one has it. `refusal` is the
+    /// answer of the payer's home, if it gave one.
+    async fn charge_at_holders(
+        &self,
+        (payment, hold): (&Payment, TransferId),
+        wait: Wait,
+        (until, deadline): (Instant, Duration),
+        mut refusal: Option<Receipt>,
+    ) -> Result<Receipt, ClientError> {
+        let (account, left) = (payment.from, || until.saturating_duration_since(Instant::now()));
         let findings = self.find_from(hold, account, left()).await?;
         let mut holders: Vec<_> = findings.found.iter().filter(|found| is_approved_hold(found)).collect();
         holders.sort_by_key(|found| (found.from != account, found.from));
@@ -190,21 +195,27 @@ impl Client {
     /// # Errors
     /// As [`Client::transfer`].
     pub async fn hold(&self, hold: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        let (account, is_new) = (hold.from.purse(), self.directory.clocks.is_unsent(hold.id));
+        let is_new = self.directory.clocks.is_unsent(hold.id);
         let until = moment_after(Instant::now(), deadline);
-        let left = || until.saturating_duration_since(Instant::now());
-        if !is_new {
-            let open = self.holds_at(hold.from.home(), account, (deadline / 4).min(LOOK_WITHIN)).await;
-            let is_it = |open: &Hold| open.id == hold.id && open.from != hold.from && open.from.purse() == account;
-            let is_open = open.is_ok_and(|open| open.told.iter().any(is_it));
-            if (is_open || self.may_be_charged_elsewhere(hold, LOOK_WITHIN).await)
-                && let Some(receipt) = self.find_first(hold).await
-            {
-                return Ok(receipt);
-            }
+        if !is_new && let Some(first) = self.settled_elsewhere(hold, (deadline / 4).min(LOOK_WITHIN)).await {
+            return Ok(first);
         }
-        let receipt = self.pay(hold, wait, left()).await?;
+        let receipt = self.pay(hold, wait, until.saturating_duration_since(Instant::now())).await?;
         Ok(self.first_answer(hold, is_new, receipt).await)
+    }
+
+    /// Finds the approval of the same hold by another site, whether the hold is still open or not. Asks only the site
+    /// of this request, which may be cut off from the others.
+    async fn settled_elsewhere(&self, hold: &Payment, within: Duration) -> Option<Receipt> {
+        let until = moment_after(Instant::now(), within);
+        if !hold.from.is_share() && self.other_parts(hold.from, within).await.ok()?.is_empty() {
+            return None;
+        }
+        let ask = |_| Ask::Trace { id: hold.id };
+        let told = self.ask(Some(hold.from.home()), true, until.saturating_duration_since(Instant::now()), ask).await;
+        let Ok((_, Told::Traces { traces, .. })) = told else { return None };
+        let is_elsewhere = |found: &&Found| found.from != hold.from && found.from.purse() == hold.from.purse();
+        approval_of(hold, traces.iter().filter(is_elsewhere))
     }
 
     /// Returns the approval of another site if this one has decided about a repeated request by its time alone: it
@@ -220,13 +231,7 @@ impl Client {
     /// Finds the approval of the same request at any site.
     async fn find_first(&self, payment: &Payment) -> Option<Receipt> {
         let findings = self.find_from(payment.id, payment.from.purse(), LOOK_WITHIN).await.ok()?;
-        let mut found = findings.found.iter().filter(|found| is_same_request(&payment.action(), &found.action()));
-        found.find_map(|found| match found.verdict {
-            Verdict::Approved(approval) => {
-                Some(Receipt::from(Outcome::Approved(approval)).for_request(payment.id).by(found.from))
-            }
-            Verdict::Refused(_) | Verdict::Pending => None,
-        })
+        approval_of(payment, findings.found.iter())
     }
 
     /// Returns the end time of a hold for which the user names none. `id` is the id that the user gave, if any.
@@ -298,6 +303,16 @@ impl Client {
             (None, None) => Ok(None),
         }
     }
+}
+
+/// Returns the first approval of the same request among these uses of its id.
+fn approval_of<'a>(payment: &Payment, uses: impl Iterator<Item = &'a Found>) -> Option<Receipt> {
+    uses.filter(|found| is_same_request(&payment.action(), &found.action())).find_map(|found| match found.verdict {
+        Verdict::Approved(approval) => {
+            Some(Receipt::from(Outcome::Approved(approval)).for_request(payment.id).by(found.from))
+        }
+        Verdict::Refused(_) | Verdict::Pending => None,
+    })
 }
 
 fn is_approved_hold(found: &Found) -> bool {

@@ -317,6 +317,22 @@ async fn a_hold_that_was_charged_is_not_made_again_at_another_site_nor_charged_t
     assert_eq!(done(&bank, "balance B").await["settled"], json!(120));
 }
 
+#[tokio::test]
+async fn a_hold_that_was_released_is_not_made_again_at_another_site_even_if_that_is_cut_off() {
+    let mut bank = Bank::start(Stores::Redb, 100).await;
+    let hold = bank.client().new_id();
+    let held = done(&bank, &format!("hold A B 20 --at C --id {hold}")).await;
+    done(&bank, &format!("release {hold} B")).await;
+    bank.settled().await;
+    bank.kill("C").await;
+    bank.set_around("B", Way::Cut);
+    for site in ["", " --at B"] {
+        let again = done(&bank, &format!("hold A B 20{site} --id {hold}")).await;
+        assert_eq!((&again["origin"], &again["seq"]), (&held["origin"], &held["seq"]), "{site}");
+    }
+    assert_eq!(done(&bank, "holds A").await["holds"], json!([]));
+}
+
 /// Formats a time for `--until`.
 fn paxbank_time(unix_ms: u64) -> String {
     let time = std::time::UNIX_EPOCH + std::time::Duration::from_millis(unix_ms);
