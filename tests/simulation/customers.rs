@@ -109,6 +109,13 @@ impl Customers {
         self.submit(world, orders);
     }
 
+    /// Orders something out of the own account of a site.
+    pub fn pay_at(&mut self, world: &World, site: NodeId) {
+        let order = self.new_order(AccountId::of_node(site));
+        self.remember(vec![order.clone()]);
+        self.submit(world, vec![order]);
+    }
+
     fn remember(&mut self, orders: Vec<Described>) {
         if self.calls.len() < REMEMBERED {
             self.calls.push(orders);

@@ -119,9 +119,13 @@ impl Bank<'_> {
                 let ask = Ask::Remove { node, heir, within_ms: 4_000 };
                 drop(timeout(PATIENCE * 3, access.service.answer(ask)).await);
             });
+            // The node leaves within a few messages, so customers must hurry to meet it.
+            for _ in 0..self.any(40) {
+                self.customers.pay_at(self.nemesis.world, node);
+                self.nemesis.wait(Duration::from_millis(1 + self.random.below(5))).await;
+            }
             if !is_off && self.any(2) == 0 {
                 // The machine restarts while the node is leaving.
-                self.nemesis.wait(Duration::from_millis(self.random.below(100))).await;
                 self.nemesis.world.kill(node).await;
                 self.nemesis.world.revive(node).await;
             }
