@@ -15,6 +15,7 @@ use super::{Client, Findings, Receipt, moment_after};
 use crate::ledger::{Action, Answer, Cause, Found, Reason, Verdict, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{Ask, FailureCode, Told};
+use crate::wire::wall_clock_ms;
 
 /// The minimum time for searching a chain. A long chain takes longer than most deadlines, and the caller needs a
 /// definite answer.
@@ -262,15 +263,25 @@ impl Client {
         if !has_expired(&receipt) {
             return Ok(receipt);
         }
-        let payer = Payer::Part(account);
+        let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
         let Ok(findings) = self.look_for(id, payer, deadline.max(SEARCH_MIN)).await else { return Ok(receipt) };
         if let Some(approved) = approval_in(&findings, payer) {
             let found = findings.of(account).map(Found::action);
             let is_it = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
             return if is_it { Ok(approved) } else { Err(ClientError::Conflict(id)) };
         }
-        let payer = receipt.payer;
-        Ok(if self.is_absent(&findings, account) { Receipt { payer, ..self.never_executed() } } else { receipt })
+        if !self.is_absent(&findings, account) {
+            return Ok(receipt);
+        }
+        Ok(Receipt { payer: receipt.payer, ids_from_ms, ..self.never_executed() })
+    }
+
+    /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some
+    /// seconds after it has answered `expired`.
+    async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
+        let told = self.try_once(home, Instant::now() + LOOK_WITHIN, Ask::Status).await;
+        let Ok(Told::Status(status)) = told else { return None };
+        status.clock_ms.filter(|from_ms| *from_ms > wall_clock_ms())
     }
 
     /// Returns true if the node that decides about `part` has searched its whole chain for the id.

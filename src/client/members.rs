@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::error::{ClientError, NodeError};
 use super::reads::{Again, Heard, MoreAnswers};
 use super::status::STATUS_WITHIN;
 use super::{Client, millis, moment_after};
+use crate::ledger::home::HORIZON_AHEAD;
 use crate::render::nodes_text;
 use crate::types::{Height, Incarnation, NodeId};
 use crate::wire::client::{Ask, Failure, FailureCode, MemberStatus, PeerStatus, State, Status, Told};
@@ -23,6 +24,16 @@ const NO_STORE: Incarnation = Incarnation(0);
 
 /// The interval at which the state of the nodes is read while a change waits for them.
 const LOOK_EACH: Duration = Duration::from_millis(250);
+
+/// Progress of [`Client::add`].
+enum Addition {
+    /// The node belongs to the bank from this height on.
+    Done(Height),
+    /// The bank was asked to add the node.
+    Asked,
+    /// The node cannot be added yet. The error is for the end of the deadline.
+    Waits(ClientError),
+}
 
 impl Client {
     /// Returns all nodes of the bank, as one of them sees them.
@@ -45,18 +56,16 @@ impl Client {
         self.check_clocks().await?;
         let until = moment_after(Instant::now(), deadline);
         let (teller, store) = self.newcomer(node, until).await?;
-        let heard = match store {
+        let Some(store) = store else {
             // Another call has let it in.
-            None => Heard { node: teller, told: self.seen() },
-            Some(store) => {
-                let ask = |within| Ask::Replace { node, store, within_ms: millis(within) };
-                let (teller, told) = self.change(teller, &[node].into(), until, ask).await?;
-                let Told::Replaced { height } = told else { return Err(self.no_answer(teller, "a height")) };
-                Heard { node: teller, told: height }
-            }
+            self.serves(node, self.seen(), until).await?;
+            return Ok(Heard { node: teller, told: self.seen() });
         };
-        self.serves(node, heard.told, until).await?;
-        Ok(heard)
+        let ask = |within| Ask::Replace { node, store, within_ms: millis(within) };
+        let (teller, told) = self.change(teller, &[node].into(), until, ask).await?;
+        let Told::Replaced { height } = told else { return Err(self.no_answer(teller, "a height")) };
+        self.serves_after_loss(node, height, until).await?;
+        Ok(Heard { node: teller, told: height })
     }
 
     /// Adds `node` to the bank, once it has shown itself. Returns the height from which it belongs to the bank. The
@@ -67,71 +76,71 @@ impl Client {
     pub async fn add(&self, node: NodeId, deadline: Duration) -> Result<Heard<Height>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
-        let mut not_shown = None;
-        let heard = loop {
-            let (is_last, seen) = (left() <= LOOK_EACH, self.as_others_see(node, left()).await);
-            let (teller, member) = match seen {
-                Ok(seen) => seen,
-                Err(error) if is_last => return Err(not_shown.unwrap_or(error)),
+        let mut waits_for = None;
+        loop {
+            let is_last = left() <= LOOK_EACH;
+            match self.as_others_see(node, left()).await {
+                Ok((teller, member)) => match self.try_to_add(node, (teller, member), until).await? {
+                    Addition::Done(height) => {
+                        self.serves(node, height, until).await?;
+                        return Ok(Heard { node: teller, told: height });
+                    }
+                    Addition::Waits(error) => waits_for = Some(error),
+                    Addition::Asked => continue,
+                },
                 // The nodes restart while a node is added.
-                Err(_) => {
-                    sleep(LOOK_EACH).await;
-                    continue;
-                }
-            };
-            let refused = |code, what: String| Err(failed(teller, code, what));
-            match member {
-                Some(MemberStatus { heir: Some(_), .. }) => {
-                    return refused(FailureCode::BadCall, name_is_used_up(node));
-                }
-                // This call has added it, or another one.
-                Some(MemberStatus { joined, peer: PeerStatus { newcomer: None, away_ms, .. }, .. })
-                    if joined > Height(0) =>
-                {
-                    match away_ms {
-                        None => break Heard { node: teller, told: joined },
-                        Some(_) if is_last => {
-                            let what =
-                                format!("{node} belongs to the bank since block {joined}, and is not there; start it");
-                            return refused(FailureCode::NotReady, what);
-                        }
-                        Some(_) => {}
-                    }
-                }
-                Some(MemberStatus { outside: true, peer: PeerStatus { newcomer: Some(store), .. }, .. }) => {
-                    let ask = |within| Ask::Add { node, store, within_ms: millis(within) };
-                    match self.change(teller, &[node].into(), until, ask).await {
-                        Err(error @ ClientError::Failed { .. }) => return Err(error),
-                        Err(error) if left().is_zero() => return Err(error),
-                        // All nodes restart then, and the next look shows the result.
-                        _ => {}
-                    }
-                }
-                // The chain has the node, but the link of the asked node has not heard of it yet.
-                Some(MemberStatus { peer: PeerStatus { newcomer, store, .. }, .. })
-                    if newcomer == store && !is_last => {}
+                Err(error) => waits_for = waits_for.or(Some(error)),
+            }
+            if let Some(error) = waits_for.take_if(|_| is_last) {
+                return Err(error);
+            }
+            sleep(LOOK_EACH.min(left())).await;
+        }
+    }
+
+    /// Takes the next step of [`Client::add`]. `member` is what `teller` knows of the node.
+    async fn try_to_add(
+        &self,
+        node: NodeId,
+        (teller, member): (NodeId, Option<MemberStatus>),
+        until: Instant,
+    ) -> Result<Addition, ClientError> {
+        let waits = |what| Ok(Addition::Waits(failed(teller, FailureCode::NotReady, what)));
+        let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
+            self.check_objections(teller, Ask::Add { node, store: NO_STORE, within_ms: 0 }).await?;
+            return waits(format!(
+                "{node} has not shown itself to {teller}: start it with --founders, with {teller} among its --peer, and with the \
+                 --opening or --genesis of the others; what is wrong is in its log"
+            ));
+        };
+        let exists = || {
+            let what = format!("the bank has a node {node} already; one that has lost its store is replaced");
+            failed(teller, FailureCode::BadCall, what)
+        };
+        match peer {
+            _ if heir.is_some() => Err(failed(teller, FailureCode::BadCall, name_is_used_up(node))),
+            // This call has added it, or another one.
+            PeerStatus { newcomer: None, away_ms, .. } if joined > Height(0) => match away_ms {
+                None => Ok(Addition::Done(joined)),
                 Some(_) => {
-                    let what = format!("the bank has a node {node} already; one that has lost its store is replaced");
-                    return refused(FailureCode::BadCall, what);
+                    waits(format!("{node} belongs to the bank since block {joined}, and is not there; start it"))
                 }
-                None => {
-                    let what = format!(
-                        "{node} has not shown itself to {teller}: start it with --founders, with {teller} among its --peer, and with the \
-                         --opening or --genesis of the others; what is wrong is in its log"
-                    );
-                    if is_last {
-                        return refused(FailureCode::NotReady, what);
-                    }
-                    if not_shown.replace(failed(teller, FailureCode::NotReady, what)).is_none() {
-                        let ask = Ask::Add { node, store: NO_STORE, within_ms: 0 };
-                        self.check_objections(teller, until, ask).await?;
+            },
+            PeerStatus { newcomer: Some(store), .. } if outside => {
+                let ask = |within| Ask::Add { node, store, within_ms: millis(within) };
+                match self.change(teller, &[node].into(), until, ask).await {
+                    Err(error) if matches!(error, ClientError::Failed(_)) || Instant::now() >= until => Err(error),
+                    // All nodes restart then, and the next look shows the result.
+                    _ => {
+                        sleep_until(until.min(Instant::now() + LOOK_EACH)).await;
+                        Ok(Addition::Asked)
                     }
                 }
             }
-            sleep(LOOK_EACH.min(left())).await;
-        };
-        self.serves(node, heard.told, until).await?;
-        Ok(heard)
+            // The chain has the node, but the link of the asked node has not heard of it yet.
+            PeerStatus { newcomer, store, .. } if newcomer == store => Ok(Addition::Waits(exists())),
+            _ => Err(exists()),
+        }
     }
 
     /// Returns the error for a node that does not know the state of the bank yet.
@@ -218,13 +227,16 @@ impl Client {
             }
             sleep(LOOK_EACH.min(left())).await;
         };
-        self.serves(heir, heard.told, until).await?;
+        match runs {
+            true => self.serves(heir, heard.told, until).await?,
+            false => self.serves_after_loss(heir, heard.told, until).await?,
+        }
         Ok(heard)
     }
 
     /// Returns an error if the clocks of the nodes differ by days. After a takeover of accounts, the heir rejects ids
-    /// that are older than any clock of the bank. With a clock that is years ahead, its customers could not pay for
-    /// years.
+    /// that are older than the clock of the previous home. With a clock that is years ahead, its customers could not
+    /// pay for years.
     async fn check_clocks(&self) -> Result<(), ClientError> {
         let clocks = self.status().await?.clocks;
         let last = clocks.iter().max_by_key(|(_, lead)| lead.least_ms);
@@ -255,6 +267,15 @@ impl Client {
         let (teller, told) = self.ask(Some(other.node), false, within, |_| Ask::Members).await?;
         let Told::Members(told) = told else { return Err(self.no_answer(teller, "the nodes of its bank")) };
         Ok((teller, told.into_iter().find(|member| member.node == node)))
+    }
+
+    /// Waits like [`Client::serves`], and until the node accepts ids with the present time. The block at `height` has
+    /// just given up a store, and its horizon is a little in the future (R16).
+    async fn serves_after_loss(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
+        let horizon = Instant::now() + HORIZON_AHEAD;
+        self.serves(node, height, until).await?;
+        sleep_until(horizon.min(until)).await;
+        Ok(())
     }
 
     /// Waits until `node` serves clients, and all reachable nodes have this height.
@@ -290,8 +311,8 @@ impl Client {
 
     /// Asks for a change that is not possible yet. Returns an error if it never will be: this client may lack the
     /// right.
-    async fn check_objections(&self, teller: NodeId, until: Instant, change: Ask) -> Result<(), ClientError> {
-        match self.try_once(teller, until, change).await {
+    async fn check_objections(&self, teller: NodeId, change: Ask) -> Result<(), ClientError> {
+        match self.try_once(teller, Instant::now() + STATUS_WITHIN, change).await {
             Err((error @ ClientError::Failed(_), _)) => Err(error),
             _ => Ok(()),
         }
@@ -346,6 +367,12 @@ impl Client {
             if let Some(status) = teller {
                 return Ok((status.node, shown(status)));
             }
+            if std::mem::take(&mut is_first)
+                && let Some(other) = others().find(|status| status.state == State::Ready)
+            {
+                let ask = Ask::Replace { node, store: NO_STORE, within_ms: 0 };
+                self.check_objections(other.node, ask).await?;
+            }
             if Instant::now() + LOOK_EACH >= until {
                 let Some(status) = others().next() else {
                     return Err(ClientError::Late(Arc::new(NodeError::Silent { node })));
@@ -353,12 +380,6 @@ impl Client {
                 let message =
                     format!("no new store of {node} has shown itself; start {node} with an empty store, and ask again");
                 return Err(failed(status.node, FailureCode::NotReady, message));
-            }
-            if std::mem::take(&mut is_first)
-                && let Some(other) = others().find(|status| status.state == State::Ready)
-            {
-                let ask = Ask::Replace { node, store: NO_STORE, within_ms: 0 };
-                self.check_objections(other.node, until, ask).await?;
             }
             sleep(LOOK_EACH).await;
         }

@@ -24,6 +24,9 @@ pub struct Receipt {
     pub refunded: Option<Amount>,
     /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown.
     pub not_heard: BTreeSet<NodeId>,
+    /// The earliest time that a new id needs, in milliseconds since 1970. Only set if the id was expired, and an id
+    /// with the present time would be expired too.
+    pub ids_from_ms: Option<u64>,
 }
 
 impl Receipt {
@@ -33,7 +36,7 @@ impl Receipt {
             Some(Cause::PaidBefore(id)) => Some(id),
             _ => None,
         };
-        Self { outcome, cause, id, payer: None, refunded: None, not_heard: BTreeSet::new() }
+        Self { outcome, cause, id, payer: None, refunded: None, not_heard: BTreeSet::new(), ids_from_ms: None }
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.

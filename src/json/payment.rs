@@ -171,7 +171,8 @@ impl OutcomeJson {
                 ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
             },
             Outcome::Refused(reason) => {
-                Self::without_entry(id, OutcomeCode::Refused, ReasonJson::because(reason, receipt.cause.as_ref()))
+                let reason = ReasonJson::because(reason, receipt.cause.as_ref());
+                Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
                 let missing = nodes_text(&receipt.not_heard);

@@ -1,13 +1,18 @@
 //! Reasons for refusals and for unknown outcomes.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, UNIX_EPOCH};
 
+use humantime::format_rfc3339_seconds;
 use serde::Serialize;
 
 use super::Digits;
 use crate::ledger::{Cause, Reason};
 use crate::render::{cause_text, reason_text};
 use crate::types::{AccountId, Amount, Height, NodeId};
+
+/// The last second of the year 9999. Later times cannot be formatted.
+const LAST_SECOND: u64 = 253_402_300_799;
 
 /// The reason why a request is refused, or why its outcome is unknown.
 #[derive(Clone, Debug, Serialize)]
@@ -36,13 +41,25 @@ pub(crate) struct ReasonJson {
     /// Nodes that did not respond.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) not_heard: Option<BTreeSet<NodeId>>,
+    /// The earliest time that a new id needs, in milliseconds since 1970, if that is in the future. Wait until then, or
+    /// give the next id this time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ids_from_ms: Option<u64>,
 }
 
 impl ReasonJson {
     /// Returns a reason with a code and a message only.
     pub(crate) fn new(code: &str, message: Option<String>) -> Self {
-        let (height, spendable, spendable_text, account, home, not_heard) = Default::default();
-        Self { code: code.into(), message, height, spendable, spendable_text, account, home, not_heard }
+        let (height, spendable, spendable_text, account, home, not_heard, ids_from_ms) = Default::default();
+        Self { code: code.into(), message, height, spendable, spendable_text, account, home, not_heard, ids_from_ms }
+    }
+
+    /// Adds the time from which the home accepts new ids again.
+    pub(super) fn accepting_ids_from(self, ids_from_ms: Option<u64>) -> Self {
+        let Some(from_ms) = ids_from_ms else { return self };
+        let from = format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(from_ms.div_ceil(1_000).min(LAST_SECOND)));
+        let advice = format!("; it accepts ids from {from} on: wait until then, or leave the id out");
+        Self { message: self.message.map(|message| message + &advice), ids_from_ms, ..self }
     }
 
     /// Returns the reason for an unknown outcome if nodes did not respond that may have approved the payment.

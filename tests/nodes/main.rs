@@ -33,6 +33,7 @@ mod lost_disks;
 mod monitored;
 mod one_down;
 mod operators;
+mod own_ids;
 mod partitions;
 #[cfg(feature = "http")]
 mod recipes;

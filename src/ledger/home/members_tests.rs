@@ -155,30 +155,62 @@ fn horizon(block: &Block) -> TransferId {
     }
 }
 
-#[test]
-fn r16_a_horizon_is_above_all_clocks_and_ids_that_are_known_and_never_falls() {
-    let (mut home, known) = (raised(), || [(node("C"), OLD)].into());
+/// Returns a home that proposes changes of the nodes. Its clock shows `wall_ms`.
+fn proposer_at(wall_ms: u64) -> Home {
+    let mut home = raised();
     home.set_now(Deadline(10_000));
-    home.keep_time(NOW_MS - HOUR_MS);
-    let _ = home.replace(ticket(0), (node("C"), NEW), known());
-    let (b, c) = (node("B"), node("C"));
+    home.keep_time(wall_ms);
+    home
+}
+
+fn horizon_of_new_store(home: &mut Home, name: &str, store: Incarnation) -> TransferId {
+    let _ = home.replace(ticket(0), (node(name), store), [(node(name), OLD)].into());
+    let block = proposed(home);
+    let _ = home.apply(&block);
+    horizon(&block)
+}
+
+#[test]
+fn r16_a_horizon_is_a_little_ahead_of_the_clock_of_the_lost_store_and_never_falls() {
+    let (mut home, b, c) = (proposer_at(NOW_MS - HOUR_MS), node("B"), node("C"));
     home.hear_clocks(c, &[(c, NOW_MS), (b, NOW_MS - HOUR_MS)].into());
-    home.hear_clocks(b, &[(b, NOW_MS - HOUR_MS), (c, 0)].into());
+    home.hear_clocks(b, &[(b, NOW_MS + HOUR_MS), (c, 0)].into());
     assert_eq!(home.clocks()[&c], NOW_MS, "it is passed on, also once C is silent");
-    let first = proposed(&mut home);
-    assert_eq!(horizon(&first).unix_ms(), NOW_MS + 180_000, "all clocks but that of C are an hour behind");
-    let _ = home.apply(&first);
-    // The clock of the new machine agrees with the others.
+    assert_eq!(horizon_of_new_store(&mut home, "C", NEW).unix_ms(), NOW_MS + 3_000, "other clocks do not matter");
+    // The clock of the new machine is an hour behind, so it accepts ids for a minute behind the horizon.
     home.hear_clocks(c, &[(c, NOW_MS - HOUR_MS)].into());
-    let _ = home.replace(ticket(0), (node("C"), Incarnation(3)), known());
-    let second = proposed(&mut home);
-    assert_eq!(horizon(&second), horizon(&first));
-    let _ = home.apply(&second);
-    // B has settled a payment whose id is ahead of all clocks.
+    assert_eq!(horizon_of_new_store(&mut home, "C", Incarnation(3)).unix_ms(), NOW_MS + 63_000);
+}
+
+#[test]
+fn r16_the_latest_clock_and_all_settled_ids_count_if_the_clock_of_the_lost_store_is_unknown() {
+    let mut home = proposer_at(NOW_MS - HOUR_MS);
+    home.hear_clocks(node("C"), &[(node("C"), NOW_MS)].into());
+    assert_eq!(horizon_of_new_store(&mut home.clone(), "B", NEW).unix_ms(), NOW_MS + 3_000);
     let late = TransferId::from_parts(NOW_MS + 2 * HOUR_MS, 5);
     let _ = home.apply(&block(&home, Some(from_b(late.into(), "A", 10))));
-    let _ = home.remove(ticket(0), (node("B"), node("A")), BTreeMap::new());
-    assert_eq!(horizon(&proposed(&mut home)), late);
+    assert_eq!(horizon_of_new_store(&mut home, "B", NEW), late);
+}
+
+#[test]
+fn r16_a_clock_that_was_wrong_once_does_not_lock_out_the_customers_of_a_new_store() {
+    let (mut home, b, c) = (proposer_at(NOW_MS), node("B"), node("C"));
+    let late = TransferId::from_parts(NOW_MS + 2 * HOUR_MS, 5);
+    let _ = home.apply(&block(&home, Some(from_b(late.into(), "A", 10))));
+    home.hear_clocks(b, &[(b, NOW_MS)].into());
+    home.hear_clocks(c, &[(b, late.unix_ms())].into());
+    assert_eq!(horizon_of_new_store(&mut home.clone(), "B", NEW).unix_ms(), NOW_MS + 3_000);
+    let _ = home.remove(ticket(0), (b, node("A")), BTreeMap::new());
+    assert_eq!(horizon(&proposed(&mut home)), late, "an heir would pay it again");
+}
+
+#[test]
+fn r18_a_node_that_leaves_in_order_has_the_last_id_that_it_decided_as_its_horizon() {
+    let mut home = proposer_at(NOW_MS);
+    let cancelled = TransferId::from_parts(NOW_MS - 500, 1);
+    let _ = home.cancel(ticket(0), "A".parse().unwrap(), cancelled);
+    let _ = home.remove(ticket(9), (node("A"), node("B")), BTreeMap::new());
+    assert_eq!(horizon(&proposed(&mut home)), cancelled);
 }
 
 #[test]
