@@ -22,7 +22,7 @@ use crate::actors::message::{
 use crate::actors::network::ReadSent;
 use crate::index::{self, PastQuery, Statement};
 use crate::ledger::{
-    Action, Approval, Block, Details, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Trace, Verdict, Voters,
+    Approval, Block, Details, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Verdict, Voters,
 };
 use crate::paxos::BlocksRequest;
 use crate::render::store_error_text;
