@@ -20,10 +20,10 @@ pub trait Faults {
     /// end first.
     fn victim(&self, fault: Self::Fault, active: &Active<Self::Fault>, entropy: &mut Entropy) -> Option<&'static str>;
 
-    async fn strike(&mut self, fault: Self::Fault, victim: &'static str, entropy: &mut Entropy);
+    async fn inject(&mut self, fault: Self::Fault, victim: &'static str, entropy: &mut Entropy);
 
     /// Ends a fault. Returns true if it had an effect.
-    async fn mend(&mut self, fault: Self::Fault, victim: &'static str) -> bool;
+    async fn repair(&mut self, fault: Self::Fault, victim: &'static str) -> bool;
 }
 
 /// Active faults, each with the node that it affects. The oldest is first.
@@ -49,17 +49,17 @@ impl<F: Faults> Nemesis<F> {
             let mut deck = F::ALL.to_vec();
             while !deck.is_empty() {
                 let index = self.entropy.below(deck.len() as u64);
-                self.strike(deck.swap_remove(usize::try_from(index).unwrap())).await;
+                self.inject(deck.swap_remove(usize::try_from(index).unwrap())).await;
                 self.wait().await;
                 // Two faults are often active at the same time.
                 while self.active.len() > 1 || (!self.active.is_empty() && self.entropy.below(2) == 0) {
-                    self.mend().await;
+                    self.repair().await;
                     self.wait().await;
                 }
             }
         }
         while !self.active.is_empty() {
-            self.mend().await;
+            self.repair().await;
         }
     }
 
@@ -67,21 +67,21 @@ impl<F: Faults> Nemesis<F> {
         sleep(Duration::from_millis(100 + self.entropy.below(600))).await;
     }
 
-    async fn strike(&mut self, fault: F::Fault) {
+    async fn inject(&mut self, fault: F::Fault) {
         let victim = loop {
             match self.faults.victim(fault, &self.active, &mut self.entropy) {
                 Some(victim) => break victim,
-                None => self.mend().await,
+                None => self.repair().await,
             }
         };
-        self.faults.strike(fault, victim, &mut self.entropy).await;
+        self.faults.inject(fault, victim, &mut self.entropy).await;
         self.active.push((fault, victim));
     }
 
     /// Ends the oldest fault.
-    async fn mend(&mut self) {
+    async fn repair(&mut self) {
         let (fault, victim) = self.active.remove(0);
-        *self.counts.entry(fault).or_default() += u64::from(self.faults.mend(fault, victim).await);
+        *self.counts.entry(fault).or_default() += u64::from(self.faults.repair(fault, victim).await);
     }
 }
 

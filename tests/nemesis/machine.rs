@@ -7,8 +7,8 @@ use paxos_banking::entropy::Entropy;
 
 use crate::bank::{Bank, NAMES};
 use crate::faults::{Active, Faults, next, one_of};
+use crate::preload::PreloadedLibrary;
 use crate::proxy::Way;
-use crate::shim::Shim;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -38,7 +38,7 @@ pub enum Fault {
 
 pub struct Machine {
     pub bank: Bank,
-    pub shim: Shim,
+    pub preload: PreloadedLibrary,
     /// Number of times that a node has ended because of a fault of its store.
     pub ended: u64,
 }
@@ -83,7 +83,7 @@ impl Faults for Machine {
         }
     }
 
-    async fn strike(&mut self, fault: Fault, victim: &'static str, entropy: &mut Entropy) {
+    async fn inject(&mut self, fault: Fault, victim: &'static str, entropy: &mut Entropy) {
         let slow = Way::Slow(Duration::from_millis(5 + entropy.below(60)));
         match fault {
             Fault::Kill => self.bank.kill(victim).await,
@@ -108,13 +108,13 @@ impl Faults for Machine {
             Fault::RedisPause => self.bank.redis[victim].stop(),
             Fault::Clock => {
                 let years = i64::try_from(entropy.below(21)).unwrap() - 10;
-                self.shim.set_clock(victim, years * 365 * 86_400);
+                self.preload.set_clock(victim, years * 365 * 86_400);
             }
-            Fault::DiskFull => self.shim.set_full(victim, true),
+            Fault::DiskFull => self.preload.set_full(victim, true),
         }
     }
 
-    async fn mend(&mut self, fault: Fault, victim: &'static str) -> bool {
+    async fn repair(&mut self, fault: Fault, victim: &'static str) -> bool {
         match fault {
             Fault::Kill => self.bank.run(victim).await,
             Fault::KillAll => {
@@ -132,9 +132,9 @@ impl Faults for Machine {
             Fault::RedisPause => self.bank.redis[victim].cont(),
             // The clock stays wrong until the next jump.
             Fault::Clock => {}
-            Fault::DiskFull => self.shim.set_full(victim, false),
+            Fault::DiskFull => self.preload.set_full(victim, false),
         }
-        let hit = fault != Fault::DiskFull || self.shim.was_full(victim);
+        let hit = fault != Fault::DiskFull || self.preload.was_full(victim);
         if matches!(fault, Fault::RedisKill | Fault::RedisPause | Fault::DiskFull)
             && self.bank.nodes.get_mut(victim).unwrap().has_ended()
         {

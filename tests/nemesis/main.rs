@@ -30,7 +30,7 @@ mod judge;
 mod machine;
 mod namespaces;
 mod network;
-mod shim;
+mod preload;
 mod tills;
 
 use paxos_banking::entropy::Entropy;
@@ -38,25 +38,25 @@ use paxos_banking::entropy::Entropy;
 use bank::{Bank, NAMES};
 use judge::{Run, withstands};
 use machine::Machine;
+use preload::PreloadedLibrary;
 use process::Place;
-use shim::Shim;
 
 #[tokio::test]
 async fn what_clients_are_told_under_every_fault_is_what_the_bank_holds() {
     let run = Run::wanted(20);
     let mut entropy = Entropy::from_seed(run.seed);
-    let shim = Shim::new();
+    let preload = PreloadedLibrary::new();
     // There is at least one node with each kind of store.
     let odd = NAMES[usize::try_from(entropy.below(3)).unwrap()];
     let one = entropy.below(2) == 0;
     let on_redis: Vec<&str> = NAMES.into_iter().filter(|name| (*name == odd) == one).collect();
     let mut bank = Bank::prepared_on(&on_redis, 1_000).await;
-    let place = |name| Place { environment: shim.environment(name), ..Place::default() };
+    let place = |name| Place { environment: preload.environment(name), ..Place::default() };
     bank.places = NAMES.map(|name| (name, place(name))).into();
     for name in NAMES {
         bank.run(name).await;
     }
     println!("{on_redis:?} on a Redis");
-    let machine = withstands(Machine { bank, shim, ended: 0 }, &run, entropy).await;
+    let machine = withstands(Machine { bank, preload, ended: 0 }, &run, entropy).await;
     println!("{} nodes ended by themselves", machine.ended);
 }

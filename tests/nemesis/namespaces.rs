@@ -57,7 +57,7 @@ impl Faults for Wires<'_> {
         }
     }
 
-    async fn strike(&mut self, fault: Fault, victim: &'static str, entropy: &mut Entropy) {
+    async fn inject(&mut self, fault: Fault, victim: &'static str, entropy: &mut Entropy) {
         rules(fault, victim).into_iter().for_each(|rule| self.network.add(rule));
         match fault {
             Fault::LinkDown => self.link(victim, false).await,
@@ -78,8 +78,8 @@ impl Faults for Wires<'_> {
         }
     }
 
-    /// Always returns true, because `strike` has waited for the effect.
-    async fn mend(&mut self, fault: Fault, victim: &'static str) -> bool {
+    /// Always returns true, because `inject` has waited for the effect.
+    async fn repair(&mut self, fault: Fault, victim: &'static str) -> bool {
         rules(fault, victim).into_iter().for_each(|rule| self.network.remove(rule));
         if fault == Fault::LinkDown {
             self.link(victim, true).await;

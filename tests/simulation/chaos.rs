@@ -14,7 +14,7 @@ use crate::clients::{Client, Town};
 use crate::faults::Nemesis;
 use crate::network::Weather;
 use crate::plan::Plan;
-use crate::properties as must;
+use crate::properties;
 use crate::record::Process;
 use crate::summary::{self, Counts};
 use crate::witness;
@@ -59,11 +59,11 @@ async fn live(plan: Plan, seed: u64) -> Ran {
     world.judge();
     {
         let mut record = world.record.borrow_mut();
-        let held = witness::check(&record, logs);
-        record.hold(held);
+        let result = witness::check(&record, logs);
+        record.report(result);
         for node in world.disks.keys() {
-            let held = must::stores_are_bounded(&record, *node);
-            record.hold(held);
+            let result = properties::stores_are_bounded(&record, *node);
+            record.report(result);
         }
         let blocks = record.chain.height().0;
         record.counts.add_many("blocks", blocks);

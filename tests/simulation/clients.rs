@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::answers::is_opening;
 use crate::plan::{Amounts, Workload};
-use crate::properties as must;
+use crate::properties;
 use crate::record::{Process, Shared};
 use crate::world::{Access, World};
 
@@ -314,13 +314,13 @@ impl Client {
             ReadLevel::Settled => "balances read: settled",
             ReadLevel::Fresh => "balances read: fresh",
         });
-        let held = must::r3_a_balance_is_durable(&record, node, &balance);
-        record.hold(held);
+        let result = properties::r3_a_balance_is_durable(&record, node, &balance);
+        record.report(result);
         // Heights may go back in two cases: the older of two processes does not know yet that it is outdated, or the
         // node began with a new store.
         let now = record.answers.tick();
         if !record.was_doubled(node, called, now) && !record.exempt.destroyed.contains(&node) {
-            record.hold(must::r3_heights_never_go_back(node, floor, height));
+            record.report(properties::r3_heights_never_go_back(node, floor, height));
         }
         let told = record.answers.told_heights.entry(node).or_default();
         *told = height.max(*told);
@@ -338,22 +338,22 @@ impl Client {
         for ask in asks {
             let Some(told) = self.question(node, ask).await else { continue };
             let mut record = self.town.record.borrow_mut();
-            let held = match told {
+            let result = match told {
                 Told::Status(status) => {
                     record.counts.add("nodes asked how they are");
-                    must::r3_a_status_tells_what_is_durable(&record, node, &status)
+                    properties::r3_a_status_tells_what_is_durable(&record, node, &status)
                 }
                 Told::Chain { blocks, .. } => {
                     record.counts.add("chains read");
-                    must::r5_blocks_shown_are_the_chain(&record, node, from, &blocks)
+                    properties::r5_blocks_shown_are_the_chain(&record, node, from, &blocks)
                 }
                 Told::Log(entries) => {
                     record.counts.add("logs read");
-                    must::r7_entries_shown_are_the_log(&record, node, seq, &entries)
+                    properties::r7_entries_shown_are_the_log(&record, node, seq, &entries)
                 }
                 _ => Ok(()),
             };
-            record.hold(held);
+            record.report(result);
         }
     }
 
@@ -368,8 +368,8 @@ impl Client {
         {
             let mut record = self.town.record.borrow_mut();
             let returned = record.answers.tick();
-            let held = must::r10_what_was_approved_is_found(&record, &request, (called, returned), &traces);
-            record.hold(held);
+            let result = properties::r10_what_was_approved_is_found(&record, &request, (called, returned), &traces);
+            record.report(result);
         }
         for Found { trace: Trace { id, from, to, amount, verdict }, .. } in traces {
             let traced = Request { id, from, to, amount, wait: Wait::Local };

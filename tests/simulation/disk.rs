@@ -22,7 +22,7 @@ use paxos_banking::store::{
 use paxos_banking::types::{Epoch, NodeId};
 use tokio::sync::mpsc;
 
-use crate::properties as must;
+use crate::properties;
 use crate::record::{Process, Shared};
 
 mod damage;
@@ -218,7 +218,7 @@ impl SimDisk {
                 record.counts.add("writes of another process that landed in a take-over");
             }
             if late {
-                record.hold(must::r13_only_the_owner_writes(self.0.node, write.process, process));
+                record.report(properties::r13_only_the_owner_writes(self.0.node, write.process, process));
             }
             write.done = done;
         }
@@ -254,8 +254,8 @@ impl SimDisk {
     fn apply(&self, process: Process, write: &Write) -> Result<(), StoreError> {
         self.0.disk.apply(write)?;
         self.0.unsynced.set(true);
-        let held = must::r13_only_the_owner_writes(self.0.node, process, self.0.owner.get());
-        self.0.record.borrow_mut().hold(held);
+        let result = properties::r13_only_the_owner_writes(self.0.node, process, self.0.owner.get());
+        self.0.record.borrow_mut().report(result);
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use crate::clients::Town;
 use crate::disk::{DiskHealth, Point, SimDisk};
 use crate::network::{Set, Way, Weather};
 use crate::plan::Plan;
-use crate::properties as must;
+use crate::properties;
 use crate::record::Excuse;
 use crate::world::World;
 
@@ -34,7 +34,7 @@ pub enum Fault {
     Ring,
     Clog,
     Flush,
-    MendNetwork,
+    HealNetwork,
     SlowDisk,
     BadDisk,
     MendDisks,
@@ -62,7 +62,7 @@ impl Fault {
         Self::Ring,
         Self::Clog,
         Self::Flush,
-        Self::MendNetwork,
+        Self::HealNetwork,
         Self::SlowDisk,
         Self::BadDisk,
         Self::MendDisks,
@@ -77,7 +77,7 @@ impl Fault {
     /// notice an older or lost store.
     pub fn fits_one_node(self) -> bool {
         use Fault::{
-            Bridge, Clog, Flush, MendNetwork, OneWay, Partition, Ring, StoreGoneBack, StoreLost, StoreReplaced, Weather,
+            Bridge, Clog, Flush, HealNetwork, OneWay, Partition, Ring, StoreGoneBack, StoreLost, StoreReplaced, Weather,
         };
         !matches!(
             self,
@@ -88,7 +88,7 @@ impl Fault {
                 | Ring
                 | Clog
                 | Flush
-                | MendNetwork
+                | HealNetwork
                 | StoreGoneBack
                 | StoreLost
                 | StoreReplaced
@@ -184,7 +184,7 @@ impl<'a> Nemesis<'a> {
                 self.clogged.clear();
                 self.world.set(Set::Clogged(BTreeSet::new())).await;
             }
-            Fault::MendNetwork => self.mend_network().await,
+            Fault::HealNetwork => self.heal_network().await,
             Fault::SlowDisk => {
                 let delay_max = Duration::from_millis(1) + self.ms(400);
                 self.world.disks[&node].set_health(DiskHealth { delay_max, ..DiskHealth::GOOD });
@@ -315,7 +315,7 @@ impl<'a> Nemesis<'a> {
         self.world.set(Set::Clogged(self.clogged.clone())).await;
     }
 
-    pub async fn mend_network(&mut self) {
+    pub async fn heal_network(&mut self) {
         (self.cut, self.clogged) = (BTreeSet::new(), BTreeSet::new());
         self.world.set(Set::Cut(BTreeSet::new())).await;
         self.world.set(Set::Clogged(BTreeSet::new())).await;
@@ -362,7 +362,7 @@ impl<'a> Nemesis<'a> {
         {
             let mut record = self.world.record.borrow_mut();
             let witnessed = record.witnessed.remove(&of);
-            record.hold(must::r13_a_store_that_went_back_is_noticed(of, witnessed, noticed));
+            record.report(properties::r13_a_store_that_went_back_is_noticed(of, witnessed, noticed));
             record.counts.add(match noticed {
                 true => "stores gone back, noticed",
                 false => "stores gone back, nobody there who knew",
@@ -396,7 +396,7 @@ impl<'a> Nemesis<'a> {
         for node in lost {
             let wish = {
                 let record = self.world.record.borrow();
-                let store = |node: &NodeId| Some((*node, must::incarnation(&record, *node)?));
+                let store = |node: &NodeId| Some((*node, properties::incarnation(&record, *node)?));
                 let others = record.genesis.nodes().iter().filter(|other| !record.emptied.contains(*other));
                 let Some((_, incarnation)) = store(&node).filter(|_| record.is_out(node)) else { continue };
                 Wish::Store { node, incarnation, known: others.filter_map(store).collect() }
@@ -431,7 +431,7 @@ impl<'a> Nemesis<'a> {
             let pause = self.ms(300);
             self.wait(pause).await;
         }
-        let known = |world: &World, node| must::incarnation(&world.record.borrow(), node);
+        let known = |world: &World, node| properties::incarnation(&world.record.borrow(), node);
         let Some(incarnation) = known(self.world, node) else { return };
         let others: Vec<_> = self.world.nodes().into_iter().filter(|other| belongs(self.world, *other)).collect();
         let sound = |node: &NodeId| !self.world.record.borrow().emptied.contains(node);
@@ -590,7 +590,7 @@ impl<'a> Nemesis<'a> {
     /// These nodes must neither vote nor approve, because two of them could begin a second history. Only then the other
     /// nodes return.
     pub async fn disaster(&mut self) {
-        self.mend_network().await;
+        self.heal_network().await;
         let majority = self.world.genesis.majority();
         let mut nodes = self.shuffled();
         // Nodes whose store is already lost are part of that majority, so that the other nodes still know the history.
@@ -622,7 +622,7 @@ impl<'a> Nemesis<'a> {
 
     /// Ends all faults, and starts every node that has a store.
     pub async fn heal(&mut self) {
-        self.mend_network().await;
+        self.heal_network().await;
         self.world.set(Set::NoRounds(BTreeMap::new())).await;
         self.world.note("everything is mended".to_owned());
         let nodes = self.world.nodes();

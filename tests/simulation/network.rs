@@ -382,7 +382,7 @@ impl Handler<Outgoing> for SimNetwork {
         }
         if self.old.contains(&way.1) && !is_plain(&outgoing.message) {
             let what = format!("{} says to {}, whose program is older: {}", way.0, way.1, outgoing.message.name());
-            self.record.borrow_mut().hold(Err(what));
+            self.record.borrow_mut().report(Err(what));
         }
         if !self.passes(&outgoing) {
             return;

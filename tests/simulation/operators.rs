@@ -20,7 +20,7 @@ use crate::customers::{Customers, heirs};
 use crate::faults::{Fault, Nemesis};
 use crate::network::Weather;
 use crate::plan::Plan;
-use crate::properties as must;
+use crate::properties;
 use crate::receipts::Tried;
 use crate::world::{Setup, World, simulate};
 
@@ -61,7 +61,7 @@ impl Bank<'_> {
     }
 
     fn store_of(&self, node: NodeId) -> Option<Incarnation> {
-        must::incarnation(&self.nemesis.world.record.borrow(), node)
+        properties::incarnation(&self.nemesis.world.record.borrow(), node)
     }
 
     /// Returns true if all nodes of the bank run and have their stores. Only then another node may fail, because the
@@ -93,7 +93,7 @@ impl Bank<'_> {
             7 => {
                 self.nemesis.cut(Fault::Partition).await;
                 self.pass(1_000).await;
-                self.nemesis.mend_network().await;
+                self.nemesis.heal_network().await;
             }
             _ => {
                 for node in nodes {

@@ -18,7 +18,7 @@ use paxos_banking::types::{Ballot, CollectionNumber, Epoch, Hash, Height, NodeId
 use tokio::time::Instant;
 
 use crate::answers::Answers;
-use crate::properties as must;
+use crate::properties;
 use crate::shown::Witnesses;
 use crate::summary::Counts;
 use crate::voters::Changes;
@@ -210,7 +210,7 @@ impl Record {
 
     /// Returns true if a node is out of the bank, because its store was lost and no new one has replaced it.
     pub fn is_out(&self, node: NodeId) -> bool {
-        self.exempt.destroyed.contains(&node) && !must::is_named_by_the_chain(self, node)
+        self.exempt.destroyed.contains(&node) && !properties::is_named_by_the_chain(self, node)
     }
 
     /// Records that a second process of a node starts.
@@ -239,8 +239,8 @@ impl Record {
     }
 
     /// Records the result of a check. Only the first violation is kept.
-    pub fn hold(&mut self, property: Result<(), String>) {
-        if let Err(what) = property
+    pub fn report(&mut self, result: Result<(), String>) {
+        if let Err(what) = result
             && self.violation.is_none()
         {
             self.violation = Some((what, self.line_count));
@@ -250,10 +250,10 @@ impl Record {
     /// Records and checks a message that was sent by a process with a connection to the receiver.
     pub fn sent(&mut self, outgoing: &Outgoing) {
         self.counts.message(&outgoing.message);
-        let held = must::messages(self, outgoing);
-        self.hold(held);
-        let held = self.witnesses.sent(outgoing);
-        self.hold(held);
+        let result = properties::messages(self, outgoing);
+        self.report(result);
+        let result = self.witnesses.sent(outgoing);
+        self.report(result);
         if matches!(outgoing.message, Message::BlocksRequest(_)) && self.gone_back.contains(&outgoing.from) {
             self.fetching.insert((outgoing.from, outgoing.to));
         }
@@ -298,7 +298,7 @@ impl Record {
         let Hello { known, .. } = &**hello;
         let more = known.height > head.height || known.seq > head.log_last || known.promised > head.promise;
         // The receiver ignores a peer that has lost its own store since, so that peer does not count.
-        let heard = must::known_incarnation(self, to, hello.node).is_none_or(|known| known == hello.incarnation);
+        let heard = properties::known_incarnation(self, to, hello.node).is_none_or(|known| known == hello.incarnation);
         if self.gone_back.contains(&to) && known.incarnation.is_some() && heard && more {
             self.witnessed.insert(to);
         }
@@ -316,10 +316,10 @@ impl Record {
                 self.witnesses.hears_of_stores(node, replacement);
             }
         }
-        let held = must::writes(self, node, &head);
-        self.hold(held);
+        let result = properties::writes(self, node, &head);
+        self.report(result);
         // There is no horizon if the store was lost and this is a new one.
-        match must::durable_horizon(self, node, None) {
+        match properties::durable_horizon(self, node, None) {
             Some(shared) => self.shared_horizons.insert(node, shared),
             None => self.shared_horizons.remove(&node),
         };
@@ -334,13 +334,13 @@ impl Record {
         }
         let blocks = read_blocks(&mut self.disks[&node].open(), known.next(), height, usize::MAX);
         for block in blocks.into_iter().flatten() {
-            let held = must::a_block_is_applied_once_a_majority_has_chosen_it(self, node, &block);
-            let held = held.and_then(|()| must::r1_r6_one_block_per_height(&mut self.chain, node, &block));
+            let result = properties::a_block_is_applied_once_a_majority_has_chosen_it(self, node, &block);
+            let result = result.and_then(|()| properties::r1_r6_one_block_per_height(&mut self.chain, node, &block));
             self.changes.note(&block);
             // Some votes are kept, because nodes that are behind may still be asked for them.
             let kept = Height(block.height().0.saturating_sub(VOTES_KEPT));
             self.votes = self.votes.split_off(&(kept, Hash::ZERO));
-            self.hold(held.and_then(|()| must::r12_money_is_conserved(self)));
+            self.report(result.and_then(|()| properties::r12_money_is_conserved(self)));
         }
     }
 
@@ -374,21 +374,21 @@ impl Record {
         match what {
             Happened::Ready => {
                 seen.ready = true;
-                if must::is_named_by_the_chain(self, node) {
+                if properties::is_named_by_the_chain(self, node) {
                     self.emptied.remove(&node);
                 }
             }
             Happened::Voters(voters) => seen.voters = voters,
             Happened::Started { height, tip, .. } => {
                 seen.height = height;
-                let held = must::r13_a_start_finds_the_chain(&self.chain, node, height, tip);
-                self.hold(held);
+                let result = properties::r13_a_start_finds_the_chain(&self.chain, node, height, tip);
+                self.report(result);
             }
             Happened::Applied(block) => {
                 let before = std::mem::replace(&mut seen.height, block.height());
                 self.mix(|hasher| (node, Block::hash(&block)).hash(hasher));
-                let held = must::blocks(self, node, before, &block);
-                self.hold(held);
+                let result = properties::blocks(self, node, before, &block);
+                self.report(result);
             }
             Happened::Halted(reason) => self.halted(node, process, &reason),
             Happened::Admitted | Happened::Link(_) | Happened::Heard(_) => {}
@@ -399,12 +399,12 @@ impl Record {
         self.note(format!("{node} ({process}) stopped: {reason}"));
         let seen = self.processes.entry(process).or_default();
         seen.halted = true;
-        let held = must::r13_only_who_must_stops(node, &seen.excuses, reason);
+        let result = properties::r13_only_who_must_stops(node, &seen.excuses, reason);
         self.counts.add("stops for good, each as it must");
         if matches!(reason, HaltReason::LostDisk { .. }) {
             self.exempt.destroyed.insert(node);
         }
-        self.hold(held);
+        self.report(result);
     }
 
     /// Records a client's request. Returns the number that identifies its answer.
@@ -424,26 +424,26 @@ impl Record {
     pub fn answered(&mut self, number: u64, answer: Answer) {
         let request = self.answers.request(number);
         if self.answers.unanswered.remove(&number).is_none() && !self.answers.asked_aside.remove(&number) {
-            self.hold(Err(format!("{request:?} is answered twice: {answer:?}")));
+            self.report(Err(format!("{request:?} is answered twice: {answer:?}")));
         }
         self.mix(|hasher| (number, &answer).hash(hasher));
         self.add(Line::Answered(request, answer.clone()));
-        let held = must::answers(self, number, &answer);
-        self.hold(held);
+        let result = properties::answers(self, number, &answer);
+        self.report(result);
     }
 
     /// Records and checks an outcome that a node has returned for a query.
     pub fn traced(&mut self, request: Request, answer: &Answer) {
         self.mix(|hasher| answer.hash(hasher));
         self.add(Line::Answered(request, answer.clone()));
-        let held = must::traces(self, &request, answer);
-        self.hold(held);
+        let result = properties::traces(self, &request, answer);
+        self.report(result);
     }
 
     /// Checks a node's view of the bank.
     pub fn viewed(&mut self, node: NodeId, view: &BankView) {
-        let held = must::views(self, node, view);
-        self.hold(held);
+        let result = properties::views(self, node, view);
+        self.report(result);
     }
 
     /// Adds a line to the report of a violation.

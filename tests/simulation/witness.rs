@@ -11,13 +11,13 @@ use paxos_banking::store::record::{self, Kind, RefusedBatch};
 use paxos_banking::store::{Store, Stream};
 use paxos_banking::types::{AccountId, NodeId, TransferId};
 
-use crate::properties as must;
+use crate::properties;
 use crate::record::Record;
 
-type Held = Result<(), String>;
+type CheckResult = Result<(), String>;
 
 /// Checks a finished run. `logs` has the entries of each node that are not in the chain yet.
-pub fn check(record: &Record, logs: BTreeMap<NodeId, Vec<Entry>>) -> Held {
+pub fn check(record: &Record, logs: BTreeMap<NodeId, Vec<Entry>>) -> CheckResult {
     // `not_heard` is empty, although halted nodes have no log here: they have no entries that the other nodes lack.
     let evidence = Evidence { chain: &record.chain, logs, not_heard: BTreeSet::new() };
     let witness = Witness::new(&record.answers.history, evidence, &record.exempt);
@@ -35,7 +35,7 @@ pub fn check(record: &Record, logs: BTreeMap<NodeId, Vec<Entry>>) -> Held {
 ///
 /// A home that ever ran two processes at once is exempt, because the older process does not know what the newer one has
 /// approved.
-fn r10_what_is_pending_is_not_approved_yet(record: &Record, witness: &Witness<'_>) -> Held {
+fn r10_what_is_pending_is_not_approved_yet(record: &Record, witness: &Witness<'_>) -> CheckResult {
     for (identity, last) in &record.answers.pending {
         let home = identity.0.home();
         let exempt = record.was_doubled(home, 0, u64::MAX) || record.exempt.destroyed.contains(&home);
@@ -49,7 +49,7 @@ fn r10_what_is_pending_is_not_approved_yet(record: &Record, witness: &Witness<'_
 
 /// R10: the store of a home contains each refusal that depends on the state of the bank, until the home has forgotten
 /// its id. The horizon is the largest forgotten id.
-fn r10_refusals_are_remembered(record: &Record) -> Held {
+fn r10_refusals_are_remembered(record: &Record) -> CheckResult {
     let mut stored: BTreeSet<(AccountId, TransferId)> = BTreeSet::new();
     for (node, disk) in record.disks.iter().filter(|(node, _)| !record.damaged.contains(*node)) {
         let records = disk.open().read(Stream::Refused, 0, u64::MAX, usize::MAX);
@@ -67,7 +67,7 @@ fn r10_refusals_are_remembered(record: &Record) -> Held {
         if !refused || exempt || stored.contains(identity) {
             continue;
         }
-        let horizon = |owner| must::durable_horizon(record, home, owner);
+        let horizon = |owner| properties::durable_horizon(record, home, owner);
         if horizon(Some(account)).max(horizon(None)) < Some(id) {
             return Err(format!("R10: {identity:?}, {story:?}, is neither in its home's store nor forgotten"));
         }

@@ -411,7 +411,7 @@ impl World {
     }
 
     pub fn fail(&self, what: &str) -> ! {
-        self.record.borrow_mut().hold(Err(what.to_owned()));
+        self.record.borrow_mut().report(Err(what.to_owned()));
         self.judge();
         unreachable!("a violation was noted")
     }

@@ -7,7 +7,7 @@ use paxos_banking::store::record::{self, Kind};
 use paxos_banking::store::{Disk, StoreError, Stream, audit, field};
 
 use super::{SimDisk, decode_head};
-use crate::properties as must;
+use crate::properties;
 
 /// Damage that can be undone.
 pub enum Damage {
@@ -88,8 +88,8 @@ impl SimDisk {
                 } else {
                     record.counts.add("flipped bytes named by a start");
                 }
-                let held = must::r13_damage_is_named(self.0.node, &key, said.as_deref());
-                record.hold(held);
+                let result = properties::r13_damage_is_named(self.0.node, &key, said.as_deref());
+                record.report(result);
                 image.put(&key, Some(good));
                 self.0.disk.restore(image);
             }

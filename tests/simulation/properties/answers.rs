@@ -3,7 +3,7 @@
 use super::*;
 
 /// Checks an answer against all rules.
-pub fn answers(record: &mut Record, number: u64, answer: &Answer) -> Held {
+pub fn answers(record: &mut Record, number: u64, answer: &Answer) -> CheckResult {
     let request = record.answers.request(number);
     record.counts.answer(answer);
     let reached = record.reached.get(&record.chain.tip().home_of(request.from)).cloned().unwrap_or_default();
@@ -41,12 +41,14 @@ pub fn answers(record: &mut Record, number: u64, answer: &Answer) -> Held {
 }
 
 /// R10: a home always reports the same outcome of a request, in answers and in lookups.
-pub fn traces(record: &mut Record, request: &Request, answer: &Answer) -> Held {
+pub fn traces(record: &mut Record, request: &Request, answer: &Answer) -> CheckResult {
     let Some(outcome) = Answers::outcome(answer) else { return Ok(()) };
     if let Answer::Approved(approval) = answer {
         let reached = record.reached.get(&record.chain.tip().home_of(request.from)).cloned().unwrap_or_default();
-        hold(approval.seq <= reached.seq, || format!("R7: {request:?} is {approval:?}; durable is {reached:?}"))?;
-        hold(approval.height <= Some(chosen_height(record)), || format!("R3: {approval:?}; nothing is chosen there"))?;
+        ensure(approval.seq <= reached.seq, || format!("R7: {request:?} is {approval:?}; durable is {reached:?}"))?;
+        ensure(approval.height <= Some(chosen_height(record)), || {
+            format!("R3: {approval:?}; nothing is chosen there")
+        })?;
         r10_an_approval_is_what_the_chain_holds(record, request, approval)?;
     }
     let home = request.from.home();
@@ -65,15 +67,19 @@ pub fn traces(record: &mut Record, request: &Request, answer: &Answer) -> Held {
 }
 
 /// R11: a baby decides nothing.
-fn r11_babies_decide_nothing(reached: &Reached, request: &Request, answer: &Answer) -> Held {
+fn r11_babies_decide_nothing(reached: &Reached, request: &Request, answer: &Answer) -> CheckResult {
     let decides = Answers::outcome(answer).is_some() || matches!(answer, Answer::Conflict | Answer::Expired);
-    hold(reached.admitted || !decides, || format!("R11: a baby says {answer:?} to {request:?}"))
+    ensure(reached.admitted || !decides, || format!("R11: a baby says {answer:?} to {request:?}"))
 }
 
 /// R10: an approved request is never reported as undecided later, nor as expired while its entry is in the local log.
 ///
 /// An older process is exempt, because it does not know what the newer one has approved.
-fn r10_what_is_approved_is_told_as_that(record: &Record, (number, returned): (u64, u64), answer: &Answer) -> Held {
+fn r10_what_is_approved_is_told_as_that(
+    record: &Record,
+    (number, returned): (u64, u64),
+    answer: &Answer,
+) -> CheckResult {
     let request = record.answers.request(number);
     let home = request.from.home();
     let called = record.answers.called(number);
@@ -85,13 +91,13 @@ fn r10_what_is_approved_is_told_as_that(record: &Record, (number, returned): (u6
         Answer::Expired => record.chain.entry(entry.0, entry.1).is_none(),
         _ => false,
     };
-    hold(exempt || !undecided, || format!("R10: {request:?} was approved as {entry:?}, and is {answer:?} now"))
+    ensure(exempt || !undecided, || format!("R10: {request:?} was approved as {entry:?}, and is {answer:?} now"))
 }
 
 /// R10: a settled request is always reported as settled later, with the same height.
 ///
 /// The exception is a home that crashed before the block was on its disk, and has not received it again.
-fn r10_what_is_settled_is_told_as_that(record: &mut Record, number: u64, approval: &Approval) -> Held {
+fn r10_what_is_settled_is_told_as_that(record: &mut Record, number: u64, approval: &Approval) -> CheckResult {
     let (request, called) = (record.answers.request(number), record.answers.called(number));
     let now = record.answers.tick();
     let exempt = record.was_doubled(request.from.home(), called, now);
@@ -102,44 +108,44 @@ fn r10_what_is_settled_is_told_as_that(record: &mut Record, number: u64, approva
     }
     let settled = record.answers.settled.get(&identity(&request));
     let held = record.heads.get(&request.from.home()).map(|head| head.height);
-    hold(exempt || settled.is_none_or(|(heard, height)| *heard > called || held < Some(*height)), || {
+    ensure(exempt || settled.is_none_or(|(heard, height)| *heard > called || held < Some(*height)), || {
         format!("R10: {request:?} was told as settled; now it is {approval:?}")
     })
 }
 
 /// R10: an approval names an entry of the chain, and the height of its block if it names one.
-fn r10_an_approval_is_what_the_chain_holds(record: &Record, request: &Request, approval: &Approval) -> Held {
+fn r10_an_approval_is_what_the_chain_holds(record: &Record, request: &Request, approval: &Approval) -> CheckResult {
     let Approval { origin, seq, height } = *approval;
     match record.chain.entry(origin, seq) {
         Some((at, entry)) => {
             let (from, to, amount) = entry.operation.parts();
             let same = (entry.operation.id, from, to, amount) == (request.id, request.from, request.to, request.amount);
-            hold(
+            ensure(
                 (same || record.exempt.destroyed.contains(&origin)) && height.is_none_or(|height| height == at),
                 || format!("R10: {request:?} is {approval:?}; the chain holds {entry:?} there, at height {at}"),
             )
         }
-        None => hold(height.is_none_or(|height| height > record.chain.height()), || {
+        None => ensure(height.is_none_or(|height| height > record.chain.height()), || {
             format!("R10: {request:?} is {approval:?}; the chain holds no such entry")
         }),
     }
 }
 
 /// R10: a conflict needs an earlier request with the same identity and other content.
-fn r10_a_conflict_has_another_content(answers: &Answers, request: &Request) -> Held {
+fn r10_a_conflict_has_another_content(answers: &Answers, request: &Request) -> CheckResult {
     let story = answers.history.stories.get(&identity(request));
-    hold(story.is_some_and(|story| story.has_other_content(content(request))), || {
+    ensure(story.is_some_and(|story| story.has_other_content(content(request))), || {
         format!("R10: {request:?} is a conflict, but nobody used its id for anything else")
     })
 }
 
 /// R10: a horizon is durable before a request is answered with `Expired`.
-fn r10_a_horizon_is_durable(record: &Record, request: &Request) -> Held {
+fn r10_a_horizon_is_durable(record: &Record, request: &Request) -> CheckResult {
     let home = request.from.home();
     let horizon = |owner| durable_horizon(record, home, owner);
     let durable = horizon(Some(request.from)).max(horizon(None));
     let exempt = record.exempt.destroyed.contains(&home) || record.damaged.contains(&home);
-    hold(exempt || durable >= Some(request.id), || {
+    ensure(exempt || durable >= Some(request.id), || {
         format!("R10: {request:?} has expired; the durable horizon is {durable:?}")
     })
 }
@@ -147,7 +153,7 @@ fn r10_a_horizon_is_durable(record: &Record, request: &Request) -> Held {
 /// R10: an id can only expire if its account received a request with a newer id.
 ///
 /// All accounts that do not exist share one horizon, and an account inherits it when it is opened.
-fn r10_only_old_ids_expire(record: &Record, request: &Request) -> Held {
+fn r10_only_old_ids_expire(record: &Record, request: &Request) -> CheckResult {
     let home = request.from.home();
     let born = record.genesis.opening().contains_key(&request.from);
     let newer = |(account, largest): (&AccountId, &TransferId)| {
@@ -157,17 +163,17 @@ fn r10_only_old_ids_expire(record: &Record, request: &Request) -> Held {
     let again = record.answers.history.stories.get(&identity(request)).is_some_and(|story| story.asked.len() > 1);
     // R16: after the loss of a store, ids that it may have refused expire for all accounts.
     let is_lost = record.chain.tip().members().horizon_of(home) >= Some(request.id);
-    hold(again || is_lost || record.answers.largest_asked.iter().any(newer), || {
+    ensure(again || is_lost || record.answers.largest_asked.iter().any(newer), || {
         format!("R10: {request:?} has expired, though nothing newer was ever asked of its account")
     })
 }
 
 /// R10: an id at or below the horizon is never executed or remembered again.
-fn r10_what_expired_stays_expired(record: &Record, request: &Request, now: u64) -> Held {
+fn r10_what_expired_stays_expired(record: &Record, request: &Request, now: u64) -> CheckResult {
     let home = request.from.home();
     let story = record.answers.history.stories.get(&identity(request));
     let expired = story.is_some_and(|story| story.expired.is_some());
     // An older process may still report an outcome that the newer one has forgotten.
     let exempt = record.was_doubled(home, now, now) || record.exempt.destroyed.contains(&home);
-    hold(!expired || exempt, || format!("R10: {request:?} had expired, and is decided now"))
+    ensure(!expired || exempt, || format!("R10: {request:?} had expired, and is decided now"))
 }

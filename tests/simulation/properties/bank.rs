@@ -3,23 +3,27 @@
 use super::*;
 
 /// Checks a block that a node has applied against all rules.
-pub fn blocks(record: &mut Record, node: NodeId, before: Height, block: &Arc<Block>) -> Held {
+pub fn blocks(record: &mut Record, node: NodeId, before: Height, block: &Arc<Block>) -> CheckResult {
     r5_in_order_of_heights(node, before, block)?;
     let reached = record.reached.get(&node).map(|reached| reached.height);
-    hold(reached >= Some(block.height()), || format!("R3: {node} tells of {block:?} before it is durable"))?;
+    ensure(reached >= Some(block.height()), || format!("R3: {node} tells of {block:?} before it is durable"))?;
     r1_r6_one_block_per_height(&mut record.chain, node, block)?;
     r12_money_is_conserved(record)
 }
 
 /// R5: each node applies every height once, in order.
-fn r5_in_order_of_heights(node: NodeId, before: Height, block: &Block) -> Held {
-    hold(block.height() == before.next(), || format!("R5: {node} applied {} after {before}", block.height()))
+fn r5_in_order_of_heights(node: NodeId, before: Height, block: &Block) -> CheckResult {
+    ensure(block.height() == before.next(), || format!("R5: {node} applied {} after {before}", block.height()))
 }
 
 /// R3, R6: a block is applied only after a majority has voted for it, durably and under one ballot.
-pub fn a_block_is_applied_once_a_majority_has_chosen_it(record: &Record, node: NodeId, block: &Arc<Block>) -> Held {
+pub fn a_block_is_applied_once_a_majority_has_chosen_it(
+    record: &Record,
+    node: NodeId,
+    block: &Arc<Block>,
+) -> CheckResult {
     let (height, hash) = (block.height(), block.hash());
-    hold(has_majority(record, height, hash), || {
+    ensure(has_majority(record, height, hash), || {
         let votes = record.votes.get(&(height, hash));
         format!("R3, R6: {node} has applied {block:?}, which has no majority under one ballot: {votes:?}")
     })
@@ -43,9 +47,9 @@ pub fn chosen_height(record: &Record) -> Height {
 }
 
 /// R1, R5, R6: no two nodes apply different blocks at one height, and each block extends the chain.
-pub fn r1_r6_one_block_per_height(chain: &mut Chain, node: NodeId, block: &Arc<Block>) -> Held {
+pub fn r1_r6_one_block_per_height(chain: &mut Chain, node: NodeId, block: &Arc<Block>) -> CheckResult {
     match chain.block(block.height()) {
-        Some(known) => hold(known.hash() == block.hash(), || {
+        Some(known) => ensure(known.hash() == block.hash(), || {
             format!("R1, R6: {node} applied {block:?} where another node has {known:?}")
         }),
         None => chain.append(block).map_err(|fault| format!("R5: {node} applied {block:?}: {fault}")),
@@ -53,17 +57,17 @@ pub fn r1_r6_one_block_per_height(chain: &mut Chain, node: NodeId, block: &Arc<B
 }
 
 /// R12: the sum of the settled balances never changes. Their type ensures that none is negative.
-pub fn r12_money_is_conserved(record: &Record) -> Held {
-    hold(record.chain.is_conserved(), || format!("R12: the balances are {:?}", record.chain.tip().balances()))
+pub fn r12_money_is_conserved(record: &Record) -> CheckResult {
+    ensure(record.chain.is_conserved(), || format!("R12: the balances are {:?}", record.chain.tip().balances()))
 }
 
 // ---- Views
 
 /// Checks a node's view of the bank against all rules.
-pub fn views(record: &Record, node: NodeId, view: &BankView) -> Held {
+pub fn views(record: &Record, node: NodeId, view: &BankView) -> CheckResult {
     let reached = record.reached.get(&node).cloned().unwrap_or_default();
     let last = Seq(view.log.last().map_or(0, |entry| entry.seq.0));
-    hold(view.height <= reached.height && last <= reached.seq, || {
+    ensure(view.height <= reached.height && last <= reached.seq, || {
         format!("R3: {node} shows height {}, seq {last}; its disk holds {reached:?}", view.height)
     })?;
     bounds_are_kept(record, node, view)?;
@@ -74,26 +78,26 @@ pub fn views(record: &Record, node: NodeId, view: &BankView) -> Held {
 }
 
 /// R5: nodes at the same height have the same block and the same state.
-fn r5_equal_heights_have_equal_states(node: NodeId, view: &BankView, bank: Settled<'_>) -> Held {
+fn r5_equal_heights_have_equal_states(node: NodeId, view: &BankView, bank: Settled<'_>) -> CheckResult {
     let equal = (view.tip, view.state) == bank.hashes() && view.settled == bank.balances();
-    hold(equal, || format!("R5: {node} at height {} differs from the others there", view.height))
+    ensure(equal, || format!("R5: {node} at height {} differs from the others there", view.height))
 }
 
 /// R7: a log begins directly after the watermark and has no gap.
-fn r7_a_log_is_contiguous(node: NodeId, view: &BankView, bank: Settled<'_>) -> Held {
+fn r7_a_log_is_contiguous(node: NodeId, view: &BankView, bank: Settled<'_>) -> CheckResult {
     let first = bank.watermark(node).next();
     let in_order = view.log.iter().zip(first.0..).all(|(entry, seq)| entry.seq == Seq(seq) && entry.origin == node);
-    hold(in_order, || format!("R7: the log of {node} does not go on at {first}: {:?}", view.log))
+    ensure(in_order, || format!("R7: the log of {node} does not go on at {first}: {:?}", view.log))
 }
 
 /// R12: an account can spend its settled balance, minus its unsettled debits, plus unsettled credits from the same
 /// home.
 ///
 /// The result is never negative, and contains no unsettled money from other homes.
-fn r12_no_overdraft_at_home(node: NodeId, view: &BankView, bank: Settled<'_>) -> Held {
+fn r12_no_overdraft_at_home(node: NodeId, view: &BankView, bank: Settled<'_>) -> CheckResult {
     for (account, shown) in &view.spendable {
         let computed = bank.spendable(*account, view.log.iter().copied());
-        hold(computed == Some(*shown), || {
+        ensure(computed == Some(*shown), || {
             format!("R12: {account} can spend {shown} at {node}, of {computed:?} by chain and log at {}", view.height)
         })?;
     }
@@ -101,12 +105,12 @@ fn r12_no_overdraft_at_home(node: NodeId, view: &BankView, bank: Settled<'_>) ->
 }
 
 /// Checks that the log, the pending requests and the remembered ids of a node are within their limits.
-fn bounds_are_kept(record: &Record, node: NodeId, view: &BankView) -> Held {
+fn bounds_are_kept(record: &Record, node: NodeId, view: &BankView) -> CheckResult {
     let limits = &record.limits;
     let ids_max = limits.ids_remembered_max.max(16) + limits.log_entries_max;
     let waiting_max = limits.waiting_max + limits.settling_max;
     let within = view.log.len() <= limits.log_entries_max && view.waiting <= waiting_max && view.remembered <= ids_max;
-    hold(within, || {
+    ensure(within, || {
         let (log, waiting, remembered) = (view.log.len(), view.waiting, view.remembered);
         format!("bounds: {node} has a log of {log}, {waiting} waiting, {remembered} ids remembered; {limits:?}")
     })
@@ -114,11 +118,11 @@ fn bounds_are_kept(record: &Record, node: NodeId, view: &BankView) -> Held {
 
 /// Checks that the log and the refusals in a node's store are limited like those in its memory. Refusals that are still
 /// needed must not prevent the removal of others.
-pub fn stores_are_bounded(record: &Record, node: NodeId) -> Held {
+pub fn stores_are_bounded(record: &Record, node: NodeId) -> CheckResult {
     let image = record.disks[&node].durable();
     let count = |stream| image.streams.get(&stream).map_or(0, |records| records.len());
     let (log, refused) = (count(Stream::Log), count(Stream::Refused));
     let limits = &record.limits;
     let within = log <= limits.log_entries_max && refused <= 64.max(2 * limits.ids_remembered_max) + 1;
-    hold(within, || format!("bounds: the store of {node} holds {log} records of its log, {refused} of refusals"))
+    ensure(within, || format!("bounds: the store of {node} holds {log} records of its log, {refused} of refusals"))
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 /// Checks an outgoing message against all rules.
-pub fn messages(record: &mut Record, outgoing: &Outgoing) -> Held {
+pub fn messages(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     let reached = record.reached.get(&outgoing.from).cloned().unwrap_or_default();
     r3_durable_before_said(&reached, outgoing)?;
     r3_a_vote_is_durable_before_it_is_said(record, outgoing)?;
@@ -23,7 +23,7 @@ pub fn messages(record: &mut Record, outgoing: &Outgoing) -> Held {
 ///
 /// The exception is a node that is asked about the height above its own: it may know that height from a block that is
 /// not durable yet.
-fn r3_durable_before_said(reached: &Reached, Outgoing { from, message, .. }: &Outgoing) -> Held {
+fn r3_durable_before_said(reached: &Reached, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let ballot = |ballot: Ballot| reached.promise >= Some(ballot);
     let durable = match message {
         Message::Hello(hello) => hello.height <= reached.height && (reached.admitted || !hello.votes),
@@ -45,22 +45,22 @@ fn r3_durable_before_said(reached: &Reached, Outgoing { from, message, .. }: &Ou
         }
         _ => true,
     };
-    hold(durable, || format!("R3, R7: {from} says {message:?}; its disk never held more than {reached:?}"))
+    ensure(durable, || format!("R3, R7: {from} says {message:?}; its disk never held more than {reached:?}"))
 }
 
 /// R3: the block of a COMMIT is durable at a majority. It need not be durable at the sender.
-fn r3_a_commit_tells_what_is_chosen(record: &mut Record, Outgoing { from, message, .. }: &Outgoing) -> Held {
+fn r3_a_commit_tells_what_is_chosen(record: &mut Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let Message::Commit(commit) = message else { return Ok(()) };
     if record.reached.get(from).is_none_or(|reached| reached.height < commit.height) {
         record.counts.add("COMMITs before the block is durable at their sender");
     }
-    hold(is_chosen(record, commit.height, commit.hash), || {
+    ensure(is_chosen(record, commit.height, commit.hash), || {
         format!("R3: {from} says {message:?}; nothing of the kind is")
     })
 }
 
 /// R3: a reported vote is durable, unless a later vote or the block itself has replaced it in the store.
-fn r3_a_vote_is_durable_before_it_is_said(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> Held {
+fn r3_a_vote_is_durable_before_it_is_said(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let (ballot, height) = match message {
         Message::Accepted(accepted) => (accepted.ballot, accepted.height),
         Message::Promise(promise) => match &promise.accepted {
@@ -71,17 +71,17 @@ fn r3_a_vote_is_durable_before_it_is_said(record: &Record, Outgoing { from, mess
     };
     let Some(head) = record.heads.get(from) else { return Err(format!("R3: {from} votes, and its store is empty")) };
     let held = head.accepted.is_some_and(|held| held.height > height || (held.height, held.ballot) >= (height, ballot));
-    hold(head.height >= height || held, || format!("R3: {from} says {message:?}; its disk holds {head:?}"))
+    ensure(head.height >= height || held, || format!("R3: {from} says {message:?}; its disk holds {head:?}"))
 }
 
 /// R4: a PROMISE reports the last vote of its sender at that height under a lower ballot, even if a later vote has
 /// replaced it.
 ///
 /// Votes under the same or a higher ballot may be newer than the PROMISE, so they do not count.
-fn r4_a_promise_tells_the_vote(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> Held {
+fn r4_a_promise_tells_the_vote(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let Message::Promise(promise) = message else { return Ok(()) };
     if promise.collection == CollectionNumber::UNASKED {
-        return hold(promise.accepted.is_none(), || format!("R4: {from} offers its log, and says {message:?}"));
+        return ensure(promise.accepted.is_none(), || format!("R4: {from} offers its log, and says {message:?}"));
     }
     let at_height = record.votes.range((promise.height, Hash::ZERO)..(promise.height.next(), Hash::ZERO));
     let lower = at_height.flat_map(|((_, hash), ballots)| {
@@ -92,7 +92,7 @@ fn r4_a_promise_tells_the_vote(record: &Record, Outgoing { from, message, .. }: 
     // Up to the height at which a store was replaced, the votes are those of the store before it.
     let replaced_at = record.chain.tip().members().nodes().get(from).map(|member| member.since);
     let exempt = record.gone_back.contains(from) || Some(promise.height) <= replaced_at;
-    hold(exempt || told >= due, || format!("R4: {from} says {message:?}; it has voted for {due:?}"))
+    ensure(exempt || told >= due, || format!("R4: {from} says {message:?}; it has voted for {due:?}"))
 }
 
 /// R1: a node votes at most for its own height + 1. A vote for its own height was written together with the block.
@@ -102,7 +102,7 @@ fn r1_no_vote_above_the_next_height(
     record: &mut Record,
     reached: &Reached,
     Outgoing { from, message, .. }: &Outgoing,
-) -> Held {
+) -> CheckResult {
     let height = match message {
         Message::Promise(promise) => {
             if promise.height > reached.height.next() && promise.height <= chosen_height(record).next() {
@@ -114,20 +114,20 @@ fn r1_no_vote_above_the_next_height(
         Message::Accepted(accepted) => accepted.height,
         _ => return Ok(()),
     };
-    hold(height <= reached.height.next(), || format!("R1: {from} at height {} says {message:?}", reached.height))
+    ensure(height <= reached.height.next(), || format!("R1: {from} at height {} says {message:?}", reached.height))
 }
 
 /// R11: a node neither promises nor votes until its store contains the mark of its admission.
-fn r11_babies_do_not_vote(reached: &Reached, Outgoing { from, message, .. }: &Outgoing) -> Held {
+fn r11_babies_do_not_vote(reached: &Reached, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let votes = matches!(message, Message::Promise(_) | Message::Accepted(_));
-    hold(reached.admitted || !votes, || format!("R11: {from} is a baby and says {message:?}"))
+    ensure(reached.admitted || !votes, || format!("R11: {from} is a baby and says {message:?}"))
 }
 
 /// R3: the ballot that a process reports to a peer as promised never falls, and is never below one that an earlier
 /// process of the node reported to any peer.
 ///
 /// Messages of one process to different peers may overtake each other, so they are not compared.
-fn r3_promises_never_fall(record: &mut Record, Outgoing { from, epoch, to, message }: &Outgoing) -> Held {
+fn r3_promises_never_fall(record: &mut Record, Outgoing { from, epoch, to, message }: &Outgoing) -> CheckResult {
     let told = match message {
         Message::Promise(promise) => promise.ballot,
         Message::Accepted(accepted) => accepted.ballot,
@@ -140,21 +140,24 @@ fn r3_promises_never_fall(record: &mut Record, Outgoing { from, epoch, to, messa
     let by_this = record.told_promises.entry((*from, *epoch)).or_default();
     let before = by_earlier.max(by_this.get(to).copied());
     by_this.insert(*to, before.max(Some(told)).unwrap_or(told));
-    hold(before <= Some(told), || format!("R3: {from} had promised {before:?} and says {message:?}"))
+    ensure(before <= Some(told), || format!("R3: {from} had promised {before:?} and says {message:?}"))
 }
 
 /// R3: after a restart, a proposer never reuses a ballot under which it has proposed a block.
-fn r3_no_ballot_is_used_by_two_processes(record: &mut Record, Outgoing { epoch, message, .. }: &Outgoing) -> Held {
+fn r3_no_ballot_is_used_by_two_processes(
+    record: &mut Record,
+    Outgoing { epoch, message, .. }: &Outgoing,
+) -> CheckResult {
     let ballot = match message {
         Message::Accept(accept) => accept.ballot,
         _ => return Ok(()),
     };
     let first = *record.ballots.entry(ballot).or_insert(*epoch);
-    hold(first == *epoch, || format!("R3: {message:?} uses a ballot of the process with {first:?} again"))
+    ensure(first == *epoch, || format!("R3: {message:?} uses a ballot of the process with {first:?} again"))
 }
 
 /// R6: at most one block is proposed for each ballot and height.
-fn r6_one_block_per_ballot_and_height(record: &mut Record, Outgoing { message, .. }: &Outgoing) -> Held {
+fn r6_one_block_per_ballot_and_height(record: &mut Record, Outgoing { message, .. }: &Outgoing) -> CheckResult {
     let Message::Accept(accept) = message else { return Ok(()) };
     let (height, hash) = (accept.block.height(), accept.block.hash());
     let first = *record.first_proposed.entry(hash).or_insert(accept.ballot);
@@ -162,14 +165,14 @@ fn r6_one_block_per_ballot_and_height(record: &mut Record, Outgoing { message, .
         record.counts.add("blocks adopted from another proposer");
     }
     let known = *record.proposals.entry((accept.ballot, height)).or_insert(hash);
-    hold(known == hash, || format!("R6: two blocks for {}, height {height}: {known} and {hash}", accept.ballot))
+    ensure(known == hash, || format!("R6: two blocks for {}, height {height}: {known} and {hash}", accept.ballot))
 }
 
 /// R6: a proposer sends ACCEPT or IDLE only after a majority has answered its last collection. Answers to earlier
 /// collections do not count.
 ///
 /// An IDLE may still go to one peer when the next PREPARE has already gone to another.
-fn r6_a_majority_has_answered_this_very_collection(record: &mut Record, outgoing: &Outgoing) -> Held {
+fn r6_a_majority_has_answered_this_very_collection(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     let Outgoing { from, epoch, to, message } = outgoing;
     let last = record.collections.get_mut(&(*from, *epoch));
     let over = match message {
@@ -195,13 +198,13 @@ fn r6_a_majority_has_answered_this_very_collection(record: &mut Record, outgoing
     let ends_the_one_before = matches!(message, Message::Idle(_)) && !last.asked_of.contains(to);
     let promised = last.promised_before.as_ref().filter(|_| ends_the_one_before).unwrap_or(&last.promised);
     let promised = promised.clone();
-    hold(are_a_majority(record, over.1, promised.iter().chain([from])), || {
+    ensure(are_a_majority(record, over.1, promised.iter().chain([from])), || {
         format!("R6: {from} says {message:?}; its last collection was answered by {promised:?} only")
     })
 }
 
 /// R4: the size of a block is limited. Each origin gets an equal share of the limit, if it offered that many entries.
-fn r4_a_block_is_bounded_and_shared(record: &mut Record, outgoing: &Outgoing) -> Held {
+fn r4_a_block_is_bounded_and_shared(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     let Outgoing { from, to, message, .. } = outgoing;
     let (ballot, block) = match message {
         // A PROMISE that was sent without a PREPARE may be too late for this height.
@@ -225,12 +228,12 @@ fn r4_a_block_is_bounded_and_shared(record: &mut Record, outgoing: &Outgoing) ->
     }
     let nodes = nodes(record, block.height()).len();
     let capacity = (record.limits.block_bytes_max / OPERATION_BYTES_MAX).max(nodes);
-    hold(block.entry_count() <= capacity, || format!("R4: {from} proposes to {to} more than {capacity}: {block:?}"))?;
+    ensure(block.entry_count() <= capacity, || format!("R4: {from} proposes to {to} more than {capacity}: {block:?}"))?;
     for run in block.runs() {
         let Some((first, count)) = record.offers.get(&(ballot, block.height(), run.origin)) else { continue };
         let offered = (first.0 + count).saturating_sub(run.first.0);
         let due = offered.min((capacity / nodes) as u64);
-        hold(run.operations.len() as u64 >= due, || {
+        ensure(run.operations.len() as u64 >= due, || {
             format!("R4: {} offered {offered} entries, {due} are its share; {from} proposes {block:?}", run.origin)
         })?;
     }
@@ -241,12 +244,12 @@ fn r4_a_block_is_bounded_and_shared(record: &mut Record, outgoing: &Outgoing) ->
 fn r11_an_incarnation_is_durable_before_it_is_known(
     record: &Record,
     Outgoing { from, to, message, .. }: &Outgoing,
-) -> Held {
+) -> CheckResult {
     let Message::Hello(hello) = message else { return Ok(()) };
     let Some(said) = hello.known.incarnation else { return Ok(()) };
     // Earlier incarnations also count, because a block with a newer one may have been written a moment ago.
     let known = known_incarnations(record, *from, *to);
-    hold(known.contains(&said) || record.damaged.contains(from), || {
+    ensure(known.contains(&said) || record.damaged.contains(from), || {
         format!("R11: {from} tells {to} that it knows it as {said}; its disk says {known:?}")
     })
 }

@@ -37,8 +37,8 @@ pub use messages::*;
 pub use reads::*;
 pub use stores::*;
 
-type Held = Result<(), String>;
+type CheckResult = Result<(), String>;
 
-fn hold(holds: bool, otherwise: impl FnOnce() -> String) -> Held {
-    if holds { Ok(()) } else { Err(otherwise()) }
+fn ensure(condition: bool, otherwise: impl FnOnce() -> String) -> CheckResult {
+    if condition { Ok(()) } else { Err(otherwise()) }
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 /// Checks a durable write against all rules. `head` describes the store after the write.
-pub fn writes(record: &Record, node: NodeId, head: &Head) -> Held {
+pub fn writes(record: &Record, node: NodeId, head: &Head) -> CheckResult {
     r3_a_disk_never_goes_back(record.heads.get(&node), node, head)?;
     r10_an_opened_account_inherits_the_horizon(record, node, head)?;
     r11_all_peers_know_who_is_admitted(record, node, head)?;
@@ -11,7 +11,7 @@ pub fn writes(record: &Record, node: NodeId, head: &Head) -> Held {
 }
 
 /// R3, R5, R7: the promise, the height, the log and the horizons in a store never fall.
-fn r3_a_disk_never_goes_back(before: Option<&Head>, node: NodeId, head: &Head) -> Held {
+fn r3_a_disk_never_goes_back(before: Option<&Head>, node: NodeId, head: &Head) -> CheckResult {
     let Some(before) = before else { return Ok(()) };
     let ascends = head.promise >= before.promise
         && head.height >= before.height
@@ -19,11 +19,11 @@ fn r3_a_disk_never_goes_back(before: Option<&Head>, node: NodeId, head: &Head) -
         && head.log_first >= before.log_first
         && head.horizons >= before.horizons
         && (head.admitted || !before.admitted);
-    hold(ascends, || format!("R3: the store of {node} held {before:?}, then {head:?}"))
+    ensure(ascends, || format!("R3: the store of {node} held {before:?}, then {head:?}"))
 }
 
 /// R10: a new account gets the horizon that all missing accounts share, in the write that settles its opening.
-fn r10_an_opened_account_inherits_the_horizon(record: &Record, node: NodeId, head: &Head) -> Held {
+fn r10_an_opened_account_inherits_the_horizon(record: &Record, node: NodeId, head: &Head) -> CheckResult {
     let before = record.heads.get(&node).map_or(Height(0), |before| before.height);
     let shared = record.shared_horizons.get(&node).copied();
     let blocks = (before.0 + 1..=head.height.0).filter_map(|height| record.chain.block(Height(height)));
@@ -32,7 +32,7 @@ fn r10_an_opened_account_inherits_the_horizon(record: &Record, node: NodeId, hea
         let own = durable_horizon(record, node, Some(account));
         // An older copy of a store has the shared horizon of its time.
         let exempt = account.home() != node || record.gone_back.contains(&node);
-        hold(exempt || own >= shared, || {
+        ensure(exempt || own >= shared, || {
             format!("R10: {account} is open at {head:?}, with the horizon {own:?}; those of no account have {shared:?}")
         })?;
     }
@@ -55,31 +55,33 @@ pub fn is_named_by_the_chain(record: &Record, node: NodeId) -> bool {
 
 /// R11: a node is admitted only after every peer has stored its current incarnation, or after the node has the block
 /// that names it.
-fn r11_all_peers_know_who_is_admitted(record: &Record, node: NodeId, head: &Head) -> Held {
+fn r11_all_peers_know_who_is_admitted(record: &Record, node: NodeId, head: &Head) -> CheckResult {
     if !head.admitted || record.heads.get(&node).is_some_and(|before| before.admitted) {
         return Ok(());
     }
     let Some(own) = incarnation(record, node) else { return Err(format!("R11: {node} has no identity")) };
     if let Some(member) = record.chain.tip().members().nodes().get(&node).filter(|member| member.incarnation == own) {
-        return hold(head.height >= member.since, || format!("R16: {node} is admitted at {head:?}, before {member:?}"));
+        return ensure(head.height >= member.since, || {
+            format!("R16: {node} is admitted at {head:?}, before {member:?}")
+        });
     }
     // A peer that has lost its store since its answer no longer knows any node.
     let peers = record.genesis.nodes().iter().filter(|peer| **peer != node && !record.emptied.contains(peer));
     for peer in peers {
         let known = known_incarnation(record, *peer, node);
-        hold(known == Some(own), || format!("R11: {node} is admitted as {own}; {peer} knows {known:?}"))?;
+        ensure(known == Some(own), || format!("R11: {node} is admitted as {own}; {peer} knows {known:?}"))?;
     }
     Ok(())
 }
 
 /// R11: a node that was admitted and has lost its store is not admitted again while any other node has its store.
-fn r11_a_lost_store_is_not_replaced(record: &Record, node: NodeId, head: &Head) -> Held {
+fn r11_a_lost_store_is_not_replaced(record: &Record, node: NodeId, head: &Head) -> CheckResult {
     let somebody_knows = record.genesis.nodes().iter().any(|peer| !record.emptied.contains(peer));
     // The lost store may be found again.
     let is_known = is_named_by_the_chain(record, node)
         || !record.exempt.destroyed.contains(&node)
         || record.gone_back.contains(&node);
-    hold(!head.admitted || is_known || !somebody_knows, || {
+    ensure(!head.admitted || is_known || !somebody_knows, || {
         format!("R11: {node} had lost its store, and is admitted with a new one")
     })
 }
@@ -93,23 +95,23 @@ pub fn incarnation(record: &Record, node: NodeId) -> Option<Incarnation> {
 }
 
 /// R13: only the process that took over the store last writes to it.
-pub fn r13_only_the_owner_writes(node: NodeId, process: u32, owner: u32) -> Held {
-    hold(process == owner, || format!("R13: process {process} of {node} wrote to the store that {owner} has taken"))
+pub fn r13_only_the_owner_writes(node: NodeId, process: u32, owner: u32) -> CheckResult {
+    ensure(process == owner, || format!("R13: process {process} of {node} wrote to the store that {owner} has taken"))
 }
 
 /// R13: a start reports the damage that it detects.
-pub fn r13_damage_is_named(node: NodeId, key: &str, found: Option<&str>) -> Held {
+pub fn r13_damage_is_named(node: NodeId, key: &str, found: Option<&str>) -> CheckResult {
     let named = found.is_some_and(|error| error.contains(key));
-    hold(named, || format!("R13: {key} in the store of {node} is damaged; its start says {found:?}"))
+    ensure(named, || format!("R13: {key} in the store of {node} is damaged; its start says {found:?}"))
 }
 
 /// R13: a node halts if a peer tells it of more than its store contains.
-pub fn r13_a_store_that_went_back_is_noticed(node: NodeId, witnessed: bool, stopped: bool) -> Held {
-    hold(stopped || !witnessed, || format!("R13: the store of {node} went back, a peer told it so, and it goes on"))
+pub fn r13_a_store_that_went_back_is_noticed(node: NodeId, witnessed: bool, stopped: bool) -> CheckResult {
+    ensure(stopped || !witnessed, || format!("R13: the store of {node} went back, a peer told it so, and it goes on"))
 }
 
 /// R13: a process halts only if there is a reason.
-pub fn r13_only_who_must_stops(node: NodeId, excuses: &BTreeSet<Excuse>, reason: &HaltReason) -> Held {
+pub fn r13_only_who_must_stops(node: NodeId, excuses: &BTreeSet<Excuse>, reason: &HaltReason) -> CheckResult {
     let fits = excuses.iter().any(|excuse| {
         matches!(
             (excuse, reason),
@@ -123,11 +125,11 @@ pub fn r13_only_who_must_stops(node: NodeId, excuses: &BTreeSet<Excuse>, reason:
                 | (Excuse::WentBack, HaltReason::LostDisk { .. })
         )
     });
-    hold(fits, || format!("R5, R13: {node} stopped, though nothing was done to it but {excuses:?}: {reason}"))
+    ensure(fits, || format!("R5, R13: {node} stopped, though nothing was done to it but {excuses:?}: {reason}"))
 }
 
 /// R13: the store that a process starts with agrees with the chain.
-pub fn r13_a_start_finds_the_chain(chain: &Chain, node: NodeId, height: Height, tip: Hash) -> Held {
+pub fn r13_a_start_finds_the_chain(chain: &Chain, node: NodeId, height: Height, tip: Hash) -> CheckResult {
     let agrees = chain.at(height).is_none_or(|bank| bank.hashes().0 == tip);
-    hold(agrees, || format!("R13: {node} starts at height {height} with {tip}, which is not the chain's"))
+    ensure(agrees, || format!("R13: {node} starts at height {height} with {tip}, which is not the chain's"))
 }

@@ -6,25 +6,25 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-pub struct Shim {
+pub struct PreloadedLibrary {
     directory: TempDir,
 }
 
-impl Shim {
+impl PreloadedLibrary {
     /// Compiles the library, and checks that it works.
     pub fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nemesis/shim.c");
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nemesis/preload.c");
         let compiled = Command::new("cc")
             .args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o"])
-            .arg(directory.path().join("shim.so"))
+            .arg(directory.path().join("preload.so"))
             .args([source, "-ldl"])
             .output()
             .expect("a C compiler is installed: tests/all.sh sees to it");
         assert!(compiled.status.success(), "{}", String::from_utf8_lossy(&compiled.stderr));
-        let shim = Self { directory };
-        shim.shifts_clocks();
-        shim
+        let preload = Self { directory };
+        preload.assert_shifts_clocks();
+        preload
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -35,7 +35,7 @@ impl Shim {
     pub fn environment(&self, node: &str) -> Vec<(String, String)> {
         let text = |path: &Path| path.to_str().unwrap().to_owned();
         [
-            ("LD_PRELOAD", text(&self.path("shim.so"))),
+            ("LD_PRELOAD", text(&self.path("preload.so"))),
             ("NEMESIS_CLOCK", text(&self.path(&format!("{node}.clock")))),
             ("NEMESIS_FULL", text(&self.path(&format!("{node}.full")))),
         ]
@@ -64,7 +64,7 @@ impl Shim {
 
     /// Checks that the library changes the clock of a process. If it were not loaded, the tests would run with correct
     /// clocks.
-    fn shifts_clocks(&self) {
+    fn assert_shifts_clocks(&self) {
         let time = |environment: &[(String, String)]| -> i64 {
             let date = Command::new("date").arg("+%s").envs(environment.iter().cloned()).output().unwrap();
             String::from_utf8(date.stdout).unwrap().trim().parse().unwrap()
