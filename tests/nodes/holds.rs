@@ -103,8 +103,9 @@ async fn a_second_stay_is_not_taken_for_the_first() {
     for _ in 0..2 {
         done(&bank, &hold).await;
     }
-    done(&bank, "hold A B 20 --until 2027-01-01").await;
-    assert_eq!(told(&bank, &format!("{hold} --until 2027-01-01")).await.1["error"]["code"], json!("conflict"));
+    let in_a_month = paxbank_time(id.unix_ms() + 30 * 24 * 3_600_000);
+    done(&bank, &format!("hold A B 20 --until {in_a_month}")).await;
+    assert_eq!(told(&bank, &format!("{hold} --until {in_a_month}")).await.1["error"]["code"], json!("conflict"));
     let holds = done(&bank, "holds A").await;
     let ids: Vec<_> = holds["holds"].as_array().unwrap().iter().map(|hold| hold["id"].as_str().unwrap()).collect();
     let charge =
