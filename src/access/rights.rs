@@ -8,6 +8,7 @@ use std::sync::Arc;
 use crate::access::identity::Fingerprint;
 use crate::access::ordinary::OrdinaryAccounts;
 use crate::types::{AccountId, Amount, ClientName, NodeId};
+use crate::wire::calls::Right;
 use crate::wire::client::{Ask, Transfer};
 
 /// The content of an access file.
@@ -191,13 +192,10 @@ impl Grants {
     /// # Errors
     /// The missing right, in words that follow the name of the client.
     pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &Ask) -> Result<(), String> {
-        let may_read = |account| self.may_read_in(ordinary, account);
         let unless = |is_allowed: bool, what: &dyn Fn() -> String| if is_allowed { Ok(()) } else { Err(what()) };
-        match ask {
-            Ask::Transfers { transfers, .. } => {
-                transfers.iter().try_for_each(|transfer| self.allow_transfer(ordinary, transfer, false))
-            }
-            Ask::Pay { transfers, details, .. } => {
+        match ask.row().right {
+            Right::Known => Ok(()),
+            Right::Debit(transfers, details) => {
                 let is_out_of_hold = |index: usize| {
                     let mut said = details.iter().filter(|(at, _)| usize::try_from(*at) == Ok(index));
                     said.next_back().is_some_and(|(_, details)| details.from_hold.is_some())
@@ -206,41 +204,26 @@ impl Grants {
                 transfers
                     .try_for_each(|(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index)))
             }
-            Ask::Cancel { account, .. } => {
+            Right::Cancel(account) => {
                 // The answer reveals what the account can spend.
-                let spends = any_has(&self.debit, *account, ordinary);
+                let spends = any_has(&self.debit, account, ordinary);
                 unless(spends, &|| format!("may not cancel what concerns {account}; nothing was changed"))
             }
-            Ask::Open { account, .. } => unless(any_has(&self.open, *account, ordinary), &|| {
+            Right::Open(account) => unless(any_has(&self.open, account, ordinary), &|| {
                 format!("may not open {account}; nothing was changed")
             }),
-            Ask::Set { account, .. } => {
+            Right::Freeze(account) => {
                 unless(self.freeze, &|| format!("may not freeze, close or open {account}; nothing was changed"))
             }
-            Ask::Balance { account, .. } | Ask::Holds { account } => {
-                unless(may_read(*account), &|| format!("may not read {account}"))
-            }
-            Ask::Statement(query) => unless(may_read(query.account), &|| format!("may not read {}", query.account)),
-            Ask::Log { .. } | Ask::Chain { .. } | Ask::Genesis { .. } => unless(self.may_read_all(), &|| {
+            Right::Read(account) => unless(self.may_read_in(ordinary, account), &|| format!("may not read {account}")),
+            Right::ReadAll => unless(self.may_read_all(), &|| {
                 "may not read all accounts, which chain, logs and genesis show".to_owned()
             }),
-            Ask::Settle { .. } => unless(self.settle, &|| "may not settle; nothing was changed".to_owned()),
-            Ask::Upgrade { .. }
-            | Ask::Unit { .. }
-            | Ask::Replace { .. }
-            | Ask::Add { .. }
-            | Ask::Remove { .. }
-            | Ask::Drain { .. } => {
+            Right::Settle => unless(self.settle, &|| "may not settle; nothing was changed".to_owned()),
+            Right::Members => {
                 unless(self.members, &|| "may not change the bank's nodes or format; nothing was changed".to_owned())
             }
-            Ask::Supply { .. } => unless(self.supply, &|| "may not make more money; nothing was changed".to_owned()),
-            Ask::Hello { .. }
-            | Ask::Greet { .. }
-            | Ask::Status
-            | Ask::Members
-            | Ask::Sent { .. }
-            | Ask::Trace { .. }
-            | Ask::Refer { .. } => Ok(()),
+            Right::Supply => unless(self.supply, &|| "may not make more money; nothing was changed".to_owned()),
         }
     }
 

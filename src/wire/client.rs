@@ -313,21 +313,6 @@ pub enum Ask {
     },
 }
 
-impl Ask {
-    /// Returns the lowest version of the protocol that has this call.
-    pub fn version(&self) -> u32 {
-        match self {
-            Self::Drain { .. } | Self::Unit { .. } | Self::Supply { .. } | Self::Set { .. } | Self::Holds { .. } => 5,
-            Self::Pay { details, .. } if details.iter().any(|(_, details)| details.has_terms()) => 5,
-            Self::Pay { details, .. } if !details.is_empty() => 4,
-            Self::Refer { .. } | Self::Upgrade { .. } => 4,
-            Self::Members | Self::Sent { .. } | Self::Replace { .. } | Self::Add { .. } | Self::Remove { .. } => 4,
-            Self::Pay { .. } | Self::Cancel { .. } | Self::Statement(_) => 3,
-            _ => CLIENT_PROTOCOL_VERSION,
-        }
-    }
-}
-
 /// A transfer in a call: an array, because a call has thousands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Transfer(

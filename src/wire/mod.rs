@@ -1,10 +1,17 @@
 //! Frames on sockets, and the messages between clients and nodes in them.
 //!
+//! - [`read_frame`], [`write_frame`]: one message of a node or a client, within [`FrameLimits`].
+//! - [`client::Call`], [`client::Reply`]: a client's [`client::Ask`] with its tag, and the node's [`client::Told`].
+//! - `Ask::row` in `calls.rs`: name, first version, right, audit line, weight and handler of each call.
+//! - [`client::common_version`]: the version of the protocol that a connection uses.
+//! - `connect`, `socket`: connections with and without TLS.
+//!
 //! [`crate::paxos::Message`] has the messages between nodes. `docs/wire` describes every byte, and `tests/wire_golden`
 //! checks that page.
 
 mod access;
 mod account;
+pub(crate) mod calls;
 pub mod client;
 #[doc(hidden)]
 pub mod connect;

@@ -10,6 +10,7 @@ use super::caller::Caller;
 use crate::ledger::{Answer, Cause};
 use crate::text::printable;
 use crate::types::TransferId;
+use crate::wire::calls::{Audit, CallRow};
 use crate::wire::client::{Ask, Failure};
 
 /// Log target of the audit lines. The log of a node includes these at every level.
@@ -49,35 +50,13 @@ pub(super) struct CallAudit {
 impl CallAudit {
     /// Returns the audit record of a call, or `None` for a call that gets no line.
     pub(super) fn of(who: Rc<IntroducedClient>, ask: &Ask) -> Option<Self> {
-        let about = |what: &dyn std::fmt::Display| Some(what.to_string());
-        let (call, about, open) = match ask {
-            Ask::Hello { .. } | Ask::Greet { .. } => ("hello", None, Vec::new()),
-            // Programs send these calls all the time, and the answers reveal nothing of accounts.
-            Ask::Status | Ask::Sent { .. } => return None,
-            Ask::Transfers { transfers, .. } | Ask::Pay { transfers, .. } => {
-                ("transfer", None, transfers.iter().map(|transfer| Some(transfer.0)).collect())
-            }
-            Ask::Cancel { id, account } => ("cancel", about(account), vec![Some(*id)]),
-            Ask::Open { id, account, .. } => ("open", about(account), vec![Some(*id)]),
-            Ask::Set { id, account, .. } => ("set", about(account), vec![Some(*id)]),
-            Ask::Holds { account } => ("holds", about(account), Vec::new()),
-            Ask::Trace { id } => ("outcome", about(id), Vec::new()),
-            Ask::Balance { account, .. } => ("balance", about(account), Vec::new()),
-            Ask::Statement(query) => ("statement", about(&query.account), Vec::new()),
-            Ask::Log { .. } => ("log", None, Vec::new()),
-            Ask::Chain { .. } => ("chain", None, Vec::new()),
-            Ask::Genesis { .. } => ("genesis", None, Vec::new()),
-            Ask::Settle { .. } => ("settle", None, Vec::new()),
-            Ask::Drain { .. } => ("drain", None, Vec::new()),
-            Ask::Refer { reference } => ("find", about(&printable(reference)), Vec::new()),
-            Ask::Upgrade { .. } => ("upgrade", None, Vec::new()),
-            Ask::Unit { unit, .. } => ("unit", about(unit), Vec::new()),
-            Ask::Supply { to, .. } => ("supply", about(to), Vec::new()),
-            Ask::Members => ("members", None, Vec::new()),
-            Ask::Replace { node, .. } => ("replace", about(node), Vec::new()),
-            Ask::Add { node, .. } => ("add", about(node), Vec::new()),
-            Ask::Remove { node, .. } => ("remove", about(node), Vec::new()),
+        let CallRow { name: call, audit, route, .. } = ask.row();
+        let about = match audit {
+            Audit::Never => return None,
+            Audit::Name => None,
+            Audit::About(subject) => Some(printable(&subject.to_string())),
         };
+        let open = route.ids().map(Some).collect();
         let (approved, refused, paid_before) = Default::default();
         Some(Self { who, call, about, open, approved, refused, paid_before })
     }

@@ -28,6 +28,7 @@ use crate::paxos::BlocksRequest;
 use crate::render::store_error_text;
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Height, NodeId, Seq, TransferId};
+use crate::wire::calls::Route;
 use crate::wire::client::{
     Ask, Balance, CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Failure, FailureCode, GenesisPage,
     HOLDS_TOLD_MAX, Hold, LOG_PAGE_MAX, Levels, LogEntry, ReadLevel, Reply, State, StatementQuery, Status,
@@ -206,10 +207,8 @@ impl Service {
             Ask::Add { node, store, within_ms } => self.add(node, store, within(within_ms)).await,
             Ask::Remove { node, heir, within_ms } => self.remove(node, heir, within(within_ms)).await,
             Ask::Statement(_) | Ask::Refer { .. } => Err(failure(FailureCode::Store, NO_INDEX)),
-            // The connection handles these itself.
-            Ask::Transfers { .. } | Ask::Pay { .. } | Ask::Cancel { .. } | Ask::Open { .. } | Ask::Set { .. } => {
-                Err(failure(FailureCode::BadCall, "transfers and openings are no questions"))
-            }
+            // The other calls are orders, which the connection sends to the Ledger.
+            _ => Err(failure(FailureCode::BadCall, "transfers and openings are no questions")),
         }
     }
 
@@ -248,16 +247,8 @@ impl Service {
 
     /// Returns true if the question is about the bank, and the other nodes have not admitted this node's new store yet.
     async fn is_no_part(&self, ask: &Ask) -> bool {
-        let of_the_bank = matches!(
-            ask,
-            Ask::Balance { .. }
-                | Ask::Statement(_)
-                | Ask::Refer { .. }
-                | Ask::Trace { .. }
-                | Ask::Chain { .. }
-                | Ask::Log { .. }
-        );
-        of_the_bank && self.board().await.is_ok_and(|status| status.state == State::Baby)
+        let is_lookup = matches!(ask.row().route, Route::Lookup);
+        is_lookup && self.board().await.is_ok_and(|status| status.state == State::Baby)
     }
 
     pub(super) async fn ready(&self) -> Result<(), Failure> {

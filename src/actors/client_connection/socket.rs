@@ -45,16 +45,11 @@ impl CallReader {
         let frame = read_frame(&mut self.from, &FrameLimits { idle, ..CALL_LIMITS }).await?;
         let call = Call::from_bytes(&frame)?;
         self.pulse.beat();
-        let size = match &call.ask {
-            Ask::Hello { version } => {
-                self.pulse.offers(newest_in(&frame).unwrap_or(*version));
-                self.pulse.shows(token_in(&frame).as_deref());
-                QUESTION
-            }
-            Ask::Transfers { transfers, .. } | Ask::Pay { transfers, .. } => transfers.len().clamp(1, TRANSFERS_MAX),
-            Ask::Open { .. } | Ask::Cancel { .. } | Ask::Set { .. } => 1,
-            _ => QUESTION,
-        };
+        if let Ask::Hello { version } = call.ask {
+            self.pulse.offers(newest_in(&frame).unwrap_or(version));
+            self.pulse.shows(token_in(&frame).as_deref());
+        }
+        let size = call.ask.row().route.requests_len().map_or(QUESTION, |count| count.clamp(1, TRANSFERS_MAX));
         let room = self.pulse.window.clone().acquire_many_owned(u32::try_from(size).unwrap_or(u32::MAX));
         Ok((call, room.await.expect("nobody closes the window")))
     }

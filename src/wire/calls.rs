@@ -1,0 +1,145 @@
+//! The table of calls: one row for each [`Ask`], with everything that a node checks before it handles the call.
+
+use std::fmt::Display;
+
+use super::client::{Ask, CLIENT_PROTOCOL_VERSION, Transfer};
+use crate::ledger::Details;
+use crate::types::{AccountId, TransferId};
+
+/// The properties of a call.
+pub(crate) struct CallRow<'a> {
+    /// Name of the call in the audit log.
+    pub(crate) name: &'static str,
+    /// Lowest version of the protocol that has the call.
+    pub(crate) version: u32,
+    pub(crate) right: Right<'a>,
+    pub(crate) audit: Audit<'a>,
+    pub(crate) route: Route<'a>,
+}
+
+/// The right that a call needs, if the node has an access file.
+#[derive(Clone, Copy)]
+pub(crate) enum Right<'a> {
+    /// Any known client can make the call. The answer leaves out accounts that the client cannot read.
+    Known,
+    /// Spending from the debit account of each transfer. The details name the transfers that are paid out of holds.
+    Debit(&'a [Transfer], &'a [(u32, Details)]),
+    /// Cancelling requests of this account.
+    Cancel(AccountId),
+    /// Opening this account.
+    Open(AccountId),
+    /// Freezing, closing and reopening this account.
+    Freeze(AccountId),
+    /// Reading this account.
+    Read(AccountId),
+    /// Reading all accounts.
+    ReadAll,
+    /// Starting settlements.
+    Settle,
+    /// Changing the nodes, the format level or the unit of the bank.
+    Members,
+    /// Creating money.
+    Supply,
+}
+
+/// The line of a call in the audit log.
+#[derive(Clone, Copy)]
+pub(crate) enum Audit<'a> {
+    /// No line: programs send the call all the time, and the answer reveals nothing of accounts.
+    Never,
+    /// A line with the name of the call.
+    Name,
+    /// A line with the name of the call and its subject, such as an account.
+    About(&'a dyn Display),
+}
+
+/// The part of a node that handles a call.
+#[derive(Clone, Copy)]
+pub(crate) enum Route<'a> {
+    /// The Ledger decides these transfers.
+    Transfers(&'a [Transfer]),
+    /// The Ledger decides one request with this id.
+    Order(TransferId),
+    /// The connection answers from the node's copy of the bank. A node with a new store has none, and refuses the call.
+    Lookup,
+    /// The connection answers, and the handler of the call checks the state of the node.
+    Question,
+}
+
+impl Ask {
+    /// Returns the row of this call.
+    pub(crate) fn row(&self) -> CallRow<'_> {
+        use Audit::{About, Name, Never};
+        use Route::{Lookup, Order, Question, Transfers};
+        const FIRST: u32 = CLIENT_PROTOCOL_VERSION;
+
+        let (name, version, right, audit, route) = match self {
+            Self::Hello { .. } | Self::Greet { .. } => ("hello", FIRST, Right::Known, Name, Question),
+            Self::Transfers { transfers, .. } => {
+                ("transfer", FIRST, Right::Debit(transfers, &[]), Name, Transfers(transfers))
+            }
+            Self::Pay { transfers, details, .. } => {
+                ("transfer", version_of_pay(details), Right::Debit(transfers, details), Name, Transfers(transfers))
+            }
+            Self::Cancel { id, account } => ("cancel", 3, Right::Cancel(*account), About(account), Order(*id)),
+            Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),
+            Self::Set { id, account, .. } => ("set", 5, Right::Freeze(*account), About(account), Order(*id)),
+            Self::Holds { account } => ("holds", 5, Right::Read(*account), About(account), Question),
+            Self::Trace { id } => ("outcome", FIRST, Right::Known, About(id), Lookup),
+            Self::Balance { account, .. } => ("balance", FIRST, Right::Read(*account), About(account), Lookup),
+            Self::Log { .. } => ("log", FIRST, Right::ReadAll, Name, Lookup),
+            Self::Chain { .. } => ("chain", FIRST, Right::ReadAll, Name, Lookup),
+            Self::Genesis { .. } => ("genesis", FIRST, Right::ReadAll, Name, Question),
+            Self::Settle { .. } => ("settle", FIRST, Right::Settle, Name, Question),
+            Self::Drain { .. } => ("drain", 5, Right::Members, Name, Question),
+            Self::Status => ("status", FIRST, Right::Known, Never, Question),
+            Self::Statement(query) => ("statement", 3, Right::Read(query.account), About(&query.account), Lookup),
+            Self::Refer { reference } => ("find", 4, Right::Known, About(reference), Lookup),
+            Self::Upgrade { .. } => ("upgrade", 4, Right::Members, Name, Question),
+            Self::Unit { unit, .. } => ("unit", 5, Right::Members, About(unit), Question),
+            Self::Supply { to, .. } => ("supply", 5, Right::Supply, About(to), Question),
+            Self::Members => ("members", 4, Right::Known, Name, Question),
+            Self::Sent { .. } => ("sent", 4, Right::Known, Never, Question),
+            Self::Replace { node, .. } => ("replace", 4, Right::Members, About(node), Question),
+            Self::Remove { node, .. } => ("remove", 4, Right::Members, About(node), Question),
+            Self::Add { node, .. } => ("add", 4, Right::Members, About(node), Question),
+        };
+        CallRow { name, version, right, audit, route }
+    }
+
+    /// Returns the lowest version of the protocol that has this call.
+    pub fn version(&self) -> u32 {
+        self.row().version
+    }
+}
+
+/// Returns the lowest version of the protocol in which payments can have these details.
+fn version_of_pay(details: &[(u32, Details)]) -> u32 {
+    match details {
+        [] => 3,
+        _ if details.iter().any(|(_, details)| details.has_terms()) => 5,
+        _ => 4,
+    }
+}
+
+impl Route<'_> {
+    /// Returns the number of requests that the Ledger decides, which is the weight of the call. `None` for calls that
+    /// the connection answers.
+    pub(crate) fn requests_len(self) -> Option<usize> {
+        match self {
+            Self::Transfers(transfers) => Some(transfers.len()),
+            Self::Order(_) => Some(1),
+            Self::Lookup | Self::Question => None,
+        }
+    }
+
+    /// Returns the ids of the requests that the Ledger decides, in their order.
+    pub(crate) fn ids(self) -> impl Iterator<Item = TransferId> {
+        let (transfers, single): (&[Transfer], _) = match self {
+            Self::Transfers(transfers) => (transfers, None),
+            Self::Order(id) => (&[], Some(id)),
+            Self::Lookup | Self::Question => (&[], None),
+        };
+        transfers.iter().map(|transfer| transfer.0).chain(single)
+    }
+}
