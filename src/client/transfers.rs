@@ -22,7 +22,7 @@ use super::{Client, millis, moment_after};
 use crate::ledger::{Answer, Approval, Opening, Reason, Request, Wait};
 use crate::types::{NodeId, TransferId};
 use crate::wire::client::{FailureCode, KEEPS_DEADLINES, Transfer};
-pub(super) use orders::{Cancelling, DescribedTransfer, NewAccount, NewState, Order, Terms, Together};
+pub(super) use orders::{Cancelling, ClientOrder, DescribedTransfer, NewAccount, NewState, Terms, Together};
 
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]
@@ -125,7 +125,7 @@ impl Client {
 
     /// Sends requests to their homes. With `binds`, the homes refuse requests that they have not decided by the
     /// deadline.
-    pub(super) async fn orders<T: Order>(
+    pub(super) async fn orders<T: ClientOrder>(
         &self,
         orders: &[T],
         wait: Wait,
@@ -178,7 +178,7 @@ impl Client {
     }
 }
 
-impl<T: Order> RequestQueue<'_, T> {
+impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Returns the time at which the client stops asking.
     fn end(&self) -> Instant {
         if self.is_bound { self.until + PAST_DEADLINE } else { self.until }

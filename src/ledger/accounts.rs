@@ -11,8 +11,8 @@ use std::ops::Index;
 use indexmap::IndexMap;
 use indexmap::map::RawEntryApiV1 as _;
 
-use super::order::Order;
 use super::prefetch::{prefetch, prefetch_behind};
+use super::sorted_places::SortedPlaces;
 use crate::types::AccountId;
 
 /// The accounts, in order of insertion. The seed of the hasher is random, so that nobody can choose names that collide.
@@ -26,7 +26,7 @@ pub struct Accounts<V> {
     /// The values by position. They are separate from the names, so that more of them fit into the cache.
     values: Vec<V>,
     /// The positions, in account order.
-    order: Order,
+    order: SortedPlaces,
 }
 
 /// How many operations look up their accounts together. The processor then waits for all of these at once, and not for
@@ -55,7 +55,7 @@ impl Place {
 impl<V> Accounts<V> {
     /// Creates an empty table.
     pub fn new() -> Self {
-        Self { names: Names::default(), values: Vec::new(), order: Order::default() }
+        Self { names: Names::default(), values: Vec::new(), order: SortedPlaces::default() }
     }
 
     /// Returns the number of accounts.
@@ -241,7 +241,7 @@ impl<V> FromIterator<(AccountId, V)> for Accounts<V> {
         }
         let mut order: Vec<Place> = (0..table.len()).map(Place::new).collect();
         order.sort_unstable_by_key(|place| table.name_at(*place));
-        table.order = Order::of(order);
+        table.order = SortedPlaces::of(order);
         table
     }
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Order, RequestQueue};
+use super::{ClientOrder, RequestQueue};
 use crate::client::millis;
 use crate::wire::client::{Ask, State, Told};
 
 /// Time limit for reading the clock of a home.
 const CLOCK_WITHIN: Duration = Duration::from_secs(1);
 
-impl<T: Order> RequestQueue<'_, T> {
+impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Reads the clock of the home, and gives up the orders whose ids it will not accept in time. New ids are generated
     /// by that clock.
     pub(super) async fn look_at_clock(&mut self) {

@@ -15,7 +15,7 @@ pub(in crate::client) struct Terms {
 }
 
 /// A request that a home decides.
-pub(in crate::client) trait Order: Copy {
+pub(in crate::client) trait ClientOrder: Copy {
     /// Maximum number of requests in one call.
     const PER_CALL_MAX: usize;
 
@@ -42,7 +42,7 @@ pub(in crate::client) trait Order: Copy {
     fn ask(orders: &[Self], terms: Terms) -> Ask;
 }
 
-impl Order for Transfer {
+impl ClientOrder for Transfer {
     const PER_CALL_MAX: usize = TRANSFERS_MAX;
 
     fn id(&self) -> TransferId {
@@ -66,7 +66,7 @@ impl Order for Transfer {
 #[derive(Clone, Copy)]
 pub(in crate::client) struct DescribedTransfer<'a>(pub(in crate::client) Transfer, pub(in crate::client) &'a Details);
 
-impl Order for DescribedTransfer<'_> {
+impl ClientOrder for DescribedTransfer<'_> {
     const PER_CALL_MAX: usize = DESCRIBED_MAX;
     const VERSION: u32 = 4;
     const TOO_OLD: &'static str = "it knows no references, notes and refunds; run a later version of paxbank there";
@@ -98,7 +98,7 @@ impl Order for DescribedTransfer<'_> {
 #[derive(Clone, Copy)]
 pub(in crate::client) struct Together<'a>(pub(in crate::client) DescribedTransfer<'a>);
 
-impl Order for Together<'_> {
+impl ClientOrder for Together<'_> {
     const PER_CALL_MAX: usize = TOGETHER_MAX;
     const VERSION: u32 = 5;
     const TOO_OLD: &'static str = "it cannot make payments together; run a later version of paxbank there";
@@ -137,7 +137,7 @@ pub(in crate::client) struct NewState(
     pub(in crate::client) AccountState,
 );
 
-impl Order for NewState {
+impl ClientOrder for NewState {
     const PER_CALL_MAX: usize = 1;
     const VERSION: u32 = 5;
     const TOO_OLD: &'static str = "it knows no frozen accounts; run a later version of paxbank there";
@@ -160,7 +160,7 @@ impl Order for NewState {
 #[derive(Clone, Copy)]
 pub(in crate::client) struct NewAccount(pub(in crate::client) TransferId, pub(in crate::client) AccountId);
 
-impl Order for NewAccount {
+impl ClientOrder for NewAccount {
     const PER_CALL_MAX: usize = 1;
 
     fn id(&self) -> TransferId {
@@ -181,7 +181,7 @@ impl Order for NewAccount {
 #[derive(Clone, Copy)]
 pub(in crate::client) struct Cancelling(pub(in crate::client) TransferId, pub(in crate::client) AccountId);
 
-impl Order for Cancelling {
+impl ClientOrder for Cancelling {
     const PER_CALL_MAX: usize = 1;
     const VERSION: u32 = 3;
     const TOO_OLD: &'static str = "it cannot cancel anything; run a later version of paxbank there";

@@ -8,15 +8,15 @@ const RECENT_MAX: usize = 1_024;
 
 /// Sorted positions of a table. The caller has the table, and passes `is_before`, which compares two positions.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Order {
+pub(super) struct SortedPlaces {
     /// The main list, sorted.
     most: Vec<Place>,
     /// Recent positions, sorted.
     recent: Vec<Place>,
 }
 
-impl Order {
-    /// Creates an order of sorted positions.
+impl SortedPlaces {
+    /// Creates the list from sorted positions.
     pub(super) fn of(places: Vec<Place>) -> Self {
         Self { most: places, recent: Vec::new() }
     }
@@ -39,7 +39,7 @@ impl Order {
     }
 }
 
-/// Iterator that merges the two lists of an [`Order`].
+/// Iterator that merges the two lists of [`SortedPlaces`].
 #[derive(Clone)]
 pub(super) struct InOrder<'a, F> {
     most: &'a [Place],
@@ -95,7 +95,7 @@ mod tests {
         let begun = 700;
         let mut places: Vec<Place> = (0..begun).map(Place::new).collect();
         places.sort_unstable_by_key(|place| values[place.index()]);
-        let mut order = Order::of(places);
+        let mut order = SortedPlaces::of(places);
         for count in begun..values.len() {
             if entropy.below(100) == 0 || count % RECENT_MAX < 2 {
                 let mut expected = values[..count].to_vec();
