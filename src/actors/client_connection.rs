@@ -38,9 +38,9 @@ use socket::Outcomes;
 pub(crate) mod audit;
 mod caller;
 mod calls;
-mod described;
 mod members;
 mod opening;
+mod orders;
 mod pulse;
 pub(crate) mod questions;
 mod referred;
@@ -358,8 +358,8 @@ impl Handler<Answers> for ClientConnection {
     fn handle(&mut self, answers: Answers, ctx: &mut Context<Self>) {
         // All answers belong to one call, because the Ledger groups them by batch.
         if let Some((slot, _)) = answers.iter().next().map(|(number, _)| split(number)) {
-            match self.lack(slot, &answers) {
-                Some(transfers) => self.ask_all_for(slot, transfers, ctx),
+            match self.undecided_group(slot, &answers) {
+                Some(payments) => self.settle_and_retry(slot, payments, ctx),
                 None => self.decided(slot, &answers),
             }
         }

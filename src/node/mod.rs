@@ -13,7 +13,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Actor, Addr, Context, Handler, Message, Recipient};
+use actix::{Actor, Addr, Context, Handler, Recipient};
 use tokio::sync::oneshot;
 use tracing::info;
 
@@ -22,9 +22,8 @@ use crate::actors::client_connection::ClientPorts;
 use crate::actors::ledger::{UseClock, UseSteadyClock};
 pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
-    BankView, BlocksRead, BlocksReader, Cancel, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent,
-    Outgoing, ReadBank, ReadBlocks, ReadClock, SettleNow, Stop, Submit, SubmitDescribed, SubmitOpening, SubmitUntil,
-    Wish,
+    BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent, Outgoing,
+    ReadBank, ReadBlocks, ReadClock, SettleNow, Stop, Submit, SubmitOrder, Wish,
 };
 use crate::actors::network::Acquainted;
 use crate::actors::persistence::PersistenceTiming;
@@ -33,7 +32,7 @@ use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::entropy::Entropy;
-use crate::ledger::{Answer, Answers, Deadline, Described, Genesis, HomeLimits, Opening, Request};
+use crate::ledger::{Answer, Answers, Deadline, Described, Genesis, HomeLimits, Opening, Order, Request};
 use crate::paxos::BlocksRequest;
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
 use crate::types::{AccountId, Epoch, Height, Incarnation, NodeId, TransferId};
@@ -253,7 +252,7 @@ impl Node {
     /// # Errors
     /// [`NotRunning`] if the node stops before it answers. The outcome is unknown then.
     pub fn transfer(&self, request: Request) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(move |reply_to| Submit { tag: 0, requests: vec![request], reply_to })
+        self.transfer_until(request, Deadline::NEVER)
     }
 
     /// Like [`Node::transfer`], with a deadline on [`Node::steady_clock`]. If the home has not approved the transfer by
@@ -266,7 +265,7 @@ impl Node {
         request: Request,
         until: Deadline,
     ) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(move |reply_to| SubmitUntil(Submit { tag: 0, requests: vec![request], reply_to }, until))
+        self.ask(Order::Transfers(vec![request], until))
     }
 
     /// Sends a transfer with details, and with what the index knows of earlier payments with them.
@@ -274,7 +273,7 @@ impl Node {
     /// # Errors
     /// Like [`Node::transfer`].
     pub fn pay(&self, described: Described) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(move |reply_to| SubmitDescribed { tag: 0, transfers: vec![described], reply_to })
+        self.ask(Order::Payments(vec![described]))
     }
 
     /// Cancels an id, unless it is approved, and waits for the answer.
@@ -286,7 +285,7 @@ impl Node {
         id: TransferId,
         account: AccountId,
     ) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(move |reply_to| Cancel { tag: 0, id, account, reply_to })
+        self.ask(Order::Cancel { id, account })
     }
 
     /// Sends the opening of an account of this home, and waits for the answer.
@@ -294,21 +293,16 @@ impl Node {
     /// # Errors
     /// Like [`Node::transfer`].
     pub fn open(&self, opening: Opening) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(move |reply_to| SubmitOpening { tag: 0, opening, reply_to })
+        self.ask(Order::Open(opening))
     }
 
-    /// Sends a message to the ledger, and waits for its single answer.
-    fn ask<M, F>(&self, message: F) -> impl Future<Output = Result<Answer, NotRunning>> + use<M, F>
-    where
-        LedgerActor: Handler<M, Result = ()>,
-        M: Message<Result = ()> + Send + 'static,
-        F: FnOnce(Recipient<Answers>) -> M,
-    {
+    /// Sends an order with one request to the ledger, and waits for the answer.
+    fn ask(&self, order: Order) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
         let (id, ledger) = (self.id, self.ledger.clone());
         async move {
             let (reply_to, answer) = oneshot::channel();
             let reply_to = AnswerReceiver(Some(reply_to)).start().recipient();
-            ledger.send(message(reply_to)).await.map_err(|_| NotRunning(id))?;
+            ledger.send(SubmitOrder { tag: 0, order, reply_to }).await.map_err(|_| NotRunning(id))?;
             answer.await.map_err(|_| NotRunning(id))
         }
     }
@@ -376,13 +370,8 @@ impl Node {
     /// Returns the receivers of client requests. `status` is the node's board.
     pub fn client_ports(&self, status: Recipient<ReadStatus>) -> Arc<ClientPorts> {
         Arc::new(ClientPorts {
-            submit: self.ledger.clone().recipient(),
-            submit_until: self.ledger.clone().recipient(),
-            describe: self.ledger.clone().recipient(),
-            cancel: self.ledger.clone().recipient(),
+            orders: self.ledger.clone().recipient(),
             steady: self.steady,
-            open: self.ledger.clone().recipient(),
-            set: self.ledger.clone().recipient(),
             holds: self.ledger.clone().recipient(),
             stop_waiting: self.ledger.clone().recipient(),
             account: self.ledger.clone().recipient(),

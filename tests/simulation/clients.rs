@@ -7,10 +7,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{Actor, Addr, Context, Handler};
-use paxos_banking::actors::message::{StopWaiting, Submit};
+use paxos_banking::actors::message::{StopWaiting, SubmitOrder};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::history::BalanceRead;
-use paxos_banking::ledger::{Answer, Answers, Approval, Found, Opening, Request, Trace, Verdict, Wait};
+use paxos_banking::ledger::{
+    Answer, Answers, Approval, Deadline, Found, Opening, Order, Request, Trace, Verdict, Wait,
+};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 use paxos_banking::wire::client::{Ask, Balance, ReadLevel, Told};
 use tokio::time::{Instant, sleep, timeout};
@@ -254,8 +256,12 @@ impl Client {
         assert!(numbers.windows(2).all(|pair| pair[0] + 1 == pair[1]), "a batch has one tag: {numbers:?}");
         let requests = transfers.into_iter().copied().collect();
         let reply_to = self.ear.clone().recipient();
-        let submit = Submit { tag: numbers[0], requests, reply_to: reply_to.clone() };
-        let Ok(Ok(())) = timeout(PATIENCE, ports.submit.send(submit)).await else {
+        let submit = SubmitOrder {
+            tag: numbers[0],
+            order: Order::Transfers(requests, Deadline::NEVER),
+            reply_to: reply_to.clone(),
+        };
+        let Ok(Ok(())) = timeout(PATIENCE, ports.orders.send(submit)).await else {
             // The node did not accept the call in time. The client withdraws it, so no answer is due.
             let mut record = self.town.record.borrow_mut();
             record.answers.unanswered.retain(|number, _| !numbers.contains(number));

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use actix::{Actor, Context, Handler};
-use paxos_banking::actors::message::{SubmitDescribed, SubmitState};
-use paxos_banking::ledger::{AccountState, Answer, Answers, Deadline, Described, Details, Past, Request, Wait};
+use paxos_banking::actors::message::SubmitOrder;
+use paxos_banking::ledger::{AccountState, Answer, Answers, Deadline, Described, Details, Order, Past, Request, Wait};
 use paxos_banking::types::{AccountId, Amount, TransferId};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -62,8 +62,8 @@ pub async fn submit(access: &Access, mut orders: Vec<Described>) -> Option<Vec<A
     timeout(PATIENCE, async {
         loop {
             let (reply_to, answers) = ear(orders.len());
-            let call = SubmitDescribed { tag: 0, transfers: orders.clone(), reply_to };
-            access.service.ports.describe.send(call).await.ok()?;
+            let call = SubmitOrder { tag: 0, order: Order::Payments(orders.clone()), reply_to };
+            access.service.ports.orders.send(call).await.ok()?;
             let answers = answers.await.ok()?;
             let lacks_money = orders.len() > 1 && answers.iter().all(|answer| *answer == Answer::Pending);
             if !lacks_money || orders[0].past.not_heard.is_some() {
@@ -82,7 +82,7 @@ pub async fn submit(access: &Access, mut orders: Vec<Described>) -> Option<Vec<A
 /// Freezes an account, or opens it again.
 pub async fn set_state(access: &Access, id: TransferId, account: AccountId, state: AccountState) -> Option<Answer> {
     let (reply_to, answers) = ear(1);
-    let call = SubmitState { tag: 0, id, account, state, wait: Wait::Local, reply_to };
-    access.service.ports.set.send(call).await.ok()?;
+    let call = SubmitOrder { tag: 0, order: Order::Set { id, account, state, wait: Wait::Local }, reply_to };
+    access.service.ports.orders.send(call).await.ok()?;
     timeout(PATIENCE, answers).await.ok()?.ok()?.pop()
 }

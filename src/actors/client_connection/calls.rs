@@ -1,26 +1,22 @@
-//! Reads the calls of a client one after the other. Transfers and openings go to the Ledger, questions to the
-//! `Answerer`.
+//! Reads the calls of a client one after the other. Orders go to the Ledger, questions to the `Answerer`.
 
 use std::time::Duration;
 
-use actix::dev::SendError;
-use actix::{ActorFutureExt as _, AsyncContext, Context, Message as ActixMessage, Recipient, WrapFuture as _};
+use actix::{ActorFutureExt as _, AsyncContext, Context, WrapFuture as _};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tracing::debug;
 
 use super::audit::{CallAudit, IntroducedClient};
-use super::described::Payments;
+use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, Heard};
-use super::{ClientConnection, OpenCall, WITHIN_MAX, failure, join, stopped, within};
+use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
-use crate::actors::message::{Cancel, Submit, SubmitOpening, SubmitUntil};
-use crate::ledger::{Deadline, Opening, Wait};
+use crate::ledger::Wait;
 use crate::wire::FrameError;
 use crate::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, Failure, FailureCode, TRANSFERS_MAX, Transfer,
-    common_version,
+    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, Failure, FailureCode, TRANSFERS_MAX, common_version,
 };
 
 impl ClientConnection {
@@ -66,49 +62,26 @@ impl ClientConnection {
             self.refuse(tag, Some(room), reason, ctx);
             return false;
         }
-        match ask {
-            Ask::Transfers { transfers, .. } | Ask::Pay { transfers, .. } if transfers.len() > TRANSFERS_MAX => {
-                let message = format!("{} transfers in one call; at most {TRANSFERS_MAX} are taken", transfers.len());
+        match ask.row().route.requests_len() {
+            None => return self.queue(tag, ask, room),
+            Some(count) if count > TRANSFERS_MAX => {
+                let message = format!("{count} transfers in one call; at most {TRANSFERS_MAX} are taken");
                 self.refuse(tag, Some(room), failure(FailureCode::BadCall, message), ctx);
-                true
             }
-            Ask::Transfers { wait, within_ms, transfers } => {
-                let slot = self.open(tag, transfers.len(), within(within_ms), Some(room), ctx);
-                self.count(slot, wait);
-                self.submit(slot, (transfers, wait), Deadline::NEVER, ctx);
-                true
-            }
-            Ask::Pay { wait, within_ms, until_ms, transfers, details } => {
-                let slot = self.open(tag, transfers.len(), within(within_ms), Some(room), ctx);
-                self.count(slot, wait);
-                let until = Deadline(until_ms);
-                if transfers.is_empty() || details.is_empty() {
-                    self.submit(slot, (transfers, wait), until, ctx);
-                } else {
-                    self.pay(slot, Payments { transfers, details, wait, until }, ctx);
+            Some(count) => {
+                let payments_wait = match ask {
+                    Ask::Transfers { wait, .. } | Ask::Pay { wait, .. } => Some(wait),
+                    _ => None,
+                };
+                let (order, within) = read_order(ask);
+                let slot = self.open(tag, count, within, Some(room), ctx);
+                if let Some(wait) = payments_wait {
+                    self.count(slot, wait);
                 }
-                true
+                self.take_order(slot, order, ctx);
             }
-            Ask::Cancel { id, account } => {
-                let slot = self.open(tag, 1, WITHIN_MAX, Some(room), ctx);
-                let cancel = Cancel { tag: join(slot, 0), id, account, reply_to: ctx.address().recipient() };
-                self.stopped_unless(hand_over(&self.service.ports.cancel, cancel), slot);
-                true
-            }
-            Ask::Open { id, account, wait, within_ms } => {
-                let slot = self.open(tag, 1, within(within_ms), Some(room), ctx);
-                let (opening, reply_to) = (Opening { id, account, wait }, ctx.address().recipient());
-                let submit = SubmitOpening { tag: join(slot, 0), opening, reply_to };
-                self.stopped_unless(hand_over(&self.service.ports.open, submit), slot);
-                true
-            }
-            Ask::Set { id, account, state, wait, within_ms } => {
-                let slot = self.open(tag, 1, within(within_ms), Some(room), ctx);
-                self.set(slot, (id, account, state), wait, ctx);
-                true
-            }
-            ask => self.queue(tag, ask, room),
         }
+        true
     }
 
     /// Returns why this call ends the connection: the client is unknown, or does not begin with a fitting `Hello`.
@@ -140,27 +113,6 @@ impl ClientConnection {
             let pays = self.last_slot > 0;
             asked.try_send(ClientQuestion { tag, ask, client_speaks, pays, reads, _room: room }).is_ok()
         })
-    }
-
-    /// Sends the transfers of a call to the Ledger.
-    fn submit(
-        &mut self,
-        slot: u32,
-        (transfers, wait): (Vec<Transfer>, Wait),
-        until: Deadline,
-        ctx: &mut Context<Self>,
-    ) {
-        if transfers.is_empty() {
-            self.ready.push_back(slot);
-            return self.flush();
-        }
-        let requests = transfers.into_iter().map(|transfer| transfer.request(wait)).collect();
-        let submit = Submit { tag: join(slot, 0), requests, reply_to: ctx.address().recipient() };
-        let taken = match until {
-            Deadline::NEVER => hand_over(&self.service.ports.submit, submit),
-            until => hand_over(&self.service.ports.submit_until, SubmitUntil(submit, until)),
-        };
-        self.stopped_unless(taken, slot);
     }
 
     /// Opens a call of `count` requests, and returns its slot.
@@ -203,26 +155,5 @@ impl ClientConnection {
         let slot = self.open(tag, 0, WITHIN_MAX, room, ctx);
         self.fail(slot, failure);
         self.flush();
-    }
-
-    /// Answers a call with `stopped` if the Ledger has not accepted it.
-    pub(super) fn stopped_unless(&mut self, taken: bool, slot: u32) {
-        if !taken {
-            self.fail(slot, stopped());
-            self.flush();
-        }
-    }
-}
-
-/// Sends a message to the Ledger. Returns false if the Ledger has stopped.
-pub(super) fn hand_over<M: ActixMessage<Result = ()> + Send>(ledger: &Recipient<M>, message: M) -> bool {
-    match ledger.try_send(message) {
-        Ok(()) => true,
-        // Sent even if the mailbox is full, because the window limits the open calls of each client.
-        Err(SendError::Full(message)) => {
-            ledger.do_send(message);
-            true
-        }
-        Err(SendError::Closed(_)) => false,
     }
 }

@@ -7,8 +7,8 @@ use actix::Recipient;
 use super::ChainSearches;
 use crate::actors::board::ReadStatus;
 use crate::actors::message::{
-    Cancel, ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadLog, ReadMembers, ReadTrace,
-    StopWaiting, Submit, SubmitDescribed, SubmitOpening, SubmitState, SubmitUntil,
+    ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadLog, ReadMembers, ReadTrace, StopWaiting,
+    SubmitOrder,
 };
 use crate::actors::network::ReadSent;
 use crate::actors::steady::SteadyClock;
@@ -18,12 +18,7 @@ use crate::types::{Incarnation, NodeId};
 /// Messages to the roles of a node, and its constants.
 #[expect(missing_docs, reason = "each field takes the message of its type")]
 pub struct ClientPorts {
-    pub submit: Recipient<Submit>,
-    pub submit_until: Recipient<SubmitUntil>,
-    pub describe: Recipient<SubmitDescribed>,
-    pub cancel: Recipient<Cancel>,
-    pub open: Recipient<SubmitOpening>,
-    pub set: Recipient<SubmitState>,
+    pub orders: Recipient<SubmitOrder>,
     pub holds: Recipient<ReadHolds>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,

@@ -1,6 +1,6 @@
-//! Requests to the Ledger: batches of transfers, openings, states and cancellations. Each request gets one answer.
+//! Orders to the Ledger. Each order is a batch of requests, and each request gets one answer.
 
-use std::fmt;
+use std::fmt::Debug;
 use std::time::Duration;
 
 use actix::{Context, Handler};
@@ -9,9 +9,9 @@ use tracing::{Level, debug, debug_span, enabled};
 use super::LedgerActor;
 use super::batches::UnansweredBatch;
 use super::turns::Undecided;
-use crate::actors::message::{Cancel, StopWaiting, Submit, SubmitDescribed, SubmitOpening, SubmitState, SubmitUntil};
+use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
 use crate::actors::task::{next_turn, once_heard};
-use crate::ledger::{Answer, Answers, Deadline, Request, Ticket};
+use crate::ledger::{Answer, Answers, Deadline, Order, Request, Ticket};
 use crate::types::TransferId;
 
 /// Maximum number of answers that wait for a store that does not answer. Further requests get `busy`.
@@ -61,6 +61,20 @@ impl LedgerActor {
         }
     }
 
+    /// Decides a whole order at once, without waiting for a turn.
+    fn decide_order(&mut self, batch: u64, order: &Order, ctx: &mut Context<Self>) {
+        let is_full = self.answers_held >= HELD_MAX;
+        if is_full || order.transfers().any(|(_, until)| until != Deadline::NEVER) && self.is_stalled() {
+            order.transfers().for_each(|(request, until)| self.core.bring_deadline(request, until));
+            let tickets = (0..).map(|index| Ticket { batch, index }).take(order.len());
+            return self.turn_away(tickets, if is_full { &Answer::Busy } else { &Answer::NotReady });
+        }
+        self.keep_time();
+        let effects = self.core.execute(batch, order);
+        self.note_untimely();
+        self.run(effects, ctx);
+    }
+
     /// Returns true if the disk hangs. Then the node accepts no request with a deadline, because an approval might be
     /// reported only after that.
     fn is_stalled(&self) -> bool {
@@ -94,117 +108,48 @@ impl LedgerActor {
 /// A decision that is unwritten for so long means that the disk hangs.
 const STALLED: Duration = Duration::from_secs(1);
 
-/// Returns the ids of requests for debug logs, or nothing if these are off.
-fn asked<R: fmt::Debug>(requests: &[R], id_of: impl Fn(&R) -> TransferId) -> Vec<TransferId> {
+/// Writes a debug line for each request of an order, and returns their ids. Returns none if debug logs are off.
+fn log_requests(order: &Order) -> Vec<TransferId> {
     if !enabled!(Level::DEBUG) {
         return Vec::new();
     }
-    let asked = |request: &R| {
-        let id = id_of(request);
+    let ids = order.ids();
+    for (index, id) in ids.iter().enumerate() {
+        let request: &dyn Debug = match order {
+            Order::Transfers(requests, _) => &requests[index],
+            Order::Payments(payments) => &payments[index],
+            single => single,
+        };
         debug_span!("request", %id).in_scope(|| debug!(?request, "asked"));
-        id
-    };
-    requests.iter().map(asked).collect()
+    }
+    ids
+}
+
+impl Handler<SubmitOrder> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, SubmitOrder { tag, order, reply_to }: SubmitOrder, ctx: &mut Context<Self>) {
+        if order.is_empty() {
+            return;
+        }
+        let ids = log_requests(&order);
+        let batch = self.batches.open(UnansweredBatch { tag, ids, open: order.len(), reply_to: reply_to.clone() });
+        match order {
+            // Clients send thousands of these, so they take turns.
+            Order::Transfers(requests, until) => {
+                self.turns.push(batch, (requests, until), reply_to);
+                self.decide_with_others(ctx);
+            }
+            order => self.decide_order(batch, &order, ctx),
+        }
+    }
 }
 
 impl Handler<Submit> for LedgerActor {
     type Result = ();
 
-    fn handle(&mut self, submit: Submit, ctx: &mut Context<Self>) {
-        self.handle(SubmitUntil(submit, Deadline::NEVER), ctx);
-    }
-}
-
-impl Handler<SubmitUntil> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, SubmitUntil(submit, until): SubmitUntil, ctx: &mut Context<Self>) {
-        let Submit { tag, requests, reply_to } = submit;
-        if requests.is_empty() {
-            return;
-        }
-        let ids = asked(&requests, |request| request.id);
-        let batch = self.batches.open(UnansweredBatch { tag, ids, open: requests.len(), reply_to: reply_to.clone() });
-        self.turns.push(batch, (requests, until), reply_to);
-        self.decide_with_others(ctx);
-    }
-}
-
-impl Handler<SubmitDescribed> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, submit: SubmitDescribed, ctx: &mut Context<Self>) {
-        let SubmitDescribed { tag, transfers, reply_to } = submit;
-        if transfers.is_empty() {
-            return;
-        }
-        let ids = asked(&transfers, |transfer| transfer.request.id);
-        let batch = self.batches.open(UnansweredBatch { tag, ids, open: transfers.len(), reply_to });
-        let (is_full, is_stalled) = (self.answers_held >= HELD_MAX, self.is_stalled());
-        let tickets = (0..).map(|index| Ticket { batch, index });
-        let (late, transfers): (Vec<_>, Vec<_>) = tickets
-            .zip(&transfers)
-            .partition(|(_, transfer)| is_full || is_stalled && transfer.until != Deadline::NEVER);
-        late.iter().for_each(|(_, transfer)| self.core.bring_deadline(&transfer.request, transfer.until));
-        let why = if is_full { Answer::Busy } else { Answer::NotReady };
-        self.turn_away(late.into_iter().map(|(ticket, _)| ticket), &why);
-        if transfers.is_empty() {
-            return;
-        }
-        self.keep_time();
-        let effects = self.core.submit_described(transfers);
-        self.note_untimely();
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<SubmitOpening> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, SubmitOpening { tag, opening, reply_to }: SubmitOpening, ctx: &mut Context<Self>) {
-        let ids = asked(&[opening], |opening| opening.id);
-        let ticket = Ticket { batch: self.batches.open(UnansweredBatch { tag, ids, open: 1, reply_to }), index: 0 };
-        if self.answers_held >= HELD_MAX {
-            self.turn_away(std::iter::once(ticket), &Answer::Busy);
-        } else {
-            self.keep_time();
-            let effects = self.core.open(ticket, opening);
-            self.note_untimely();
-            self.run(effects, ctx);
-        }
-    }
-}
-
-impl Handler<SubmitState> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, submit: SubmitState, ctx: &mut Context<Self>) {
-        let SubmitState { tag, id, account, state, wait, reply_to } = submit;
-        let ids = asked(&[(id, account, state)], |(id, ..)| *id);
-        let ticket = Ticket { batch: self.batches.open(UnansweredBatch { tag, ids, open: 1, reply_to }), index: 0 };
-        if self.answers_held >= HELD_MAX {
-            return self.turn_away(std::iter::once(ticket), &Answer::Busy);
-        }
-        self.keep_time();
-        let effects = self.core.set(ticket, (id, account, state), wait);
-        self.note_untimely();
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<Cancel> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, Cancel { tag, id, account, reply_to }: Cancel, ctx: &mut Context<Self>) {
-        let ids = asked(&[(id, account)], |(id, _)| *id);
-        let ticket = Ticket { batch: self.batches.open(UnansweredBatch { tag, ids, open: 1, reply_to }), index: 0 };
-        if self.answers_held >= HELD_MAX {
-            return self.turn_away(std::iter::once(ticket), &Answer::Busy);
-        }
-        self.keep_time();
-        let effects = self.core.cancel(ticket, account, id);
-        self.note_untimely();
-        self.run(effects, ctx);
+    fn handle(&mut self, Submit { tag, requests, reply_to }: Submit, ctx: &mut Context<Self>) {
+        self.handle(SubmitOrder { tag, order: Order::Transfers(requests, Deadline::NEVER), reply_to }, ctx);
     }
 }
 

@@ -19,9 +19,9 @@ fn account() -> AccountId {
     "new@A".parse().unwrap()
 }
 
-fn open(probes: &Probes, id: u128, wait: Wait) -> SubmitOpening {
+fn open(probes: &Probes, id: u128, wait: Wait) -> SubmitOrder {
     let opening = Opening { id: id.into(), account: account(), wait };
-    SubmitOpening { tag: id as u64 * 10, opening, reply_to: probes.role() }
+    SubmitOrder { tag: id as u64 * 10, order: Order::Open(opening), reply_to: probes.role() }
 }
 
 fn operation(id: u128) -> Operation {
@@ -214,7 +214,10 @@ async fn small_calls_that_come_together_share_a_write_and_each_has_its_own_answe
 async fn a_payment_with_a_deadline_is_not_taken_in_while_the_store_stalls() {
     let probes = Probes::start();
     let ledger = ledger(&probes);
-    let until = |id| SubmitUntil(submit(&probes, &[(id, "B", 1)]), Deadline(60_000));
+    let until = |id| {
+        let Submit { tag, requests, reply_to } = submit(&probes, &[(id, "B", 1)]);
+        SubmitOrder { tag, order: Order::Transfers(requests, Deadline(60_000)), reply_to }
+    };
     ledger.do_send(until(1));
     probes.see([log(1, vec![transfer(1, "A", "B", 1)])]).await;
     probes.pass(STALLED).await;
@@ -236,8 +239,8 @@ async fn nor_is_one_that_says_what_it_is_for() {
     let described = |id: u128, until| {
         let request = submit(&probes, &[(id, "B", 1)]).requests[0];
         let (details, past) = (Details::new("", "rent", None).unwrap(), Past::default());
-        let transfers = vec![Described { request, until, details, past }];
-        SubmitDescribed { tag: 10 * u64::try_from(id).unwrap(), transfers, reply_to: probes.role() }
+        let order = Order::Payments(vec![Described { request, until, details, past }]);
+        SubmitOrder { tag: 10 * u64::try_from(id).unwrap(), order, reply_to: probes.role() }
     };
     ledger.do_send(described(1, Deadline(60_000)));
     assert!(matches!(&probes.seen().await[..], [Seen::Persist(_)]));

@@ -1,0 +1,251 @@
+//! Turns a call into an [`Order`], and sends it to the Ledger.
+//!
+//! Some orders are prepared first: the chain must have the format level for them, and the index reports earlier
+//! payments with the same reference, and earlier refunds.
+
+use std::time::Duration;
+
+use actix::dev::SendError;
+use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::questions::reply;
+use super::{ClientConnection, Service, WITHIN_MAX, failure, join, stopped, within};
+use crate::actors::index::{ReadPast, Statements};
+use crate::actors::message::{Collected, SubmitOrder};
+use crate::index::{PastQuery, Question};
+use crate::ledger::entry::NOBODYS;
+use crate::ledger::extras::TOGETHER_MAX;
+use crate::ledger::{
+    AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Opening, Order,
+    Past, Wait,
+};
+use crate::types::Height;
+use crate::wire::client::{Ask, DESCRIBED_MAX, Failure, FailureCode, Transfer};
+use crate::wire::wall_clock_ms;
+
+/// Time limit for an answer of the index.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Time limit for a settlement that may bring the payment to refund.
+const SETTLED_WITHIN: Duration = Duration::from_secs(5);
+
+/// Maximum duration of a hold: 400 days, in milliseconds.
+const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
+
+const NO_ID: &str = "the id 0 stands for holds whose time is over; take another one";
+
+/// Returns the order in a call, or the failure of a malformed one, and how long the client waits for the answers.
+pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
+    match ask {
+        Ask::Transfers { wait, within_ms, transfers } => {
+            (read_payments(transfers, Vec::new(), wait, Deadline::NEVER), within(within_ms))
+        }
+        Ask::Pay { wait, within_ms, until_ms, transfers, details } => {
+            (read_payments(transfers, details, wait, Deadline(until_ms)), within(within_ms))
+        }
+        Ask::Open { id, account, wait, within_ms } => {
+            (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
+        }
+        Ask::Set { id, .. } if id == NOBODYS.into() => (Err(bad_call(NO_ID)), WITHIN_MAX),
+        Ask::Set { id, account, state, wait, within_ms } => {
+            (Ok(Order::Set { id, account, state, wait }), within(within_ms))
+        }
+        Ask::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
+        _ => (Err(bad_call("questions are no orders")), WITHIN_MAX),
+    }
+}
+
+/// Returns the order for the transfers of a call. `details` are those of some transfers, by their index.
+fn read_payments(
+    transfers: Vec<Transfer>,
+    details: Vec<(u32, Details)>,
+    wait: Wait,
+    until: Deadline,
+) -> Result<Order, Failure> {
+    let count = transfers.len();
+    let requests = transfers.into_iter().map(|transfer| transfer.request(wait));
+    // The fast path: the requests reuse the memory of the call.
+    if details.is_empty() || count == 0 {
+        return Ok(Order::Transfers(requests.collect(), until));
+    }
+    if count > DESCRIBED_MAX {
+        return Err(bad_call(format!("{count} transfers in a call with details; at most {DESCRIBED_MAX} are taken")));
+    }
+    check_group(&details, count)?;
+    let without_details = |request| Described { request, until, details: Details::default(), past: Past::default() };
+    let mut payments: Vec<_> = requests.map(without_details).collect();
+    for (index, details) in details {
+        if details.until_ms.is_some() && details.from_hold.is_some() {
+            return Err(bad_call("no money is held out of another hold: pay out of that one, or release it"));
+        }
+        let Some(payment) = usize::try_from(index).ok().and_then(|index| payments.get_mut(index)) else {
+            return Err(bad_call(format!("details of transfer {index}, which the call does not have")));
+        };
+        payment.details = details;
+    }
+    let is_nobodys = |Described { request, details, .. }: &Described| {
+        request.id == NOBODYS.into() && details.is_hold(request.amount)
+    };
+    if payments.iter().any(is_nobodys) { Err(bad_call(NO_ID)) } else { Ok(Order::Payments(payments)) }
+}
+
+/// Checks that a call of `count` transfers has no group, or is one group.
+fn check_group(details: &[(u32, Details)], count: usize) -> Result<(), Failure> {
+    let mut groups = details.iter().filter(|(_, details)| details.together > 0);
+    match (groups.next(), groups.next()) {
+        (None, _) => Ok(()),
+        (Some((0, first)), None) if first.together as usize == count && count <= TOGETHER_MAX => Ok(()),
+        _ => Err(bad_call(format!("payments that are made together are a call of their own, of up to {TOGETHER_MAX}"))),
+    }
+}
+
+fn bad_call(message: impl Into<String>) -> Failure {
+    failure(FailureCode::BadCall, message)
+}
+
+impl ClientConnection {
+    /// Sends the order of an open call to the Ledger: at once, or after it is prepared.
+    pub(super) fn take_order(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
+        match order {
+            Ok(order) if order.is_empty() => {
+                self.ready.push_back(slot);
+                self.flush();
+            }
+            // Every format level has room for these.
+            Ok(Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. }) | Err(_) => self.submit(slot, order, ctx),
+            Ok(order) => {
+                let (service, index) = (self.service.clone(), self.statements.clone());
+                let prepared = async move { service.prepare(&index, order).await };
+                ctx.spawn(prepared.into_actor(self).map(move |order, actor, ctx| {
+                    actor.keep_group(slot, &order);
+                    actor.submit_late(slot, order, ctx);
+                }));
+            }
+        }
+    }
+
+    /// Sends an order to the Ledger, or ends its call with the failure.
+    fn submit(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
+        let ledger = &self.service.ports.orders;
+        let sent = order.and_then(|order| {
+            match ledger.try_send(SubmitOrder { tag: join(slot, 0), order, reply_to: ctx.address().recipient() }) {
+                Ok(()) => {}
+                // Sent even if the mailbox is full, because the window limits the open calls of each client.
+                Err(SendError::Full(submit)) => ledger.do_send(submit),
+                Err(SendError::Closed(_)) => return Err(stopped()),
+            }
+            Ok(())
+        });
+        if let Err(failure) = sent {
+            self.fail(slot, failure);
+            self.flush();
+        }
+    }
+
+    /// Sends an order that had to wait. The waiting time of its client may have ended meanwhile.
+    fn submit_late(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
+        let Some(until) = self.calls.get(&slot).map(|call| call.until) else { return };
+        let is_over = order.is_ok() && (self.closing || until <= Instant::now());
+        self.submit(slot, order, ctx);
+        if is_over {
+            self.stop_waiting([slot], ctx);
+        }
+    }
+
+    /// Keeps a copy of a group in its call, for a second try.
+    fn keep_group(&mut self, slot: u32, order: &Result<Order, Failure>) {
+        if let (Ok(Order::Payments(payments)), Some(call)) = (order, self.calls.get_mut(&slot)) {
+            call.together = Some(payments).filter(|payments| payments[0].details.together > 0).cloned();
+        }
+    }
+
+    /// Returns the payments of a group if their home lacks money or an account for it.
+    pub(super) fn undecided_group(&mut self, slot: u32, answers: &Answers) -> Option<Vec<Described>> {
+        let together = self.calls.get_mut(&slot)?.together.take()?;
+        let is_open = answers.len() == together.len() && answers.iter().all(|(_, answer)| answer == Answer::Pending);
+        (is_open && !self.closing).then_some(together)
+    }
+
+    /// Starts a settlement, and then sends a group to the Ledger again. Only that try can be refused for lack of money
+    /// (R9).
+    pub(super) fn settle_and_retry(&mut self, slot: u32, mut payments: Vec<Described>, ctx: &mut Context<Self>) {
+        let service = self.service.clone();
+        let settled = async move {
+            let Collected { not_heard, .. } = service.collect(SETTLED_WITHIN).await?;
+            payments.iter_mut().for_each(|payment| payment.past.not_heard = Some(not_heard.clone()));
+            Ok(Order::Payments(payments))
+        };
+        ctx.spawn(settled.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
+    }
+}
+
+impl Service {
+    /// Raises the format level of the chain if the order needs that, and gets what the Ledger must know to decide it.
+    async fn prepare(&self, index: &Statements, mut order: Order) -> Result<Order, Failure> {
+        match &mut order {
+            Order::Payments(payments) => self.look_up(index, payments).await?,
+            Order::Set { state, .. } => {
+                self.reach(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
+                // Payments from other homes must arrive before the account is closed.
+                if *state == AccountState::Closed {
+                    self.collect(SETTLED_WITHIN).await?;
+                }
+            }
+            Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. } => {}
+        }
+        Ok(order)
+    }
+
+    /// Adds what the index knows of earlier payments.
+    async fn look_up(&self, index: &Statements, transfers: &mut [Described]) -> Result<(), Failure> {
+        match transfers.iter().any(|transfer| transfer.details.has_terms()) {
+            true => self.reach(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
+            false => self.reach(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
+        }
+        let latest = wall_clock_ms().saturating_add(HELD_MAX_MS);
+        if transfers.iter().any(|transfer| transfer.details.until_ms > Some(latest)) {
+            return Err(bad_call("money is held for 400 days at the most"));
+        }
+        let refunds = transfers.iter().any(|transfer| transfer.details.refund_of.is_some());
+        // The payment to refund may be in the last block.
+        let height = self.status().await?.height;
+        self.look_up_at(index, transfers, refunds.then_some(height)).await?;
+        let is_missing = |transfer: &Described| transfer.details.refund_of.is_some() && transfer.past.paid.is_none();
+        if transfers.iter().any(is_missing) {
+            // The payment to refund may be unsettled.
+            let Collected { height, .. } = self.collect(SETTLED_WITHIN).await?;
+            self.look_up_at(index, transfers, Some(height)).await?;
+        }
+        Ok(())
+    }
+
+    async fn look_up_at(
+        &self,
+        index: &Statements,
+        transfers: &mut [Described],
+        durable: Option<Height>,
+    ) -> Result<(), Failure> {
+        let is_asked = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
+        let asked: Vec<_> = transfers.iter_mut().filter(|transfer| is_asked(&transfer.details)).collect();
+        if asked.is_empty() {
+            return Ok(());
+        }
+        let index = index
+            .as_ref()
+            .map_err(|why| bad_call(format!("references and refunds need the index of the payer's home: {why}")))?;
+        let query = |transfer: &&mut Described| {
+            let Described { request, details, .. } = &**transfer;
+            PastQuery { id: request.id, from: request.from, to: request.to, details: details.clone() }
+        };
+        let queries = asked.iter().map(query).collect();
+        let (reply_to, past) = oneshot::channel();
+        index.send(ReadPast { question: Question::Past(queries, reply_to), durable }).await.map_err(|_| stopped())?;
+        let past: Vec<Past> = reply(past, PATIENCE).await??;
+        for (transfer, past) in asked.into_iter().zip(past) {
+            transfer.past = past;
+        }
+        Ok(())
+    }
+}

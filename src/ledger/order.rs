@@ -1,0 +1,90 @@
+//! Orders: the one form in which the requests of a client's call reach the ledger.
+
+use super::cause::Deadline;
+use super::entry::AccountState;
+use super::home::{Described, Home, HomeAction};
+use super::request::{Opening, Request, Ticket, Wait};
+use crate::effect::Effect;
+use crate::types::{AccountId, TransferId};
+
+/// The requests of one call. Each of them gets one answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Order {
+    /// Makes transfers without details, which are nearly all requests. Those that are not decided by the deadline are
+    /// refused for good.
+    Transfers(Vec<Request>, Deadline),
+    /// Makes payments with details, holds, or groups of payments.
+    Payments(Vec<Described>),
+    /// Opens an account.
+    Open(Opening),
+    /// Freezes, closes or reopens an account.
+    Set {
+        /// The client's id, the same in all retries.
+        id: TransferId,
+        /// The account.
+        account: AccountId,
+        /// The new state.
+        state: AccountState,
+        /// The event that the client waits for.
+        wait: Wait,
+    },
+    /// Cancels an id. The answer says if the request with this id was approved; if not, it never will be.
+    Cancel {
+        /// The id to cancel.
+        id: TransferId,
+        /// The account that the id was used with: the debit account, or the account to open.
+        account: AccountId,
+    },
+}
+
+impl Order {
+    /// Returns the number of requests.
+    pub fn len(&self) -> usize {
+        match self {
+            Self::Transfers(requests, _) => requests.len(),
+            Self::Payments(payments) => payments.len(),
+            Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => 1,
+        }
+    }
+
+    /// Returns true if there are no requests.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Returns the ids of the requests, in their order.
+    pub(crate) fn ids(&self) -> Vec<TransferId> {
+        match self {
+            Self::Transfers(..) | Self::Payments(_) => self.transfers().map(|(request, _)| request.id).collect(),
+            Self::Open(Opening { id, .. }) | Self::Set { id, .. } | Self::Cancel { id, .. } => vec![*id],
+        }
+    }
+
+    /// Returns the requests that move or hold money, with their deadlines.
+    pub(crate) fn transfers(&self) -> impl Iterator<Item = (&Request, Deadline)> {
+        let (requests, until, payments): (&[Request], _, &[Described]) = match self {
+            Self::Transfers(requests, until) => (requests, *until, &[]),
+            Self::Payments(payments) => (&[], Deadline::NEVER, payments),
+            Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => (&[], Deadline::NEVER, &[]),
+        };
+        let payments = payments.iter().map(|payment| (&payment.request, payment.until));
+        requests.iter().map(move |request| (request, until)).chain(payments)
+    }
+}
+
+impl Home {
+    /// Decides all requests of an order. The answers have the number `batch`, and the index of their request.
+    pub fn execute(&mut self, batch: u64, order: &Order) -> Vec<Effect<HomeAction>> {
+        let ticket = |index| Ticket { batch, index };
+        match *order {
+            Order::Transfers(ref requests, until) => {
+                self.submit_until((0..).zip(requests).map(|(index, request)| (ticket(index), request, until)))
+            }
+            Order::Payments(ref payments) => self.submit_described((0..).map(ticket).zip(payments)),
+            Order::Open(opening) => self.open(ticket(0), opening),
+            Order::Set { id, account, state, wait } => self.set(ticket(0), (id, account, state), wait),
+            Order::Cancel { id, account } => self.cancel(ticket(0), account, id),
+        }
+    }
+}
