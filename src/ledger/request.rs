@@ -220,9 +220,9 @@ pub struct Found {
 
 impl Found {
     /// Returns the outcome of an id that was used for this action.
-    pub(super) fn new(id: TransferId, action: &Action, verdict: Verdict) -> Self {
+    pub(crate) fn new(id: TransferId, action: &Action, verdict: Verdict) -> Self {
         let (from, to, amount) = action.parts();
-        Self::from(Trace { id, from, to, amount, verdict }).holding(matches!(action, Action::Hold { .. }))
+        Self { is_hold: matches!(action, Action::Hold { .. }), ..Trace { id, from, to, amount, verdict }.into() }
     }
 
     /// Returns the action that the id was used for.
@@ -233,12 +233,6 @@ impl Found {
     /// Returns the account if the id was used to open one.
     pub fn opens(&self) -> Option<AccountId> {
         opened_by(&self.action())
-    }
-
-    /// Returns the same outcome, of a hold if `is_hold` is true.
-    #[must_use]
-    pub(crate) fn holding(self, is_hold: bool) -> Self {
-        Self { is_hold, ..self }
     }
 
     /// Returns the same outcome with the cause of a refusal.

@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 
 use super::caller::Reads;
 use super::{Service, failure};
-use crate::ledger::{Action, Approval, Block, Entry, Found, Trace, Verdict};
+use crate::ledger::{Approval, Block, Entry, Found, Verdict};
 use crate::types::{Height, TransferId};
 use crate::wire::client::{Failure, FailureCode};
 
@@ -107,10 +107,8 @@ fn traces_in(block: &Block, id: TransferId) -> impl Iterator<Item = Found> {
     let height = Some(block.height());
     let entries = block.entries().filter(move |(entry, ..)| entry.operation.id == id);
     entries.map(move |(Entry { origin, seq, operation }, time_ms, details)| {
-        let (from, to, amount) = operation.parts();
-        let trace = Trace { id, from, to, amount, verdict: Verdict::Approved(Approval { origin, seq, height }) };
-        let is_hold = matches!(operation.action, Action::Hold { .. });
-        Found::from(trace).described(time_ms, details).holding(is_hold)
+        let verdict = Verdict::Approved(Approval { origin, seq, height });
+        Found::new(id, &operation.action, verdict).described(time_ms, details)
     })
 }
 

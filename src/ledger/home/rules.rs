@@ -8,7 +8,7 @@ use crate::ledger::accounts::Place;
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::marks::HoldId;
 use crate::ledger::{Answer, Details, Reason, Request};
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, TransferId};
 
 /// The effects of earlier requests of a group, which are not in the log yet. Empty for all other requests.
 #[derive(Default)]
@@ -41,6 +41,20 @@ impl Home {
         (request.from == request.to).then_some(Reason::SameAccount)
     }
 
+    /// Returns true if a transfer without details plainly passes: the shortcut for nearly all requests.
+    ///
+    /// A new rule in [`Home::judge`] must make this false for the accounts that it concerns.
+    #[inline]
+    pub(super) fn passes_at_once(&self, request: &Request, accounts: TransferAccounts) -> bool {
+        let has_funds = || accounts.from.is_some_and(|from| self.book.spendable(from) >= request.amount);
+        let passes = self.are_open(accounts) && has_funds() && self.has_room();
+        debug_assert!(
+            !passes || matches!(self.judge(&GroupTrial::default(), (request, None), accounts), Judgement::Passes),
+            "the shortcut lets {request:?} pass, and the rules do not"
+        );
+        passes
+    }
+
     /// Judges a request after the effects of `trial`. The first rule that it breaks determines the result.
     ///
     /// References and refunds are checked before, by [`Home::judged`], and are reserved while a request is pending.
@@ -61,7 +75,7 @@ impl Home {
         if makes_hold && !self.has_room_for_holds(trial.new_holds + 1) {
             return Judgement::NotNow(Answer::Busy);
         }
-        if self.may_be_refused_by_previous_home(request, accounts) {
+        if opens_share(request, accounts) && self.may_be_refused_by_previous_home(request.from, request.id) {
             return Judgement::NotNow(Answer::Expired);
         }
         if let Some(account) = missing_accounts(request, accounts).find(|account| !self.may_be_opened(*account)) {
@@ -107,9 +121,9 @@ impl Home {
         trial.entries += 1;
     }
 
-    /// Returns true if the share does not exist yet, and a node that has left the bank may have refused the same id.
-    fn may_be_refused_by_previous_home(&self, request: &Request, accounts: TransferAccounts) -> bool {
-        opens_share(request, accounts) && self.inherited_above(request.from).is_some_and(|last| request.id <= last)
+    /// Returns true if a node that has left the bank may have refused this id, when it was the home of the account.
+    pub(super) fn may_be_refused_by_previous_home(&self, account: AccountId, id: TransferId) -> bool {
+        self.inherited_above(account).is_some_and(|last| id <= last)
     }
 }
 
