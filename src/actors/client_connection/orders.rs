@@ -249,3 +249,43 @@ impl Service {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::Amount;
+
+    fn transfers(count: u128) -> Vec<Transfer> {
+        (0..count).map(|id| Transfer(id.into(), "A".parse().unwrap(), "B".parse().unwrap(), Amount::new(1))).collect()
+    }
+
+    #[test]
+    fn plain_transfers_become_an_order_in_the_memory_of_their_call() {
+        let transfers = transfers(100);
+        let address = transfers.as_ptr().addr();
+        let (order, within) = read_order(Ask::Transfers { wait: Wait::Local, within_ms: 7, transfers });
+        let Ok(Order::Transfers(requests, Deadline::NEVER)) = order else { panic!("{order:?}") };
+        assert_eq!((requests.len(), requests.as_ptr().addr(), within), (100, address, Duration::from_millis(7)));
+    }
+
+    #[test]
+    fn details_that_do_not_fit_their_call_are_rejected() {
+        let read = |details: &[(u32, Details)]| {
+            let order = read_payments(transfers(2), details.to_vec(), Wait::Local, Deadline(1));
+            order.map(|order| order.len()).map_err(|failure| failure.code)
+        };
+        let group = |together| Details { together, ..Details::default() };
+        let hold = Details::default().held_until(1);
+        assert_eq!((read(&[(0, group(2))]), read(&[(1, hold.clone())])), (Ok(2), Ok(2)));
+        for details in [
+            vec![(0, group(3))],
+            vec![(1, group(2))],
+            vec![(0, group(2)), (1, group(2))],
+            vec![(2, hold.clone())],
+            vec![(0, hold.clone())],
+            vec![(1, hold.out_of(7.into()))],
+        ] {
+            assert_eq!(read(&details), Err(FailureCode::BadCall), "{details:?}");
+        }
+    }
+}

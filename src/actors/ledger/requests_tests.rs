@@ -250,3 +250,28 @@ async fn nor_is_one_that_says_what_it_is_for() {
     ledger.do_send(described(3, Deadline::NEVER));
     assert!(matches!(&probes.seen().await[..], [Seen::Persist(_)]));
 }
+
+#[actix_rt::test]
+async fn the_messages_of_earlier_releases_are_answered_like_their_orders() {
+    use crate::actors::message::{Cancel, SubmitDescribed, SubmitOpening, SubmitState, SubmitUntil};
+
+    let probes = Probes::start();
+    let ledger = ledger(&probes);
+    let (id, account, wait) = (1.into(), account(), Wait::Local);
+    ledger.do_send(SubmitOpening { tag: 10, opening: Opening { id, account, wait }, reply_to: probes.role() });
+    probes.see([log(1, vec![operation(1)])]).await;
+    probes.durable();
+    probes.see([Answers::from([(10, approved(1))]).into()]).await;
+    ledger.do_send(Cancel { tag: 20, id, account, reply_to: probes.role() });
+    probes.see([Answers::from([(20, approved(1))]).into()]).await;
+    // The format level of this chain has no room for states and details.
+    let state = crate::ledger::AccountState::Frozen;
+    ledger.do_send(SubmitState { tag: 30, id: 3.into(), account, state, wait, reply_to: probes.role() });
+    probes.see([Answers::from([(30, Answer::NotReady)]).into()]).await;
+    let (request, details) = (submit(&probes, &[(4, "B", 1)]).requests[0], Details::new("", "rent", None).unwrap());
+    let transfers = vec![Described { request, until: Deadline::NEVER, details, past: Past::default() }];
+    ledger.do_send(SubmitDescribed { tag: 40, transfers, reply_to: probes.role() });
+    probes.see([Answers::from([(40, Answer::NotReady)]).into()]).await;
+    ledger.do_send(SubmitUntil(submit(&probes, &[(5, "B", 1)]), Deadline(0)));
+    assert_eq!(writes(&probes.seen().await), [1], "refused, because its deadline has passed");
+}
