@@ -22,7 +22,7 @@ const CTRL_Z: u8 = 0x1a;
 const NO_TEXTS: [(&[u8], &str, &str); 9] = [
     (b"PK\x03\x04", "a workbook, or another zip archive", "save it as CSV or text"),
     (b"\xd0\xcf\x11\xe0", "a workbook or document of an old format", "save it as CSV or text"),
-    (b"%PDF", "a PDF", "get the same as CSV or text"),
+    (b"%PDF", "a PDF", "get the data as CSV or text"),
     (b"{\\rtf", "a formatted text (RTF)", "save it as plain text"),
     (b"\x1f\x8b", "compressed with gzip", "unpack it first, with gunzip"),
     (b"\x28\xb5\x2f\xfd", "compressed with zstd", "unpack it first, with unzstd"),
@@ -58,7 +58,7 @@ pub enum TextFault {
     #[error("this is not {0}; save the file as UTF-8")]
     Encoding(&'static str),
     /// The line contains zero bytes.
-    #[error("this holds zero bytes, as a part in UTF-16 would; save the whole file as UTF-8")]
+    #[error("this contains NUL bytes, so a part may be UTF-16; save the whole file as UTF-8")]
     Zeros,
     /// The line has more than this number of bytes.
     #[error("it is longer than {} KiB", .0 >> 10)]

@@ -36,7 +36,7 @@ fn what_is_no_text_is_named() {
         (&b"PK\x03\x04\x14\0"[..], "line 1: this is a workbook, or another zip archive; save it as CSV or text"),
         (b"\x1f\x8b\x08", "line 1: this is compressed with gzip; unpack it first, with gunzip"),
         (b"one\ntwo\nM\xfcller", "line 3: this is not UTF-8; save the file as UTF-8"),
-        (b"one\nt\0w\0o\0", "line 2: this holds zero bytes"),
+        (b"one\nt\0w\0o\0", "line 2: this contains NUL bytes"),
         (b"\xff\xfea\0\0\xd8b\0", "line 1: this is not UTF-16; save the file as UTF-8"),
         (&[b'x'; 1100], "line 1: it is longer than 1 KiB"),
     ] {

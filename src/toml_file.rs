@@ -39,7 +39,7 @@ pub enum TomlFileError {
         why: String,
     },
     /// The text is no TOML.
-    #[error("{place}: this is not TOML: {what}; a line is KEY = VALUE, and texts, as keys with an @, stand in quotes")]
+    #[error("{place}: this is not TOML: {what}; a line is KEY = VALUE, and strings and keys with an @ need quotes")]
     Syntax {
         /// The file and line.
         place: Place,
@@ -143,7 +143,7 @@ impl<'a> TomlText<'a> {
         let (place, name) = (self.place(key.span().start), key.get_ref().to_string());
         let hint = match nearest(&name, known) {
             Some(near) => format!("did you mean {near}?"),
-            None => format!("known are {}", known.join(", ")),
+            None => format!("known keys are {}", known.join(", ")),
         };
         Err(TomlFileError::UnknownKey { place, key: name, hint })
     }

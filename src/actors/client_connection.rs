@@ -299,7 +299,7 @@ impl ClientConnection {
         // The client does not read these answers any more.
         let calls = std::mem::take(&mut self.calls);
         self.stop_waiting(calls.keys().copied(), ctx);
-        let gone = failure(FailureCode::Stopped, "the connection ended first");
+        let gone = failure(FailureCode::Stopped, "the connection closed before the request was answered");
         calls.into_values().filter_map(|call| call.audit).for_each(|audit| audit.tell(Some(&gone)));
         self.listener.do_send(Gone(self.number));
         ctx.stop();
@@ -396,7 +396,7 @@ impl Handler<GiveWay> for ClientConnection {
     type Result = ();
 
     fn handle(&mut self, _: GiveWay, ctx: &mut Context<Self>) {
-        debug!("a quiet client's connection gives way to another");
+        debug!("closing an idle client connection to make room for a new one");
         // A call that arrives just now is lost, as with any broken connection. The client repeats it with the same id.
         self.end(ctx);
     }
@@ -431,7 +431,7 @@ fn failure(code: FailureCode, message: impl Into<String>) -> Failure {
 }
 
 fn stopped() -> Failure {
-    failure(FailureCode::Stopped, "this node has stopped; ask again when it runs, or ask another")
+    failure(FailureCode::Stopped, "this node has stopped; try again when it is running, or ask another node")
 }
 
 /// Address of a connection's actor.

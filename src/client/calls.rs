@@ -159,7 +159,7 @@ impl Calls {
         if tag == 0 || tag > table.tag {
             return Err(match told {
                 Told::Failed(failure) => failure.message,
-                _ => format!("it answers a call {tag} that was never made"),
+                _ => format!("it answered call {tag}, which was never made"),
             });
         }
         let Some(waiting) = table.waiting.remove(&tag) else { return Ok(()) };
@@ -190,7 +190,7 @@ impl Calls {
             }
             (waiting @ Waiting::Batch { .. }, _) => {
                 table.waiting.insert(tag, waiting);
-                return Err("it answers transfers with something else than outcomes".to_owned());
+                return Err("it answered transfers with something other than outcomes".to_owned());
             }
         }
         Ok(())
@@ -220,12 +220,12 @@ fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<Outcome>, home: NodeId
     for mut outcome in outcomes {
         let index = outcome.index();
         let place = usize::try_from(index).ok().and_then(|index| answers.get_mut(index));
-        let place = place.ok_or_else(|| format!("an outcome of transfer {index}, which its call did not have"))?;
+        let place = place.ok_or_else(|| format!("an outcome for transfer {index}, which was not in the call"))?;
         if place.is_some() {
             return Err(format!("a second outcome of transfer {index} of a call"));
         }
         let cause = outcome.take_cause();
-        let answer = outcome.answer(home).ok_or_else(|| format!("half an outcome of transfer {index}"))?;
+        let answer = outcome.answer(home).ok_or_else(|| format!("an incomplete outcome for transfer {index}"))?;
         *place = Some(HomeAnswer { answer, cause });
     }
     Ok(count)

@@ -229,13 +229,13 @@ impl Client {
                 Answer::Approved(approval) => Outcome::Approved(approval),
                 // The node may not know yet that it is the heir of another one.
                 Answer::Refused(Reason::NotHome { .. }) | Answer::NotReady => {
-                    return Err(later(FailureCode::NotReady, "it is not ready yet, nothing is cancelled"));
+                    return Err(later(FailureCode::NotReady, "it is not ready yet, nothing was cancelled"));
                 }
                 Answer::Refused(reason) => Outcome::Refused(reason),
                 Answer::Expired => Outcome::Unknown(Unknown { id, why: Why::Expired }),
                 Answer::Conflict => return Err(ClientError::Conflict(id).into()),
                 Answer::Busy | Answer::Pending => {
-                    return Err(later(FailureCode::Busy, "too much is waiting there, nothing is cancelled"));
+                    return Err(later(FailureCode::Busy, "it is overloaded, nothing was cancelled"));
                 }
             };
             receipts.push((*part, Receipt::new(outcome, cause).for_request(id).by(*part)));

@@ -73,9 +73,12 @@ impl NodeConnection {
         let greeted_at = Instant::now();
         let greeted = timeout(within, greeter.greet(address, stream)).await;
         let (reader, writer, welcome) =
-            greeted.map_err(|_| unreachable(format!("nobody answered within {within:.1?}")))??;
+            greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
         if !welcome.homes.contains_key(&welcome.node) || welcome.homes.len() > NODES_MAX {
-            return Err(unreachable(format!("it says that it is node {} of a bank that cannot be", welcome.node)));
+            return Err(unreachable(format!(
+                "it claims to be node {} of a bank whose list of nodes is invalid",
+                welcome.node
+            )));
         }
         let calls = Arc::new(Calls::new(welcome.node));
         let (queue, frames) = mpsc::channel(QUEUE_FRAMES);
@@ -111,7 +114,7 @@ impl NodeConnection {
             // deadline.
             let _alone = self.asks_clock.lock().await;
             if locked(&self.steady).has_slept() && !self.hear_clock().await {
-                let why = "this machine slept, and the node does not tell its clock".to_owned();
+                let why = "this machine was suspended, and the node does not report its clock".to_owned();
                 self.close(Arc::new(NodeError::Broken { node: self.node(), why }));
             }
         } else if known.heard.elapsed() > CLOCK_HOLDS || known.round_trip > CLOCK_ROUGH {
@@ -233,7 +236,7 @@ async fn write(mut to: WriteHalf, mut frames: mpsc::Receiver<Vec<u8>>, calls: Ar
         let why = match timeout(WRITE_MAX, put(&mut to, &frame)).await {
             Ok(Ok(())) => continue,
             Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("it took no bytes for {WRITE_MAX:?}"),
+            Err(_) => format!("it accepted no data for {WRITE_MAX:?}"),
         };
         calls.fail(Arc::new(NodeError::Broken { node, why }));
         return;
@@ -258,7 +261,7 @@ async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, writer: AbortHan
                 break NodeError::Garbled { node, why: error.to_string() };
             }
             Err(FrameError::Io(error)) if error.kind() == ErrorKind::UnexpectedEof => {
-                break NodeError::Broken { node, why: "it ended inside of an answer".to_owned() };
+                break NodeError::Broken { node, why: "it was closed in the middle of an answer".to_owned() };
             }
             Err(error) => break NodeError::Broken { node, why: error.to_string() },
         }

@@ -327,7 +327,7 @@ impl Directory {
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened = timeout_at(until, NodeConnection::open(address, found, within, &self.greeter)).await;
         let (connection, Welcome { node, cluster: found, homes, heirs, unit, .. }) = opened.unwrap_or_else(|_| {
-            let why = format!("nobody answered within {within:.1?}");
+            let why = format!("no answer within {within:.1?}");
             Err(NodeError::Unreachable { address: address.to_owned(), why })
         })?;
         if let Some(expected) = expected.filter(|expected| *expected != node) {

@@ -40,7 +40,7 @@ pub enum Why {
         last: Option<Arc<NodeError>>,
     },
     /// The id is so old that the home of the account has forgotten it (R10). The home will not execute the transfer.
-    #[error("the id is older than what its home remembers; it is not executed any more, look it up in the chain")]
+    #[error("the id is older than what its home remembers; it will not be executed any more, look it up in the chain")]
     Expired,
     /// The caller stopped waiting. No call of this library returns this value; it is for callers that drop a call.
     #[error("the wait was interrupted before a decision was heard")]
@@ -70,7 +70,7 @@ fn lines(errors: &[NodeError]) -> String {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// No address was given.
-    #[error("no address of a node is given")]
+    #[error("no node address is given")]
     NoAddress,
     /// No node that could answer was reachable. Nothing was sent.
     #[error("{0}")]
@@ -86,7 +86,7 @@ pub enum ClientError {
     #[error("{0}")]
     UnknownNode(Arc<NodeError>),
     /// The id was used before for a transfer with other content. This transfer was not executed.
-    #[error("the id {0} was used before for another transfer; draw a new id for a new transfer")]
+    #[error("the id {0} was used before for another transfer; generate a new id for a new transfer")]
     Conflict(TransferId),
     /// The node cannot answer the request, and a retry will not help.
     #[error("{0}")]
@@ -163,7 +163,7 @@ pub enum NodeError {
         failed: Vec<NodeError>,
     },
     /// Another node answers at the address.
-    #[error("{address} is said to be node {expected}, but node {found} answers there; the address is not used")]
+    #[error("{address} should be node {expected}, but node {found} answers there; the address is not used")]
     WrongNode {
         /// The address.
         address: String,
@@ -183,7 +183,7 @@ pub enum NodeError {
         found: Hash,
     },
     /// The node uses another version of the protocol, or does not accept this client.
-    #[error("{address} cannot be talked to: {why}")]
+    #[error("cannot communicate with {address}: {why}")]
     Version {
         /// The address.
         address: String,
@@ -199,7 +199,7 @@ pub enum NodeError {
         known: String,
     },
     /// No reachable node knows the address of the node.
-    #[error("nobody who answers knows where node {node} listens for clients")]
+    #[error("no reachable node knows where node {node} listens for clients")]
     NoAddress {
         /// The node.
         node: NodeId,
@@ -213,7 +213,7 @@ pub enum NodeError {
         why: String,
     },
     /// The node sent an invalid answer. The connection was closed.
-    #[error("what node {node} says is no answer: {why}")]
+    #[error("node {node} sent an invalid answer: {why}")]
     Garbled {
         /// The node.
         node: NodeId,

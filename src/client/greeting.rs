@@ -85,16 +85,16 @@ impl Greeter {
         let welcome = match reply.told {
             Told::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
             Told::Welcome(Welcome { version: theirs, .. }) => {
-                let why = format!("it speaks version {theirs}, the client {CLIENT_PROTOCOL_NEWEST} at the most");
+                let why = format!("it speaks version {theirs}, the client supports up to {CLIENT_PROTOCOL_NEWEST}");
                 return Err(version(why));
             }
             Told::Failed(failure) if failure.code == FailureCode::Version => return Err(version(failure.message)),
             Told::Failed(failure) => return Err(unreachable(failure.message)),
-            _ => return Err(unreachable("it does not say who it is".to_owned())),
+            _ => return Err(unreachable("it did not identify itself".to_owned())),
         };
         match shown {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
-                Err(version(format!("it says that it is {}, and shows the certificate of {party}", welcome.node)))
+                Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
             }
             _ => Ok((reader, writer, welcome)),
         }
@@ -109,9 +109,9 @@ fn is_of_tls(error: &io::Error) -> bool {
 fn stranger(error: &FrameError) -> String {
     match error {
         FrameError::TooLong { .. } | FrameError::Malformed(_) => {
-            format!("something that is no paxbank node answers there ({error})")
+            format!("the server at this address is not a paxbank node ({error})")
         }
-        FrameError::Closed => format!("{error}; is this the port for peers? give that of --client-listen"),
+        FrameError::Closed => format!("{error}; is this the port for peers? give the port of --client-listen"),
         _ => error.to_string(),
     }
 }

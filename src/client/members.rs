@@ -109,12 +109,12 @@ impl Client {
         let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
             self.check_objections(teller, Ask::Add { node, store: NO_STORE, within_ms: 0 }).await?;
             return waits(format!(
-                "{node} has not shown itself to {teller}: start it with --founders, with {teller} among its --peer, and with the \
-                 --opening or --genesis of the others; what is wrong is in its log"
+                "{node} has not connected to {teller}: start it with --founders, with {teller} among its --peer, and \
+                 with the --opening or --genesis of the others; its log shows what is wrong"
             ));
         };
         let exists = || {
-            let what = format!("the bank has a node {node} already; one that has lost its store is replaced");
+            let what = format!("the bank has a node {node} already; if it has lost its store, replace it");
             failed(teller, FailureCode::BadCall, what)
         };
         match peer {
@@ -123,7 +123,7 @@ impl Client {
             PeerStatus { newcomer: None, away_ms, .. } if joined > Height(0) => match away_ms {
                 None => Ok(Addition::Done(joined)),
                 Some(_) => {
-                    waits(format!("{node} belongs to the bank since block {joined}, and is not there; start it"))
+                    waits(format!("{node} has been a member since block {joined}, but is not reachable; start it"))
                 }
             },
             PeerStatus { newcomer: Some(store), .. } if outside => {
@@ -157,7 +157,9 @@ impl Client {
         let missing: Vec<_> = homes.keys().filter(|peer| **peer != node && !peers_up.contains(peer)).collect();
         if state == State::Baby && !missing.is_empty() {
             let missing = nodes_text(missing);
-            return format!("the bank has not started: {missing} cannot be reached. A new bank needs all nodes once");
+            return format!(
+                "the bank has not started: {missing} cannot be reached. A new bank needs all nodes for its first start"
+            );
         }
         reason.unwrap_or_else(|| "it has not caught up yet; ask again".to_owned())
     }
@@ -214,8 +216,9 @@ impl Client {
                         Err(error @ ClientError::Failed { .. }) => return Err(error),
                         Err(_) if left().is_zero() && runs && !self.serves_now(node).await.unwrap_or(true) => {
                             let what = format!(
-                                "{node} has stopped, and has not left. Start it, and ask again. If it is off for good, ask again as well: \
-                                 what it had approved, and no block holds, is lost then"
+                                "{node} stopped before it left the bank. Start it, and ask again. If it is permanently \
+                                 down, ask again anyway: transfers that it approved and that are not settled are then \
+                                 lost"
                             );
                             return Err(failed(node, FailureCode::BadCall, what));
                         }
@@ -247,8 +250,8 @@ impl Client {
             return Ok(());
         }
         let what = format!(
-            "the clock of node {last} is {days} days ahead of that of {first}, and some customers could not pay for so long; have all \
-             machines keep time (NTP), and ask again"
+            "the clock of node {last} is {days} days ahead of that of {first}, so some customers could not pay for \
+             that long; synchronize the clocks of all machines (NTP), and ask again"
         );
         Err(failed(*last, FailureCode::NotReady, what))
     }
@@ -301,7 +304,8 @@ impl Client {
             None => Ok(()),
             Some(ClientError::Late(_)) => {
                 let what = format!(
-                    "it is done by block {height}, but {node} does not serve customers yet: paxbank status says what it waits for"
+                    "the change is settled in block {height}, but {node} does not serve customers yet: paxbank status \
+                     says what it waits for"
                 );
                 Err(failed(node, FailureCode::NotReady, what))
             }
@@ -361,7 +365,7 @@ impl Client {
                 if members.iter().any(|member| member.node == node && member.since > member.joined) {
                     return Ok((status.node, None));
                 }
-                let message = format!("{node} is there, and has its store: nothing is to be replaced");
+                let message = format!("{node} is running and has its store: there is nothing to replace");
                 return Err(failed(status.node, FailureCode::BadCall, message));
             }
             if let Some(status) = teller {
@@ -377,8 +381,9 @@ impl Client {
                 let Some(status) = others().next() else {
                     return Err(ClientError::Late(Arc::new(NodeError::Silent { node })));
                 };
-                let message =
-                    format!("no new store of {node} has shown itself; start {node} with an empty store, and ask again");
+                let message = format!(
+                    "{node} has not connected with a new store; start {node} with an empty store, and ask again"
+                );
                 return Err(failed(status.node, FailureCode::NotReady, message));
             }
             sleep(LOOK_EACH).await;

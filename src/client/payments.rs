@@ -119,7 +119,7 @@ impl Client {
     ) -> Result<Vec<Result<Receipt, ClientError>>, ClientError> {
         let home = payments.first().map(|payment| payment.from.home());
         if let Some(other) = payments.iter().find(|payment| Some(payment.from.home()) != home) {
-            let why = "payments that are made together are out of accounts of one home".to_owned();
+            let why = "payments that are made together must come from accounts with the same home".to_owned();
             return Err(ClientError::of(NodeError::Garbled { node: other.from.home(), why }.into()));
         }
         let together: Vec<_> =

@@ -293,13 +293,13 @@ impl Client {
 
     /// Returns the error for an answer of the wrong kind.
     pub(super) fn no_answer(&self, node: NodeId, expected: &str) -> ClientError {
-        let why = format!("it was asked for {expected}, and tells something else");
+        let why = format!("it was asked for {expected}, but returned something else");
         ClientError::Late(Arc::new(NodeError::Garbled { node, why }))
     }
 }
 
 pub(super) fn too_old(node: NodeId) -> ClientError {
-    let message = "its program is too old for this question; run a later version of paxbank there".to_owned();
+    let message = "its program is too old for this query; run a later version of paxbank there".to_owned();
     let failure = Failure { code: FailureCode::Version, message };
     ClientError::Failed(Arc::new(NodeError::Failed { node, failure }))
 }

@@ -103,7 +103,7 @@ impl Client {
         }
         drop(asking);
         for address in asked.difference(&answered) {
-            let why = format!("nobody answered within {STATUS_WITHIN:.1?}");
+            let why = format!("no answer within {STATUS_WITHIN:.1?}");
             let error = NodeError::Unreachable { address: address.clone(), why };
             report.failed.insert(address.clone(), error);
         }
@@ -138,7 +138,7 @@ impl Client {
     /// [`ClientError`].
     pub async fn sent_by(&self, node: NodeId, after: u64, deadline: Duration) -> Result<Vec<SentMessage>, ClientError> {
         let (node, told) = self.ask(Some(node), false, deadline, |_| Ask::Sent { after }).await?;
-        let Told::Sent(told) = told else { return Err(self.no_answer(node, "what it said to others")) };
+        let Told::Sent(told) = told else { return Err(self.no_answer(node, "the messages that it sent")) };
         Ok(told)
     }
 
@@ -161,7 +161,7 @@ impl Client {
                 let clock = status.clock_ms.map(|told_ms| ClockLead::new(told_ms, asked_ms, wall_clock_ms()));
                 Ok((status, clock))
             }
-            Ok(_) => Err(NodeError::Garbled { node, why: "it does not say how it is".to_owned() }),
+            Ok(_) => Err(NodeError::Garbled { node, why: "it did not report its status".to_owned() }),
             Err(error) => Err((*error).clone()),
         }
     }

@@ -385,13 +385,17 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             Answer::Conflict => Err(ClientError::Conflict(id)),
             Answer::Expired => self.decide_expired(index, id),
             Answer::Busy => {
-                return self.undecided(index, FailureCode::Busy, "too much is waiting there, nothing is decided");
+                return self.undecided(index, FailureCode::Busy, "it is overloaded, nothing is decided");
             }
             Answer::Pending => {
                 if let Some(open) = self.open.get_mut(&index) {
                     open.undecided = true;
                 }
-                return self.undecided(index, FailureCode::TimedOut, "a settlement must decide, and is not over yet");
+                return self.undecided(
+                    index,
+                    FailureCode::TimedOut,
+                    "the decision needs a settlement, which has not finished yet",
+                );
             }
         };
         self.put(index, result.map(|outcome| Receipt::new(outcome, cause)));
@@ -406,7 +410,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             self.client.directory.clocks.complain(self.home);
             self.ask_clock = true;
             let why = format!(
-                "it has forgotten later ids than {id}, nothing is decided; set the clocks (NTP), and draw a new id"
+                "it has already forgotten ids that are newer than {id}, nothing is decided; set the clocks (NTP), and \
+                 generate a new id"
             );
             return Err(self.not_ready(&why));
         }
@@ -447,7 +452,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Returns all results, with the best known outcome of the requests that are not decided.
     fn finish(mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
         let within = self.deadline;
-        let never_ready = self.not_ready(&format!("{NOT_READY}; its status tells why, try again once it is ready"));
+        let never_ready = self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready"));
         for (index, Open { sent, turned_away, approved, .. }) in std::mem::take(&mut self.open) {
             let result = match (approved, &self.last) {
                 (Some(approval), _) => Ok(Outcome::Approved(approval)),

@@ -216,12 +216,12 @@ impl Line {
     pub fn enter(self, history: &mut History) -> Result<(), String> {
         if self.ret.is_some_and(|ret| ret < self.call) {
             return Err(
-                "it returned (ret) before it was called (call); both are of one clock that never goes back".into()
+                "it returned (ret) before it was called (call); both must come from the same monotonic clock".into()
             );
         }
         let needs_ret = !matches!(self.result, Told::Unknown | Told::NotSent);
         if needs_ret && self.ret.is_none() {
-            return Err(format!("{:?} was heard at some time: ret is missing", self.result));
+            return Err(format!("the result {:?} needs a return time: ret is missing", self.result));
         }
         match self.op {
             Op::Balance => self.enter_balance(history),
@@ -251,7 +251,7 @@ impl Line {
         }
         let ret = self.ret.unwrap_or(u64::MAX);
         match self.result {
-            Told::Balance => return Err("only a balance is answered with one".to_owned()),
+            Told::Balance => return Err("only a balance query can have a balance as its result".to_owned()),
             Told::Approved => {
                 let outcome = Outcome::Approved(need(self.origin, "origin")?, need(self.seq, "seq")?);
                 if let Some(height) = self.height {
@@ -296,7 +296,7 @@ impl Line {
             "amount_zero" => Reason::AmountZero,
             "same_account" => Reason::SameAccount,
             "not_home" => Reason::NotHome { home: need(self.node, "node")? },
-            other => return Err(format!("{other:?} is no reason; docs/client-history.md lists them")),
+            other => return Err(format!("{other:?} is not a valid reason; docs/client-history.md lists them")),
         })
     }
 
@@ -307,7 +307,9 @@ impl Line {
         match self.result {
             Told::Unknown | Told::NotSent => return Ok(()),
             Told::Balance => {}
-            other => return Err(format!("a balance is answered with one, or not at all, and never {other:?}")),
+            other => {
+                return Err(format!("the result of a balance query must be a balance or no answer, not {other:?}"));
+            }
         }
         let fresh = read == ReadLevel::Fresh;
         let not_heard = if fresh { need(self.not_heard, "not_heard")? } else { self.not_heard.unwrap_or_default() };

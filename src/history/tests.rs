@@ -256,7 +256,7 @@ fn an_invalid_line_is_reported_with_its_number() {
         ("\"amount\":20", "\"amount\":-1", "invalid value"),
         ("\"to\":\"B\",", "", "to is missing"),
         ("\"approved\"", "\"granted\"", "unknown variant `granted`"),
-        ("\"result\":\"approved\"", "\"result\":\"refused\",\"reason\":\"no\"", "\"no\" is no reason"),
+        ("\"result\":\"approved\"", "\"result\":\"refused\",\"reason\":\"no\"", "\"no\" is not a valid reason"),
         ("\"op\":\"transfer\"", "\"op\":\"open\"", "account is missing"),
         ("\"seq\":1}", "\"seq\":1", "EOF while parsing"),
     ];

@@ -180,7 +180,7 @@ impl<'a> Witness<'a> {
         let lies = |told: &&Height| found != Some(**told) && !(found.is_none() && beyond(told));
         match story.heights.keys().find(lies) {
             Some(told) => {
-                let what = format!("told as settled at height {told}; it is at {found:?}");
+                let what = format!("reported as settled at height {told}; it is at {found:?}");
                 Err(Violation::of(Rule::ToldHeight, *identity, what))
             }
             None => Ok(()),
@@ -237,14 +237,16 @@ impl<'a> Witness<'a> {
                     // The refusal adds up amounts of several homes, which it got at different times.
                     Possible::Open
                 } else {
-                    let what = format!("{spendable} could never be spent at height {height}, or covers it");
+                    let what = format!(
+                        "{spendable} was never the spendable amount at height {height}, or it covers the transfer"
+                    );
                     return Err(Violation::of(Rule::Spendable, *identity, self.with_story(identity, &what)));
                 }
             }
             Reason::UnknownAccount { height, account: unknown } => match self.evidence.chain.at(*height) {
                 Some(bank) if bank.balance(*unknown).is_some() => Possible::No,
                 _ if self.opened.get(unknown).is_some_and(|(at, heard)| at > height && *heard < asked) => {
-                    let what = format!("the opening of {unknown} was told as settled before");
+                    let what = format!("the opening of {unknown} was already reported as settled");
                     return Err(Violation::of(Rule::CountsBefore, *identity, self.with_story(identity, &what)));
                 }
                 Some(_) => Possible::Yes,
@@ -355,7 +357,7 @@ impl<'a> Witness<'a> {
                 && heard < after
             {
                 let what = format!(
-                    "{origin}:{seq} was heard of at {heard}, before {origin}:{earlier} was asked for at {after}"
+                    "{origin}:{seq} was confirmed at {heard}, before {origin}:{earlier} was requested at {after}"
                 );
                 violations.push(Violation { rule: Rule::RealTimeOrder, about: None, what });
             }
@@ -376,7 +378,8 @@ impl<'a> Witness<'a> {
         let lie = |rule, why: String| {
             let (settled, height) = (balance.settled, balance.height);
             let spendable = balance.spendable.map(|spendable| format!("can spend {spendable}; ")).unwrap_or_default();
-            let told = format!("{node} told from {called} to {returned}: {account} {spendable}settled {settled}");
+            let told =
+                format!("{node} reported between {called} and {returned}: {account} {spendable}settled {settled}");
             Err(Violation { rule, about: None, what: format!("{told} at height {height}; {why}") })
         };
         if balance.height < *seen {
@@ -390,13 +393,18 @@ impl<'a> Witness<'a> {
             return Ok(());
         };
         if bank.balance(account) != Some(balance.settled) {
-            return lie(Rule::TrueBalance, format!("settled there is {:?}", bank.balance(account)));
+            return lie(
+                Rule::TrueBalance,
+                format!("the settled balance at that height is {:?}", bank.balance(account)),
+            );
         }
         // The older of two processes returns outdated data until it notices the other.
         let doubled = self.exempt.was_doubled(account.home(), *called, *returned);
         if let Some(amount) = balance.spendable.filter(|_| !doubled) {
             match self.could_spend(account, balance.height, amount, *called, *returned) {
-                Possible::No => return lie(Rule::TrueBalance, "that could never be spent there then".to_owned()),
+                Possible::No => {
+                    return lie(Rule::TrueBalance, "that was never the spendable amount during the query".to_owned());
+                }
                 Possible::Open => self.leave_open(),
                 Possible::Yes => {}
             }

@@ -199,10 +199,10 @@ impl ChainIndex {
     fn block(&mut self, block: &Block) -> io::Result<()> {
         let height = block.height();
         if height != self.height.next() {
-            return Err(io::Error::other(format!("block {height} does not come behind block {}", self.height)));
+            return Err(io::Error::other(format!("block {height} does not come after block {}", self.height)));
         }
         if block.parent() != self.tip {
-            return Err(misfit(format!("block {height} does not follow on block {} of the index", self.height)));
+            return Err(misfit(format!("block {height} does not follow block {} of the index", self.height)));
         }
         if let Some(Change::Add(Addition { node, .. })) = block.change()
             && !self.nodes.contains(node)

@@ -90,7 +90,7 @@ impl ChainIndex {
                 let (time_ms, id, balance) = (Some(time_ms), Some(id), side.balance);
                 Ok((StatementEntry { height, time_ms, id, credit: amount, balance, ..new }, side.previous))
             }
-            _ => Err(io::Error::new(io::ErrorKind::InvalidData, "the index names a place without an entry")),
+            _ => Err(io::Error::new(io::ErrorKind::InvalidData, "the index points to a missing entry")),
         }
     }
 
@@ -158,7 +158,7 @@ impl ChainIndex {
             query.before = page.next;
             reads -= PAGE_READS;
         }
-        Err(io::Error::new(io::ErrorKind::TimedOut, "the account has too many entries to look for it"))
+        Err(io::Error::new(io::ErrorKind::TimedOut, "the account has too many entries to search"))
     }
 
     /// Returns the next page after at most `reads` entries, or `None` if the account does not exist.

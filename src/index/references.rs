@@ -105,7 +105,7 @@ impl ChainIndex {
         let mut place = self.ends.of(by);
         while place > 0 {
             let rows = self.rows_at(place, 1 + DETAILS_ROWS_MAX)?;
-            let unfit = || io::Error::new(io::ErrorKind::InvalidData, "the index names a place without details");
+            let unfit = || io::Error::new(io::ErrorKind::InvalidData, "the index points to an entry without details");
             let Row::Transfer { id, height, amount, sides, time_ms } = rows[0] else { return Err(unfit()) };
             let (row, details) = details_of(&rows[1..]).ok_or_else(unfit)?;
             place = row.before[by.kind()];

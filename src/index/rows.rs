@@ -136,7 +136,10 @@ fn leave_room(file: &File, bytes: u64) -> io::Result<()> {
     if disk.f_bavail.saturating_mul(disk.f_frsize) > bytes {
         return Ok(());
     }
-    let what = format!("less than {} MB of the disk are free, and are left to the store; make room there", bytes >> 20);
+    let what = format!(
+        "less than {} MB of disk space are free, and they are reserved for the store; free some space",
+        bytes >> 20
+    );
     Err(io::Error::new(ErrorKind::StorageFull, what))
 }
 

@@ -50,7 +50,7 @@ pub enum DetailsError {
     #[error("the {0} has a line break, a tab or a character that cannot be read; write it on one line, as UTF-8")]
     Control(&'static str),
     /// The record names several refunded payments.
-    #[error("a refund is one of one payment")]
+    #[error("a refund must refer to exactly one payment")]
     Refund,
 }
 

@@ -224,7 +224,7 @@ impl TryFrom<OperationRecord> for Operation {
 
     fn try_from(OperationRecord(kind, id, from, to, amount): OperationRecord) -> Result<Self, String> {
         match (kind, Action::of_parts(from, to, amount)) {
-            (KIND_TRANSFER, _) if amount == Amount::ZERO => Err("a transfer of nothing".to_owned()),
+            (KIND_TRANSFER, _) if amount == Amount::ZERO => Err("a transfer with an amount of zero".to_owned()),
             // The ledger checks the accounts and the amount.
             (KIND_TRANSFER, _) => Ok(Self { id, action: Action::Transfer { from, to, amount } }),
             (KIND_OPEN, action @ Action::Open { .. }) | (KIND_SET, action @ Action::Set { .. }) => {
@@ -233,7 +233,7 @@ impl TryFrom<OperationRecord> for Operation {
             (KIND_HOLD, _) if from != to => Ok(Self { id, action: Action::Hold { from, to, amount } }),
             (KIND_OPEN, _) => Err("an opening with a second account or an amount".to_owned()),
             (KIND_HOLD | KIND_SET, _) => {
-                Err("a hold of one account for itself, or a state that there is not".to_owned())
+                Err("a hold from an account to itself, or an unknown account state".to_owned())
             }
             (other, _) => Err(format!("an operation of the unknown kind {other}")),
         }

@@ -27,7 +27,7 @@ impl Replay {
         self.bank.advance(delta);
         let sum = self.bank.balances().values().try_fold(Amount::ZERO, |sum, amount| sum.checked_add(*amount));
         if sum != Some(self.bank.total()) {
-            return Err("after it the balances do not add up to all the money that there is".to_owned());
+            return Err("after it, the balances do not add up to the bank's total".to_owned());
         }
         self.hashes.push(block.hash());
         Ok(())

@@ -43,9 +43,9 @@ pub struct StoreAddressError(String);
 /// An archive was configured for a store that does not use one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "an archive in {} is given, but the store is {store}: only a Redis holds all blocks in memory, and moves them into \
-     one. Leave --archive (PAXBANK_NODE_ARCHIVE, the key archive) out, or give redis://HOST:PORT/DATABASE, rediss:// or \
-     unix:SOCKET",
+    "an archive in {} is given, but the store is {store}: only a Redis store uses an archive, because it keeps its \
+     blocks in memory. Leave --archive (PAXBANK_NODE_ARCHIVE, the key archive) out, or give \
+     redis://HOST:PORT/DATABASE, rediss:// or unix:SOCKET",
     directory.display()
 )]
 pub struct NoArchive {
@@ -57,19 +57,20 @@ impl FromStr for StoreAddress {
     type Err = StoreAddressError;
 
     fn from_str(text: &str) -> Result<Self, StoreAddressError> {
-        let redis =
-            || text.parse().map(Self::Redis).map_err(|what| StoreAddressError(format!("this is no store: {what}")));
+        let redis = || {
+            text.parse().map(Self::Redis).map_err(|what| StoreAddressError(format!("invalid store address: {what}")))
+        };
         match text.split_once(':') {
             None if text == "memory" => Ok(Self::Memory),
             Some(("redb", directory)) if !directory.is_empty() => match at_home(directory.into()) {
                 directory if is_unexpanded(&directory) => Err(StoreAddressError(
-                    "this directory begins with ~ or $, which no shell replaces here; write its whole path".to_owned(),
+                    "this directory begins with ~ or $, which is not expanded here; give its full path".to_owned(),
                 )),
                 directory => Ok(Self::Redb(directory)),
             },
             Some(("redis" | "rediss", rest)) if rest.starts_with("//") => redis(),
             Some(("unix", _)) => redis(),
-            _ => Err(StoreAddressError("this is no store that is known here".to_owned())),
+            _ => Err(StoreAddressError("unknown kind of store".to_owned())),
         }
     }
 }
@@ -242,7 +243,7 @@ mod tests {
         let redis: StoreAddress = "redis://localhost".parse().unwrap();
         assert_eq!(redis.with_archive(Some("~/no bank".into())).unwrap().directory(), Some(&home.join("no bank")));
         for text in ["redb:~nobody/bank", "redb:$HOME/bank"] {
-            assert!(text.parse::<StoreAddress>().unwrap_err().to_string().contains("write its whole path"), "{text}");
+            assert!(text.parse::<StoreAddress>().unwrap_err().to_string().contains("give its full path"), "{text}");
         }
     }
 }

@@ -41,7 +41,7 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
     let genesis: Genesis = record::decode(&key, Kind::Genesis, bytes)?;
     let Identity { node, bank: cluster, incarnation, .. } = identity;
     if genesis.id() != cluster {
-        return Err(StoreError::corrupt(key, "it is not the genesis that the identity names"));
+        return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));
     }
     let options = RecoverOptions { me: node, genesis, token: 0, incarnation, ids_remembered_max: usize::MAX };
     let mut memory = Memory::new(usize::MAX);

@@ -85,9 +85,9 @@ impl DamagedBlocks {
     pub fn told(&self) -> Option<String> {
         let found = self.blocks();
         let (blocks, state, then) = if found.errors.is_empty() {
-            (&found.mended, "was", "it is in order again. Look after the disk: it may lose more")
+            (&found.mended, "was", "it has been repaired. Check the disk: it may lose more data")
         } else {
-            (&found.errors, "is", "this node goes on without it, and replaces it by the copy of another node")
+            (&found.errors, "is", "this node continues without it, and replaces it with a copy from another node")
         };
         let (height, error) = blocks.first_key_value()?;
         let what = match error {

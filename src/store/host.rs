@@ -137,7 +137,7 @@ impl BackgroundWorker {
             Err(error) if error.may_be_retried() => {
                 self.failures += 1;
                 if self.failures.is_power_of_two() {
-                    warn!(%error, attempt = self.failures, "blocks stay in the store that could leave it");
+                    warn!(%error, attempt = self.failures, "could not move settled blocks out of the store");
                 }
                 (self.has_work, self.skip_calls) = (false, PAUSE_MAX.min(1 << self.failures.min(16)));
             }

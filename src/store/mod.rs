@@ -230,13 +230,16 @@ pub enum StoreError {
     #[error("the store did not write ({0}); nothing was changed, {first}try again", first = make_room(.0))]
     NotWritten(String),
     /// The write may have happened.
-    #[error("the store did not say whether it wrote ({0}); {first}try again, nothing is written twice", first = make_room(.0))]
+    #[error(
+        "the store did not confirm the write ({0}); {first}try again, nothing is written twice",
+        first = make_room(.0)
+    )]
     Unknown(String),
     /// A read failed. No damage was found.
     #[error("the store could not be read ({0}); nothing in it was found damaged, try again")]
     Unread(String),
     /// Another process has taken the store.
-    #[error("another process has taken this store since; this one must stop, only one may own a store")]
+    #[error("another process has taken this store; this process must stop, because a store can have only one owner")]
     Fenced,
     /// An older write arrived late.
     #[error("write {number} came after write {stored} was stored; nothing was changed, this process must stop")]
@@ -248,8 +251,8 @@ pub enum StoreError {
     },
     /// The store holds something else where the write, or its earlier copy, belongs.
     #[error(
-        "write {number} does not fit: {key} does not hold what it expects; nothing was changed. Was the store edited \
-         or exchanged while the node was running? Stop the node and restore the newest store"
+        "write {number} does not fit: {key} does not contain the expected data; nothing was changed. Was the store \
+         edited or exchanged while the node was running? Stop the node and restore the newest store"
     )]
     Conflict {
         /// The record or field.
@@ -259,8 +262,8 @@ pub enum StoreError {
     },
     /// A record is damaged or missing.
     #[error(
-        "{key}: {what}; the store is damaged and was left as it is. If there is no intact and newest copy of it, start the \
-         node with a new, empty store, and let it in"
+        "{key}: {what}; the store is damaged and was left as it is. If there is no intact, up-to-date copy of it, \
+         start the node with a new, empty store, and let it in"
     )]
     Corrupt {
         /// The record or field, or the file if the record is unknown.
@@ -309,7 +312,7 @@ pub enum StoreError {
     },
     /// The archive belongs to another store.
     #[error(
-        "{archive} holds blocks of {found}, while in {store} there is {expected}; the two do not belong together, and \
+        "{archive} contains blocks of {found}, but {store} contains {expected}; the two do not belong together, and \
          were left as they are. Check the node's name, the store's address and --archive. If the store was lost, its \
          archive alone does not bring the node back: start the node with a new, empty store, and let it in"
     )]
@@ -325,9 +328,9 @@ pub enum StoreError {
     },
     /// The store ends below the last block that was moved to its archive, so it is an older copy.
     #[error(
-        "{store} ends with block {height}, while its archive {archive} holds blocks up to {archived}: the store went \
-         back, and both were left as they are. If there is no intact and newest copy of the store, start the node with a \
-         new, empty store, and let it in"
+        "{store} ends with block {height}, but its archive {archive} contains blocks up to {archived}: the store went \
+         back, and both were left as they are. If there is no intact, up-to-date copy of the store, start the node \
+         with a new, empty store, and let it in"
     )]
     WentBack {
         /// The store's name.
@@ -340,7 +343,7 @@ pub enum StoreError {
         archived: Height,
     },
     /// Nothing was ever written to the store.
-    #[error("the store is new and holds nothing: the first start of its node did not come to an end; start it again")]
+    #[error("the store is new and empty: the first start of its node did not finish; start it again")]
     Unused,
     /// Another process has the file open.
     #[error("{path} is in use by another process; stop that one first, or give this node a store of its own")]
@@ -349,7 +352,7 @@ pub enum StoreError {
         path: String,
     },
     /// The server may lose acknowledged writes, or lacks a feature that a store needs.
-    #[error("{address} is no safe store: {}; {}", listed(settings), mend(settings))]
+    #[error("{address} is not a safe store: {}; {}", listed(settings), mend(settings))]
     Unsafe {
         /// The server.
         address: String,
@@ -357,7 +360,7 @@ pub enum StoreError {
         settings: Vec<UnsafeSetting>,
     },
     /// The server rejects the node's user or password.
-    #[error("{address} does not let this node in: {what}")]
+    #[error("{address} denies access to this node: {what}")]
     Denied {
         /// The server.
         address: String,
@@ -420,7 +423,7 @@ fn listed(settings: &[UnsafeSetting]) -> String {
 fn mend(settings: &[UnsafeSetting]) -> &'static str {
     match settings.first().map(|setting| setting.name.as_str()) {
         Some("role") => {
-            "give the address of the master. A replica that is made one is a lost disk: it may lack the end"
+            "give the address of the master. Promoting a replica is like losing a disk: it may lack the latest writes"
         }
         Some("redis_version" | "cluster_enabled") => "give the address of another Redis",
         _ => "then start the node again",

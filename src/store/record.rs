@@ -357,7 +357,7 @@ fn versioned<'a>(key: &str, kind: Kind, bytes: &'a [u8]) -> Result<(u8, &'a [u8]
         return Err(StoreError::corrupt(key, format!("a record of {} bytes is too short", bytes.len())));
     };
     if stored != checksum(key, rest) {
-        return Err(StoreError::corrupt(key, "its checksum does not fit its content and its place"));
+        return Err(StoreError::corrupt(key, "its checksum does not match its content and location"));
     }
     let [version, found_kind, payload @ ..] = rest else {
         return Err(StoreError::corrupt(key, format!("a record of {} bytes is too short", bytes.len())));
@@ -366,7 +366,7 @@ fn versioned<'a>(key: &str, kind: Kind, bytes: &'a [u8]) -> Result<(u8, &'a [u8]
         return Err(StoreError::NewerFormat { key: key.to_owned(), found: *version, supported: newest });
     }
     if *version == 0 || *found_kind != kind as u8 {
-        return Err(StoreError::corrupt(key, format!("version {version}, kind {found_kind} cannot stand here")));
+        return Err(StoreError::corrupt(key, format!("version {version}, kind {found_kind} is not valid here")));
     }
     Ok((*version, payload))
 }

@@ -154,7 +154,7 @@ pub fn read_blocks(
     read_chain(store, from, to, bytes_max, |id, bytes| {
         let block = decode_block(id, &bytes)?;
         if tip.replace(block.hash()).is_some_and(|parent| parent != block.parent()) {
-            return Err(StoreError::corrupt(Stream::Chain.key(id), "it does not follow on the block before it"));
+            return Err(StoreError::corrupt(Stream::Chain.key(id), "it does not follow the previous block"));
         }
         Ok(Arc::new(block))
     })
@@ -206,7 +206,7 @@ pub(super) fn decode_block(id: u64, bytes: &[u8]) -> Result<Block, StoreError> {
     let key = Stream::Chain.key(id);
     let block = record::decode_block(&key, bytes)?;
     if block.height() != Height(id) {
-        return Err(StoreError::corrupt(key, format!("it holds the block of height {}", block.height())));
+        return Err(StoreError::corrupt(key, format!("it contains the block of height {}", block.height())));
     }
     Ok(block)
 }
@@ -218,7 +218,7 @@ pub(super) fn is_new(store: &mut dyn Store, stored: &BTreeMap<String, Vec<u8>>) 
     if stored.contains_key(field::IDENTITY) || stored.contains_key(field::HEAD) {
         return Ok(false);
     }
-    let remains = |key: &str| StoreError::corrupt(field::IDENTITY, format!("it is missing, while {key} is there"));
+    let remains = |key: &str| StoreError::corrupt(field::IDENTITY, format!("it is missing, although {key} exists"));
     if let Some(name) = stored.keys().find(|name| *name != field::EPOCH) {
         return Err(remains(name));
     }
@@ -255,7 +255,7 @@ impl StoredFields {
     }
 
     fn take(&mut self, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
-        let unknown = || StoreError::corrupt(name, "no field has this name");
+        let unknown = || StoreError::corrupt(name, "unknown field name");
         match name {
             field::EPOCH | field::IDENTITY | field::HEAD => {}
             field::SLOT => self.slot = Some(record::decode(name, Kind::Slot, bytes)?),
@@ -287,14 +287,14 @@ impl StoredFields {
         ];
         for (prefix, found, expected) in counts {
             if found != expected {
-                let what = format!("{found} of these fields are there where {expected} were written");
+                let what = format!("{found} of these fields exist, but {expected} were written");
                 return Err(StoreError::corrupt(format!("{prefix}*"), what));
             }
         }
         match (&self.slot, &self.head.accepted) {
             (None, Some(_)) => Err(StoreError::missing(field::SLOT)),
             (slot, accepted) if slot.as_ref().map(Accepted::of) != *accepted => {
-                Err(StoreError::corrupt(field::SLOT, "it is not the vote that the head names"))
+                Err(StoreError::corrupt(field::SLOT, "it does not match the vote in the head record"))
             }
             _ => Ok(()),
         }
@@ -311,12 +311,18 @@ pub(super) fn load_log(store: &mut dyn Store, head: &Head) -> Result<(Vec<Operat
             return Err(left_over(key));
         }
         if id > head.log_last.0 {
-            return Err(StoreError::corrupt(key, format!("the head knows of entries up to {} only", head.log_last)));
+            return Err(StoreError::corrupt(
+                key,
+                format!("the head record lists entries only up to {}", head.log_last),
+            ));
         }
         let LogBatch { first, operations, mut extras } = record::decode(&key, Kind::Log, bytes)?;
         let count = operations.len() as u64;
         if count == 0 || first.0.checked_add(count - 1) != Some(id) {
-            return Err(StoreError::corrupt(key, format!("{count} entries from {first} on do not end here")));
+            return Err(StoreError::corrupt(
+                key,
+                format!("its {count} entries, starting at {first}, do not end at this key"),
+            ));
         }
         // A block may have settled the beginning of the first remaining batch. Later batches are never split.
         let settled = if log.is_empty() { next.saturating_sub(first.0) } else { 0 };
@@ -324,7 +330,7 @@ pub(super) fn load_log(store: &mut dyn Store, head: &Head) -> Result<(Vec<Operat
             return Err(StoreError::missing(Stream::Log.key(first.0.saturating_sub(1).max(next))));
         }
         if !extras.fits(first, operations.len()) {
-            return Err(StoreError::corrupt(key, "what it says of its entries does not fit them"));
+            return Err(StoreError::corrupt(key, "its metadata does not match its entries"));
         }
         let settled = usize::try_from(settled).unwrap_or(usize::MAX);
         extras.drop_front(settled, Seq(next));
@@ -357,7 +363,7 @@ pub(super) fn load_refused(
         if id > head.refused_last {
             return Err(StoreError::corrupt(
                 key,
-                format!("the head knows of records up to {} only", head.refused_last),
+                format!("the head record lists records only up to {}", head.refused_last),
             ));
         }
         let RefusedBatch { refusals } = record::decode(&key, Kind::Refused, bytes)?;
@@ -374,7 +380,7 @@ pub(super) fn load_refused(
 
 /// Returns the error for a record that the head describes as trimmed.
 pub(super) fn left_over(key: String) -> StoreError {
-    StoreError::corrupt(key, "the head says that it was trimmed")
+    StoreError::corrupt(key, "according to the head record it was trimmed")
 }
 
 /// Calls `each` for all records of a stream from an id on. Only a bounded part of them is in memory.

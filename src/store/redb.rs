@@ -146,7 +146,7 @@ impl RedbStore {
         let blocks =
             place.blocks().map(|place| SettledBlocks::open(&name, place, state.store, &settled)).transpose()?;
         if blocks.is_none() && settled.height > 0 {
-            return Err(StoreError::corrupt(name, "its settled blocks are in another file, which was not named"));
+            return Err(StoreError::corrupt(name, "its settled blocks are in another file, which was not specified"));
         }
         let mut store = Self {
             name,
@@ -175,8 +175,10 @@ impl RedbStore {
         let key = self.wal_name();
         let cannot_open = |error: std::io::Error| cannot_open(&key, &error);
         let Some(file) = self.place.open().map_err(cannot_open)? else {
-            let missing =
-                format!("it is missing, and with it what {} does not hold yet; both files belong together", self.name);
+            let missing = format!(
+                "it is missing, and with it the writes that are not yet in {}; both files belong together",
+                self.name
+            );
             return if self.state.open { Err(StoreError::corrupt(key, missing)) } else { Ok(()) };
         };
         if !self.state.open {
@@ -212,8 +214,7 @@ impl RedbStore {
 
     fn of_another_store(&self) -> String {
         format!(
-            "it is the log of another store, without which that one is not whole, and not of {}; move it to where it \
-             belongs",
+            "it is the log of another store, not of {}; move it back, because that store is incomplete without it",
             self.name
         )
     }
@@ -320,7 +321,7 @@ impl Store for RedbStore {
         })?;
         self.blocks.iter().for_each(SettledBlocks::allow_repairs);
         if self.moving {
-            info!(store = self.name, "settled blocks move into a file of their own while no call waits");
+            info!(store = self.name, "moving settled blocks into a separate file while the store is idle");
         }
         Ok(epoch)
     }
@@ -398,7 +399,7 @@ impl Store for RedbStore {
         let path = self
             .path
             .as_deref()
-            .ok_or("this node keeps no index, because its store is in no file; ask another node")?;
+            .ok_or("this node keeps no index, because its store is not a file; ask another node")?;
         Ok(beside(path, ".index"))
     }
 

@@ -177,7 +177,7 @@ impl RedisStore {
     /// Returns the error for an answer that no Redis gives, and closes the connection.
     fn nonsense(&mut self, failing: fn(String) -> StoreError) -> StoreError {
         self.connection = None;
-        failing(format!("{}: the answer makes no sense", self.address))
+        failing(format!("{}: the answer is invalid", self.address))
     }
 
     /// Changes the epoch from `found` to `next`. Returns false if another process has changed it.
@@ -264,7 +264,7 @@ impl Store for RedisStore {
                 return Err(self.nonsense(StoreError::Unread));
             };
             let name = String::from_utf8(name)
-                .map_err(|error| StoreError::corrupt(text(error.as_bytes()), "no field has this name"))?;
+                .map_err(|error| StoreError::corrupt(text(error.as_bytes()), "unknown field name"))?;
             fields.insert(name, value);
         }
         Ok(fields)
@@ -293,10 +293,13 @@ impl Store for RedisStore {
             match (number_of(&entry), record) {
                 (Ok(id), Some(record)) => records.push((id, record)),
                 (Ok(id), None) => {
-                    return Err(StoreError::corrupt(stream.key(id), "it is not one field named record"));
+                    return Err(StoreError::corrupt(
+                        stream.key(id),
+                        "it does not consist of a single field named record",
+                    ));
                 }
                 (Err(id), _) => {
-                    let what = format!("the entry {entry} has its place, which is none of a record");
+                    let what = format!("the entry {entry} is in its place, and that is not a valid record id");
                     return Err(StoreError::corrupt(stream.key(id), what));
                 }
             }

@@ -90,7 +90,7 @@ impl<'a> ChainReplay<'a> {
         let first = store.read(Stream::Chain, 0, 0, 0)?;
         let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
         if record::decode::<Genesis>(&key, Kind::Genesis, bytes)? != start.genesis {
-            return Err(StoreError::corrupt(key, "it is not the genesis that the identity names"));
+            return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));
         }
         let bank = Bank::new(&start.genesis);
         Ok(Self {
@@ -118,7 +118,7 @@ impl<'a> ChainReplay<'a> {
                 return Err(StoreError::missing(Stream::Chain.key(self.next.0)));
             }
             if id > head.height.0 {
-                let what = format!("the head knows of blocks up to {} only", head.height);
+                let what = format!("the head record lists blocks only up to {}", head.height);
                 return Err(StoreError::corrupt(Stream::Chain.key(id), what));
             }
             self.block(&decode_block(id, bytes)?, raised)
@@ -127,14 +127,18 @@ impl<'a> ChainReplay<'a> {
             return Err(StoreError::missing(Stream::Chain.key(self.next.0)));
         }
         if self.bank.tip() != head.tip {
-            return Err(StoreError::corrupt(Stream::Chain.key(head.height.0), "it is not the tip that the head names"));
+            return Err(StoreError::corrupt(
+                Stream::Chain.key(head.height.0),
+                "it does not match the tip in the head record",
+            ));
         }
         if self.bank.level() != head.level {
-            let what = format!("it names the format level {}, the chain {}", head.level, self.bank.level());
+            let what = format!("it has the format level {}, but the chain has {}", head.level, self.bank.level());
             return Err(StoreError::corrupt(field::HEAD, what));
         }
         if self.bank.watermark(self.me).next() != head.log_first {
-            let what = format!("it names {} as first unsettled entry, the chain does not", head.log_first);
+            let what =
+                format!("it gives {} as the first unsettled entry, which does not match the chain", head.log_first);
             return Err(StoreError::corrupt(field::HEAD, what));
         }
         let saved = self.stored.map_or(0, |stored| stored.bank.entries());
@@ -146,12 +150,12 @@ impl<'a> ChainReplay<'a> {
         let fault = |what: String| StoreError::corrupt(Stream::Chain.key(height.0), what);
         if height > self.known {
             let delta = self.bank.check(block);
-            let delta = delta.map_err(|what| fault(format!("it does not follow on the chain below: {what}")))?;
+            let delta = delta.map_err(|what| fault(format!("it does not follow the preceding chain: {what}")))?;
             self.bank.advance(delta);
         } else if self.parent.is_some_and(|parent| parent != block.parent()) {
-            return Err(fault("it does not follow on the block before it".to_owned()));
+            return Err(fault("it does not follow the previous block".to_owned()));
         } else if height == self.known && block.hash() != self.bank.tip() {
-            return Err(fault("it is not the block that the checkpoint names".to_owned()));
+            return Err(fault("it does not match the block in the checkpoint".to_owned()));
         } else if height > self.read_from.height {
             let entries = &mut self.read_from.entries;
             *entries = entries.saturating_sub(block.entry_count() as u64);
@@ -162,7 +166,9 @@ impl<'a> ChainReplay<'a> {
             // Above the checkpoint, `Bank::check` has verified this.
             let last = run.last();
             if last > self.bank.watermark(self.me) {
-                return Err(fault(format!("it holds entry {last} of this node, which the checkpoint does not know")));
+                return Err(fault(format!(
+                    "it contains entry {last} of this node, which the checkpoint does not include"
+                )));
             }
             self.remember(run, block.extras_of(self.me), raised);
             self.settled_at.note(last, height);
@@ -188,7 +194,11 @@ impl<'a> ChainReplay<'a> {
         found.tidy(self.memory);
         computed.tidy(self.memory);
         computed.forget_holds_unknown_to(&found);
-        if found == computed { Ok(()) } else { Err(damaged(stored.first, "the chain leads to another state")) }
+        if found == computed {
+            Ok(())
+        } else {
+            Err(damaged(stored.first, "replaying the chain gives a different state"))
+        }
     }
 }
 
@@ -209,7 +219,10 @@ fn load_checkpoint(
             return Err(StoreError::missing(Stream::State.key(next)));
         }
         if id > head.state_last {
-            return Err(StoreError::corrupt(key, format!("the head knows of parts up to {} only", head.state_last)));
+            return Err(StoreError::corrupt(
+                key,
+                format!("the head record lists parts only up to {}", head.state_last),
+            ));
         }
         let part: Checkpoint = record::decode(&key, Kind::Checkpoint, bytes)?;
         if head.saved.is_some_and(|saved| id <= saved.last) {
@@ -225,7 +238,7 @@ fn load_checkpoint(
     let checkpoint = Checkpoint::joined(parts).map_err(|what| damaged(first, what))?;
     let bank = checkpoint.bank(genesis).map_err(|what| damaged(first, what))?;
     if bank.height() != height || height > head.height || checkpoint.at.tail > height {
-        return Err(damaged(first, "its heights are not those that the head names"));
+        return Err(damaged(first, "its heights do not match the head record"));
     }
     Ok(Some(StoredCheckpoint { first, checkpoint, bank }))
 }

@@ -66,7 +66,7 @@ pub async fn connect_any(addresses: &[SocketAddr], each: Duration) -> io::Result
 }
 
 async fn connect_one(address: SocketAddr, within: Duration) -> io::Result<TcpStream> {
-    let late = |_| Err(io::Error::new(ErrorKind::TimedOut, format!("nobody answered within {within:.1?}")));
+    let late = |_| Err(io::Error::new(ErrorKind::TimedOut, format!("no answer within {within:.1?}")));
     timeout(within, TcpStream::connect(address)).await.unwrap_or_else(late)
 }
 

@@ -44,10 +44,10 @@ pub enum FrameError {
     #[error("the connection broke: {0}")]
     Io(#[from] io::Error),
     /// No frame began in time.
-    #[error("nothing came for {0:?}")]
+    #[error("nothing was received for {0:?}")]
     Idle(Duration),
     /// A frame began, and its rest did not arrive in time.
-    #[error("a frame was begun, and not finished or continued within {0:?}")]
+    #[error("a frame was started, but not finished or continued within {0:?}")]
     Slow(Duration),
     /// The announced length of a frame is above the limit.
     #[error("a frame of {bytes} bytes is announced, {max} are allowed")]
@@ -58,7 +58,7 @@ pub enum FrameError {
         max: usize,
     },
     /// The frame does not contain the expected value.
-    #[error("a frame is not understood: {0}")]
+    #[error("a frame cannot be decoded: {0}")]
     Malformed(#[from] DecodeError),
 }
 

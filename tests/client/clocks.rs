@@ -119,7 +119,7 @@ async fn r10_the_library_says_that_nothing_was_executed_and_draws_by_the_home_s_
         let first = request(&client, "A", "B", 5);
         let error = client.transfer(first, LONG).await.unwrap_err();
         assert!(matches!(error, ClientError::NotReady(_)) && !error.may_have_been_sent(), "{error}");
-        assert!(error.to_string().contains("draw a new id"), "{error}");
+        assert!(error.to_string().contains("generate a new id"), "{error}");
         let outcome = client.transfer(request(&client, "A", "B", 5), LONG).await.unwrap();
         assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
         if ahead > 0 {

@@ -132,8 +132,8 @@ async fn what_cannot_be_written_is_status_2_where_a_command_only_tells_and_else_
 #[tokio::test]
 async fn something_that_is_no_node_for_clients_is_told_with_what_it_may_be() {
     for (says, expected) in [
-        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "something that is no paxbank node answers there"),
-        (b"", "is this the port for peers? give that of --client-listen"),
+        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "the server at this address is not a paxbank node"),
+        (b"", "is this the port for peers? give the port of --client-listen"),
     ] {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
@@ -686,5 +686,5 @@ async fn a_bank_that_is_too_old_for_statements_is_told_from_one_that_is_away() {
     let (status, value) = json_of(&["balance", "A", "--at", "2026-11-30", "--nodes", &nodes[0].address]).await;
     let message = value["error"]["message"].as_str().unwrap();
     assert!(status == 2 && value["error"]["code"] == "version", "{value}");
-    assert!(message.contains("its program is too old for this question"), "{message}");
+    assert!(message.contains("its program is too old for this query"), "{message}");
 }

@@ -153,7 +153,7 @@ async fn a_name_that_a_terminal_would_obey_is_escaped_in_the_reply_and_in_the_lo
         let message = &message[message.find("a frame").unwrap()..];
         assert_eq!(printable(message), message);
     }
-    let ended = node.process.logged("a client's connection ends").await;
+    let ended = node.process.logged("a client connection is closing").await;
     let error = ended["error"].as_str().unwrap();
     assert_eq!(printable(error), error);
     let log = node.process.log();

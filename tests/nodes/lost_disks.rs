@@ -50,7 +50,7 @@ async fn a_redis_that_is_emptied_under_a_running_node_stops_it() {
     };
     let outcome = client.transfer(request, short).await;
     assert!(!matches!(outcome, Ok(paxos_banking::client::Outcome::Approved(_))), "{outcome:?}");
-    stopped_for_good(&mut bank, "C", "it holds nothing of node C any more").await;
+    stopped_for_good(&mut bank, "C", "it no longer contains data of node C").await;
     bank.approved(&client, "A", "B", 5, Wait::Settled).await;
 }
 
@@ -138,7 +138,7 @@ async fn a_damaged_block_stops_no_node_and_comes_back_from_a_peer() {
     // Reading the block reveals the damage. It may be repaired before the client gives up.
     bank.paxbank(&["chain", "--node", "C"]).await;
     bank.nodes["C"].logged("a settled block is damaged").await;
-    bank.nodes["C"].logged("replaced by the copy of a peer").await;
+    bank.nodes["C"].logged("replaced with a peer's copy").await;
     assert!(std::fs::read(&file).unwrap() == intact);
     assert_eq!(bank.chain("C").await, bank.chain("A").await);
     let status = bank.until("C", |status| status.reason.is_some()).await;

@@ -116,7 +116,7 @@ async fn a_bank_does_not_begin_before_all_its_nodes_have_met_but_for_those_that_
     for (command, why) in [
         (
             &["transfer", "A", "B", "5"][..],
-            "the bank has not started: C cannot be reached. A new bank needs all nodes once",
+            "the bank has not started: C cannot be reached. A new bank needs all nodes for its first start",
         ),
         (&["hold", "A", "B", "5"], "the bank has not started: C cannot be reached."),
         (&["balance", "A"], "it starts once it has met all other nodes; missing: C"),

@@ -31,7 +31,7 @@ async fn a_node_that_is_killed_between_copy_and_removal_goes_on_and_is_whole_wit
     // Copied blocks cannot be removed, and the node continues.
     bank.redis["A"].cli(&["ACL", "SETUSER", "default", "-xdel"]);
     many(&bank, TRANSFERS).await;
-    let told = timeout(PATIENCE, bank.nodes["A"].logged("blocks stay in the store that could leave it")).await;
+    let told = timeout(PATIENCE, bank.nodes["A"].logged("could not move settled blocks out of the store")).await;
     assert!(told.unwrap().to_string().contains("can't run this command"));
     assert_eq!(first(&bank), 1);
     bank.kill("A").await;
@@ -68,7 +68,7 @@ async fn an_archive_for_a_store_that_is_no_redis_is_a_mistake_that_is_told_befor
         ["--id", "A", "--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0", "--archive", "archive"];
     let arguments: Vec<String> = arguments.map(str::to_owned).into();
     let (code, log) = fails_to_start(&arguments).await;
-    assert!(code == Some(2) && log.contains("only a Redis holds all blocks in memory"), "{log}");
+    assert!(code == Some(2) && log.contains("only a Redis store uses an archive"), "{log}");
     let memory = [&arguments[..], &["--store".to_owned(), "memory".to_owned()]].concat();
     assert_eq!(fails_to_start(&memory).await.0, Some(2));
     for command in [&["check", "--store", "redb:A"][..], &["config", "--id", "A", "--store", "redb:A"]] {

@@ -65,7 +65,7 @@ async fn a_node_logs_in_through_tls_with_a_password_and_the_doctor_and_the_check
     }
     let (code, told) = paxbank(&["doctor", "--store", &redis.address_tls(), "--redis-ca", &ca], &[]).await;
     assert_eq!(code, Some(1), "{told}");
-    assert!(told.contains("problem") && told.contains("it wants a password and none is given"), "{told}");
+    assert!(told.contains("problem") && told.contains("it requires a password and none is given"), "{told}");
 }
 
 #[tokio::test]
@@ -80,16 +80,16 @@ async fn a_server_that_wants_a_certificate_gets_one_and_says_so_without() {
     serves(&alone(&redis.address_tls(), &with)).await;
     let (code, log) = fails_to_start(&alone(&redis.address_tls(), &["--redis-ca", &ca])).await;
     assert_eq!(code, Some(2), "{log}");
-    assert!(log.contains("it wants a certificate of its clients; give one in --redis-cert"), "{log}");
+    assert!(log.contains("it requires a client certificate; give one in --redis-cert"), "{log}");
     let (cert, key) = (stranger.file("node.pem"), stranger.file("node.key"));
     let with = ["--redis-ca", &ca, "--redis-cert", &cert, "--redis-key", &key];
-    let expected = format!("it does not take the certificate in {cert} (UnknownCA)");
+    let expected = format!("it rejects the certificate in {cert} (UnknownCA)");
     refused(&redis.address_tls(), &with, &expected).await;
     // Versions before TLS 1.3 report this in another way.
     let mut older = authority.of_server("server", "yes");
     older.extend(["--tls-protocols".to_owned(), "TLSv1.2".to_owned()]);
     let older = RedisServer::start_tls(&older);
-    refused(&older.address_tls(), &["--redis-ca", &ca], "it wants a certificate of its clients").await;
+    refused(&older.address_tls(), &["--redis-ca", &ca], "it requires a client certificate").await;
 }
 
 #[tokio::test]
@@ -101,8 +101,9 @@ async fn a_server_is_trusted_by_its_authority_its_name_and_its_dates() {
     let redis = RedisServer::start_tls(&authority.of_server("elsewhere", "no"));
     let by_name = redis.address_tls().replace("127.0.0.1", "localhost");
     serves(&alone(&by_name, &["--redis-ca", &ca])).await;
-    refused(&by_name, &["--redis-ca", &other], &format!("its certificate is signed by nobody in {other}")).await;
-    refused(&by_name, &[], "its certificate is signed by nobody whom this system trusts").await;
+    refused(&by_name, &["--redis-ca", &other], &format!("its certificate is not signed by any authority in {other}"))
+        .await;
+    refused(&by_name, &[], "its certificate is not signed by any authority that this system trusts").await;
     let expected = "its certificate is not for 127.0.0.1 but for";
     refused(&redis.address_tls(), &["--redis-ca", &ca], expected).await;
     refused(&redis.address_tls(), &["--redis-ca", &ca], "bank.example").await;
@@ -121,7 +122,7 @@ async fn a_server_is_trusted_by_its_authority_its_name_and_its_dates() {
     refused(&redis.address_tls(), &["--redis-ca", &ca], "its certificate is expired; renew it").await;
     // `openssl req -x509` creates such a certificate by default.
     let redis = RedisServer::start_tls(&authority.of_server("ca", "no"));
-    refused(&redis.address_tls(), &["--redis-ca", &ca], "is that of an authority itself").await;
+    refused(&redis.address_tls(), &["--redis-ca", &ca], "is a CA certificate").await;
 }
 
 #[tokio::test]
@@ -132,10 +133,10 @@ async fn a_port_with_tls_and_one_without_are_told_apart() {
     let store = plain.address_tcp().replace("redis:", "rediss:");
     refused(&store, &["--redis-ca", &ca], "a Redis without TLS listens there; give the port of its tls-port").await;
     let store = behind_tls.address_tls().replace("rediss:", "redis:");
-    refused(&store, &[], "what listens there speaks TLS; give rediss://").await;
+    refused(&store, &[], "the server speaks TLS; give rediss://").await;
     let directory = tempfile::tempdir().unwrap();
     let file = password_file(directory.path(), PASSWORD);
-    refused(&store, &["--redis-password-file", &file], "what listens there speaks TLS; give rediss://").await;
+    refused(&store, &["--redis-password-file", &file], "the server speaks TLS; give rediss://").await;
     // These certificates would not be used.
     let (code, log) = fails_to_start(&alone(&plain.address_tcp(), &["--redis-ca", &ca])).await;
     assert_eq!(code, Some(2), "{log}");
@@ -152,7 +153,7 @@ async fn a_port_with_tls_and_one_without_are_told_apart() {
             drop(connection.read_to_end(&mut Vec::new()));
         }
     });
-    refused(&address, &["--redis-ca", &ca], "what listens there speaks no TLS; check host and port").await;
+    refused(&address, &["--redis-ca", &ca], "the server does not speak TLS; check host and port").await;
     greets.unwrap().join().unwrap();
 }
 
@@ -180,7 +181,7 @@ async fn files_that_are_missing_or_hold_something_else_are_named() {
         (with(&key, &key), "it holds no certificate in PEM"),
         (with(&cert, &cert), "it holds no key in PEM"),
         (with(&cert, &locked), "it is encrypted, and a node has nobody to ask"),
-        (with(&cert, &server_key), "does not fit the certificate in"),
+        (with(&cert, &server_key), "does not match the certificate in"),
         (with(&cert, &key)[..2].to_vec(), "give both --redis-cert and --redis-key, or none"),
         (with(&cert, &key)[2..].to_vec(), "give both --redis-cert and --redis-key, or none"),
     ] {

@@ -73,13 +73,13 @@ async fn a_node_logs_in_with_a_password_from_a_file() {
     }
     let address = redis.address_tcp();
     for (more, expected) in [
-        (vec![], "it wants a password and none is given; name a file with it in --redis-password-file"),
+        (vec![], "it requires a password and none is given; name a file with it in --redis-password-file"),
         (vec!["--redis-password-file", wrong.as_str()], "WRONGPASS"),
         (vec!["--redis-password-file", right.as_str(), "--redis-user", "nobody"], "check the user (--redis-user"),
     ] {
         let (code, log) = fails_to_start(&alone(&address, &more)).await;
         assert_eq!(code, Some(2), "{log}");
-        assert!(log.contains("does not let this node in") && log.contains(expected), "{expected:?} is not in {log}");
+        assert!(log.contains("denies access to this node") && log.contains(expected), "{expected:?} is not in {log}");
         silent(&log);
     }
     let check = ["check", "--store", &address];
@@ -144,7 +144,7 @@ async fn a_password_that_is_changed_stops_a_node_that_must_log_in_again_and_its_
     drop(client.settle(None, std::time::Duration::from_secs(1)).await);
     let stopped = bank.until("A", |status| status.state == State::Stopped).await;
     let reason = stopped.reason.unwrap();
-    assert!(reason.contains("it wants a password and none is given"), "{reason}");
+    assert!(reason.contains("it requires a password and none is given"), "{reason}");
     let directory = tempfile::tempdir().unwrap();
     let mut arguments = bank.arguments("A");
     bank.kill("A").await;

@@ -41,7 +41,7 @@ async fn more_money_comes_once_however_often_it_is_asked_for() {
     let (_, balance) = told(&bank, "balance B --read fresh").await;
     assert_eq!(balance["spendable"], json!(800), "{balance}");
     let (status, less) = told(&bank, "supply 999 --at B").await;
-    assert!(status == 2 && less["error"]["message"].as_str().unwrap().contains("there is more already"), "{less}");
+    assert!(status == 2 && less["error"]["message"].as_str().unwrap().contains("the total is already"), "{less}");
     let (_, statement) = told(&bank, "statement B").await;
     assert!(statement["entries"].as_array().unwrap().iter().any(|entry| entry["credit"] == json!(700)), "{statement}");
     let (status, verified) = told(&bank, "verify").await;

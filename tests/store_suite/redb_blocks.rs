@@ -185,7 +185,7 @@ fn r13_a_file_of_blocks_that_is_gone_cut_or_of_another_store_is_named_by_a_start
     assert!(!file.exists());
     for length in [0, 4_096, intact.len() - 1] {
         std::fs::write(&file, &intact[..length]).unwrap();
-        refused("lost its end");
+        refused("is truncated");
     }
     std::fs::copy(&others, &file).unwrap();
     refused("another store");

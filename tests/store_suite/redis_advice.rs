@@ -86,7 +86,7 @@ fn a_snapshot_that_a_new_log_hides_is_no_new_bank_and_comes_back() {
     assert!(server.starts());
     assert_eq!(server.cli(&["DBSIZE"]), "0");
     let message = refusal_of(&server);
-    assert!(message.contains("dump.rdb holds a store of node A, which the server did not read"), "{message}");
+    assert!(message.contains("dump.rdb contains a store of node A, which the server did not read"), "{message}");
     assert_eq!(server.cli(&["DBSIZE"]), "0", "nothing is begun");
     server.follow(&message);
     keeps(&server, &held);
@@ -99,7 +99,7 @@ fn a_new_store_may_begin_once_somebody_moved_the_old_one_away() {
     server.terminate();
     assert!(server.starts());
     let message = refusal_of(&server);
-    let (_, command) = message.split_once("Only if a new store is to begin instead: `").unwrap();
+    let (_, command) = message.split_once("Only if you want to start a new store instead: `").unwrap();
     let command = command.split_once('`').unwrap().0;
     assert!(std::process::Command::new("sh").args(["-c", command]).status().unwrap().success());
     runs(address(&server));
@@ -174,7 +174,7 @@ fn a_server_without_a_log_makes_no_new_store_beside_one_in_a_log() {
     assert!(server.starts_with(&[]));
     let accepting = RedisAddress { accept_unsafe: true, ..address(&server) };
     let message = recovered(accepting).err().unwrap().to_string();
-    assert!(message.contains("holds a store of node A, which the server did not read"), "{message}");
+    assert!(message.contains("contains a store of node A, which the server did not read"), "{message}");
     server.follow(&message);
     keeps(&server, &newest);
 }
@@ -190,7 +190,7 @@ fn a_store_is_found_wherever_it_lies_in_a_file_and_only_that_of_its_database() {
         for moved in 0..8 {
             std::fs::write(&file, "x".repeat(length + moved) + key).unwrap();
             let message = refusal_of(&server);
-            assert!(message.contains(&format!("{} holds a store of node A", file.display())), "{message}");
+            assert!(message.contains(&format!("{} contains a store of node A", file.display())), "{message}");
         }
     }
     std::fs::write(&file, format!("*2\r\n$6\r\nSELECT\r\n$1\r\n3{key}")).unwrap();
@@ -223,7 +223,7 @@ async fn a_log_that_is_switched_on_again_is_waited_for_though_there_was_one() {
     server.cli(&["CONFIG", "SET", "rdb-key-save-delay", "300000"]);
     server.cli(&["CONFIG", "SET", "appendonly", "yes"]);
     let error = recovered(address(&server)).err().unwrap();
-    assert!(matches!(&error, StoreError::Unread(what) if what.contains("beginning its log")), "{error}");
+    assert!(matches!(&error, StoreError::Unread(what) if what.contains("still creating its log")), "{error}");
     // This takes longer than a node waits for a server that cannot be reached.
     let opened = patiently(Duration::from_millis(1), || recovered(address(&server))).await;
     assert!(opened.is_ok());

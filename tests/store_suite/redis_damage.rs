@@ -318,7 +318,7 @@ fn a_node_writes_nothing_before_its_server_has_begun_another_log() {
     let open = || RedisStore::open(bench.server.address_unix().parse().unwrap(), node("A"));
     for _ in 0..2 {
         let error = open().err().unwrap();
-        assert!(error.to_string().contains("something else to write") && error.may_be_retried(), "{error}");
+        assert!(error.to_string().contains("another background write") && error.may_be_retried(), "{error}");
     }
     RedisStore::look(&bench.server.address_unix().parse().unwrap(), node("A")).unwrap();
     // The snapshot ends when the keys are gone.

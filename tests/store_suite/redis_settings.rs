@@ -68,7 +68,7 @@ async fn a_server_that_only_begins_its_log_of_changes_is_waited_for() {
     server.cli(&["CONFIG", "SET", "rdb-key-save-delay", "2000000"]);
     server.cli(&["CONFIG", "SET", "appendonly", "yes"]);
     let error = open(&server.address_unix()).err().unwrap();
-    assert!(matches!(&error, StoreError::Unread(what) if what.contains("beginning its log")), "{error}");
+    assert!(matches!(&error, StoreError::Unread(what) if what.contains("still creating its log")), "{error}");
     let store: StoreAddress = server.address_unix().parse().unwrap();
     let mut opened = store.open_patiently(node("A"), &Disk::new(), Duration::from_secs(20)).await.unwrap();
     recover(opened.as_mut(), &options()).unwrap();
@@ -177,7 +177,7 @@ fn a_server_whose_memory_is_full_is_known_before_a_write_fails() {
 fn a_server_that_does_not_tell_its_settings_is_refused() {
     let server = RedisServer::start_with(&["--rename-command", "CONFIG", ""]);
     let message = expect_unsafe(open(&server.address_unix()), "appendonly");
-    assert!(message.contains("not to be read (ERR unknown command"), "{message}");
+    assert!(message.contains("unreadable (ERR unknown command"), "{message}");
     let bench = RedisBench::new();
     bench.server.cli(&["ACL", "SETUSER", "default", "-config"]);
     let message = expect_unsafe(open(&bench.server.address_unix()), "appendonly");
@@ -307,11 +307,11 @@ fn addresses_are_read_and_written() {
         ("unix:/run/redis.sock?db=x", "number of a database"),
         ("rediss://me:secret@host", "user and password do not belong in the address"),
         ("rediss://:6379", "the host is missing"),
-        ("rediss://a b", "no name that a certificate can be for"),
-        ("rediss:host", "no store that is known"),
-        ("redis:host", "no store that is known"),
-        ("etcd://host", "no store that is known"),
-        ("redb:", "no store that is known"),
+        ("rediss://a b", "not a valid name for a certificate"),
+        ("rediss:host", "unknown kind of store"),
+        ("redis:host", "unknown kind of store"),
+        ("etcd://host", "unknown kind of store"),
+        ("redb:", "unknown kind of store"),
     ] {
         let message = text.parse::<StoreAddress>().unwrap_err().to_string();
         assert!(message.contains(why) && message.contains("give redb:DIR"), "{text}: {message}");

@@ -125,7 +125,7 @@ impl Caller {
         let name = match (who, known(&credentials, who)) {
             (_, Ok((_, name))) => name.to_string(),
             (Who::Shown(shown), Err(_)) => shown.party.to_string(),
-            _ => "nobody that is known".to_owned(),
+            _ => "an unknown client".to_owned(),
         };
         Some(name)
     }
@@ -148,7 +148,7 @@ fn known<'a>(credentials: &'a Credentials, who: &Who) -> Result<(&'a Rights, Cli
     let version = |why: String| failure(FailureCode::Version, why);
     match who {
         Who::Shown(shown) if credentials.withdraws(shown) => {
-            Err(version("this certificate was withdrawn; ask who runs this bank for a new one".to_owned()))
+            Err(version("this certificate was withdrawn; ask the operator of this bank for a new one".to_owned()))
         }
         Who::Plain => match PLAIN.parse() {
             Ok(name) if rights.clients.contains_key(&name) => Ok((rights, name)),
@@ -168,7 +168,7 @@ fn known<'a>(credentials: &'a Credentials, who: &Who) -> Result<(&'a Rights, Cli
             .map(|name| (rights, name))
             .ok_or_else(|| version(rights.no_owner(*token).to_owned())),
         Who::Token(None) => {
-            Err(version("this node knows clients by a certificate or a token; give --identity".to_owned()))
+            Err(version("this node requires a client certificate or a token; give --identity".to_owned()))
         }
     }
 }

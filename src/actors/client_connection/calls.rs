@@ -37,7 +37,7 @@ impl ClientConnection {
         match heard {
             Ok((call, room)) => self.take(call, room, ctx),
             Err(error) => {
-                debug!(%error, "a client's connection ends");
+                debug!(%error, "a client connection is closing");
                 if matches!(error, FrameError::TooLong { .. } | FrameError::Malformed(_)) {
                     self.refuse(0, None, failure(FailureCode::BadCall, error.to_string()), ctx);
                 }
@@ -65,7 +65,7 @@ impl ClientConnection {
         match ask.row().route.requests_len() {
             None => return self.queue(tag, ask, room),
             Some(count) if count > TRANSFERS_MAX => {
-                let message = format!("{count} transfers in one call; at most {TRANSFERS_MAX} are taken");
+                let message = format!("{count} transfers in one call; at most {TRANSFERS_MAX} are allowed");
                 self.refuse(tag, Some(room), failure(FailureCode::BadCall, message), ctx);
             }
             Some(count) => {
@@ -95,7 +95,7 @@ impl ClientConnection {
             }
             Ask::Hello { .. } => self.caller.admit(ask).err(),
             _ if !self.pulse.greeted() => {
-                Some(failure(FailureCode::BadCall, "the first call on a connection is hello"))
+                Some(failure(FailureCode::BadCall, "the first call on a connection must be hello"))
             }
             _ => None,
         }

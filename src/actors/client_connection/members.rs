@@ -159,7 +159,7 @@ fn refused(View { me, nodes, .. }: &View<'_>, node: NodeId, why: Objection) -> F
         }
         Objection::HasLeft => name_is_used_up(node),
         Objection::Full => format!("a bank has at most {NODES_MAX} nodes"),
-        Objection::NotSeen => format!("{me} has not seen {node} of late; start it, and ask again"),
+        Objection::NotSeen => format!("{me} has not seen {node} recently; start it, and ask again"),
         // The node is off, because another one was asked to change it.
         Objection::NoRoom if node != *me && nodes.contains(&node) => {
             format!("{NO_ROOM}; run paxbank upgrade --without {node} first")
@@ -168,23 +168,26 @@ fn refused(View { me, nodes, .. }: &View<'_>, node: NodeId, why: Objection) -> F
         Objection::Unknown(stranger) => format!("the bank has no node {stranger}; it has {}", nodes_text(nodes)),
         Objection::OwnHeir => format!("{node} cannot serve its own customers once it has left; name another heir"),
         Objection::Runs => {
-            format!("{node} is there, says {me}: ask {node} itself, which settles what it has, or stop it for good")
+            format!(
+                "{node} is still running (seen by {me}): ask {node} itself, so that it settles its transfers, or stop \
+                 it permanently"
+            )
         }
-        Objection::HeirAway(heir) => format!("{heir} is not there, says {me}: start it, or name another heir"),
+        Objection::HeirAway(heir) => format!("{heir} is not reachable from {me}: start it, or name another heir"),
         Objection::MajorityLost(lost) => format!(
-            "the stores of a majority are gone ({}), and nobody can settle anything any more: stop all nodes, and give paxbank \
-             restore an export and all stores that are left; a new bank goes on with the balances",
+            "the stores of a majority are gone ({}), so nothing can be settled any more: stop all nodes, and give \
+             paxbank restore an export and all stores that are left; a new bank takes over the balances",
             nodes_text(&lost)
         ),
-        Objection::NoPeer => format!("{me} cannot let {node} in; ask another node about one of its peers"),
+        Objection::NoPeer => format!("{me} cannot replace the store of {node}; ask another node that has it as a peer"),
         Objection::HasItsStore => {
-            format!("{node} is there, says {me}: only a node that has lost its store is replaced")
+            format!("{node} is still running (seen by {me}): only a node that has lost its store can be replaced")
         }
         Objection::OldStore => {
-            format!("the store that {node} shows is one that it had before; start it with a new, empty one")
+            format!("{node} is running with one of its earlier stores; start it with a new, empty one")
         }
         Objection::NoNewStore => {
-            format!("{me} has not seen a new store of {node} of late; start {node} with an empty store, and ask again")
+            format!("{me} has not seen a new store of {node} recently; start {node} with an empty store, and ask again")
         }
     };
     failure(if may_pass { FailureCode::NotReady } else { FailureCode::BadCall }, text)
@@ -203,5 +206,5 @@ fn has_left(node: NodeId, heir: NodeId, members: &Members, height: Height) -> Re
 
 /// Returns the failure if another operator has changed the node in the meantime.
 fn changed_by_another(node: NodeId) -> Failure {
-    failure(FailureCode::Busy, format!("{node} was changed by somebody else meanwhile; look again"))
+    failure(FailureCode::Busy, format!("{node} was changed by another operator in the meantime; check its state again"))
 }

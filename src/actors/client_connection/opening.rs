@@ -35,7 +35,7 @@ impl ClientConnection {
                 actor.begin(socket, ctx);
             }
             Ok(Err(error)) => {
-                debug!(%error, "a client's connection is not opened");
+                debug!(%error, "could not open a client connection");
                 actor.end(ctx);
             }
             Err(_) => actor.end(ctx),

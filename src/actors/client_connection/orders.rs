@@ -34,7 +34,7 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 /// Maximum duration of a hold: 400 days, in milliseconds.
 const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
 
-const NO_ID: &str = "the id 0 stands for holds whose time is over; take another one";
+const NO_ID: &str = "the id 0 is reserved for expired holds; use another id";
 
 /// Returns the order in a call, or the failure of a malformed one, and how long the client waits for the answers.
 pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
@@ -53,7 +53,7 @@ pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
             (Ok(Order::Set { id, account, state, wait }), within(within_ms))
         }
         Ask::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
-        _ => (Err(bad_call("questions are no orders")), WITHIN_MAX),
+        _ => (Err(bad_call("a query is not an order")), WITHIN_MAX),
     }
 }
 
@@ -71,17 +71,17 @@ fn read_payments(
         return Ok(Order::Transfers(requests.collect(), until));
     }
     if count > DESCRIBED_MAX {
-        return Err(bad_call(format!("{count} transfers in a call with details; at most {DESCRIBED_MAX} are taken")));
+        return Err(bad_call(format!("{count} transfers in a call with details; at most {DESCRIBED_MAX} are allowed")));
     }
     check_group(&details, count)?;
     let without_details = |request| Described { request, until, details: Details::default(), past: Past::default() };
     let mut payments: Vec<_> = requests.map(without_details).collect();
     for (index, details) in details {
         if details.until_ms.is_some() && details.from_hold.is_some() {
-            return Err(bad_call("no money is held out of another hold: pay out of that one, or release it"));
+            return Err(bad_call("a hold cannot be funded from another hold: pay from that hold, or release it"));
         }
         let Some(payment) = usize::try_from(index).ok().and_then(|index| payments.get_mut(index)) else {
-            return Err(bad_call(format!("details of transfer {index}, which the call does not have")));
+            return Err(bad_call(format!("details refer to transfer {index}, which is not in the call")));
         };
         payment.details = details;
     }
@@ -97,7 +97,9 @@ fn check_group(details: &[(u32, Details)], count: usize) -> Result<(), Failure> 
     match (groups.next(), groups.next()) {
         (None, _) => Ok(()),
         (Some((0, first)), None) if first.together as usize == count && count <= TOGETHER_MAX => Ok(()),
-        _ => Err(bad_call(format!("payments that are made together are a call of their own, of up to {TOGETHER_MAX}"))),
+        _ => Err(bad_call(format!(
+            "payments that are made together must be a call of their own, with at most {TOGETHER_MAX} payments"
+        ))),
     }
 }
 
@@ -206,7 +208,7 @@ impl Service {
         }
         let latest = wall_clock_ms().saturating_add(HELD_MAX_MS);
         if transfers.iter().any(|transfer| transfer.details.until_ms > Some(latest)) {
-            return Err(bad_call("money is held for 400 days at the most"));
+            return Err(bad_call("money can be held for at most 400 days"));
         }
         let refunds = transfers.iter().any(|transfer| transfer.details.refund_of.is_some());
         // The payment to refund may be in the last block.

@@ -208,7 +208,7 @@ impl Service {
             Ask::Remove { node, heir, within_ms } => self.remove(node, heir, within(within_ms)).await,
             Ask::Statement(_) | Ask::Refer { .. } => Err(failure(FailureCode::Store, NO_INDEX)),
             // The other calls are orders, which the connection sends to the Ledger.
-            _ => Err(failure(FailureCode::BadCall, "transfers and openings are no questions")),
+            _ => Err(failure(FailureCode::BadCall, "transfers and openings are not queries")),
         }
     }
 
@@ -307,12 +307,9 @@ impl Service {
         if !voters.are_enough(there.iter().copied()) {
             let (count, gone) =
                 (there.len() + gone.len(), gone.iter().map(|node| node.as_str()).collect::<Vec<_>>().join(", "));
-            why = format!(
-                ": {} of {count} nodes must take part, and this one hears nothing of {gone}",
-                voters.majority()
-            );
+            why = format!(": {} of {count} nodes must take part, and this node cannot reach {gone}", voters.majority());
         }
-        Ok(failure(FailureCode::TimedOut, format!("no settlement was over in this time{why}; ask again")))
+        Ok(failure(FailureCode::TimedOut, format!("no settlement finished in time{why}; ask again")))
     }
 
     async fn balance(
@@ -340,7 +337,8 @@ impl Service {
         }
         let AccountView { height, settled, spendable, state } = self.account(account).await?;
         if height < seen {
-            let message = format!("this node is at height {height}, the client has seen {seen}; ask again, or another");
+            let message =
+                format!("this node is at height {height}, the client has seen {seen}; ask again, or ask another node");
             return Err(failure(FailureCode::NotReady, message));
         }
         let Some(settled) = settled else {
@@ -443,13 +441,13 @@ impl Service {
 pub(super) async fn reply<T>(answer: oneshot::Receiver<T>, within: Duration) -> Result<T, Failure> {
     match timeout(within, answer).await {
         Ok(Ok(answer)) => Ok(answer),
-        Ok(Err(_)) => Err(failure(FailureCode::Busy, "this node has too much to do; ask again later")),
+        Ok(Err(_)) => Err(failure(FailureCode::Busy, "this node is overloaded; ask again later")),
         Err(_) => Err(timed_out()),
     }
 }
 
 fn timed_out() -> Failure {
-    failure(FailureCode::TimedOut, "this took too long; ask again")
+    failure(FailureCode::TimedOut, "the request timed out; ask again")
 }
 
 fn not_home(home: NodeId) -> Failure {

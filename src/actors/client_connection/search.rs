@@ -71,7 +71,7 @@ impl Service {
     /// Searches the chain from `height` down, until a span contains the id.
     pub(super) async fn search(&self, id: TransferId, height: Height, reads: &Reads) -> Result<Vec<Found>, Failure> {
         let Ok(_permit) = self.searches.permits.try_acquire() else {
-            return Err(failure(FailureCode::Busy, "other searches of the chain are under way; ask again"));
+            return Err(failure(FailureCode::Busy, "other searches of the chain are in progress; ask again"));
         };
         for number in (0..height.0.div_ceil(SPAN_BLOCKS)).rev() {
             let first = Height(number * SPAN_BLOCKS + 1);

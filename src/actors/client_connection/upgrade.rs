@@ -45,7 +45,7 @@ impl Service {
         let nodes = self.nodes(&self.named().await?);
         self.all_read(level, &nodes, levels, without).map_err(|(code, why)| {
             let off =
-                if code == FailureCode::NotReady { ", or name it in --without if it is off for good" } else { "" };
+                if code == FailureCode::NotReady { ", or name it in --without if it is permanently down" } else { "" };
             failure(code, format!("the format level stays {}: {why}{off}", levels.chain))
         })?;
         let until = Instant::now() + within;
@@ -90,8 +90,8 @@ impl Service {
         }
         let program = program_for(level);
         let message = format!(
-            "this bank's chain has no room for {what} yet: once all nodes run paxbank {program} or later, `paxbank upgrade` \
-             makes it"
+            "this bank's chain has no room for {what} yet: once all nodes run paxbank {program} or later, run \
+             `paxbank upgrade`"
         );
         Err(failure(FailureCode::Version, message))
     }
@@ -106,7 +106,10 @@ impl Service {
                 Ok(()) => return Ok(()),
                 Err((FailureCode::NotReady, _)) if Instant::now() < until => sleep(LOOK_EACH).await,
                 Err((_, why)) => {
-                    let message = format!("this bank's chain gets room for {what} once all nodes were heard: {why}");
+                    let message = format!(
+                        "this bank's chain can be upgraded for {what} only when all nodes have reported their \
+                         versions: {why}"
+                    );
                     return Err(failure(FailureCode::Version, message));
                 }
             }
@@ -122,7 +125,7 @@ impl Service {
             named if named == unit => Ok(Told::Settled { height, not_heard }),
             Unit::NONE => Err(self.unsettled().await?),
             named => {
-                let message = format!("this bank counts in {named}, and has no other unit, ever");
+                let message = format!("this bank counts in {named}, and its unit cannot be changed");
                 Err(failure(FailureCode::BadCall, message))
             }
         }
@@ -138,7 +141,7 @@ impl Service {
         if settled.is_none() {
             return Err(failure(
                 FailureCode::UnknownAccount,
-                format!("there is no account {to} that a block has opened"),
+                format!("there is no account {to}, or its opening is not settled yet"),
             ));
         }
         self.reach(LEVEL_WITH_UNIT, "more money").await?;
@@ -148,7 +151,8 @@ impl Service {
             Levels { total: Some(is), unit, .. } if is > total => {
                 let (is, total) = (unit.show(is), unit.show(total));
                 let message = format!(
-                    "there is more already: {is} in all, and not {total}; to take money out, pay it into an account of yours"
+                    "the total is already {is}, which is more than {total}; to take money out, pay it into an account \
+                     of yours"
                 );
                 Err(failure(FailureCode::BadCall, message))
             }
@@ -183,8 +187,10 @@ impl Service {
                 (FailureCode::Version, format!("{node} runs too old a program; run paxbank {program} or later there"))
             }
             None => {
-                let why =
-                    format!("{} has no link to {node}, so that nobody knows what that one reads; start it", self.node);
+                let why = format!(
+                    "{} has no link to {node}, so the format levels that it supports are unknown; start it",
+                    self.node
+                );
                 (FailureCode::NotReady, why)
             }
         })

@@ -43,9 +43,10 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         for (index, first) in never {
             let id = self.orders[index].id();
             // If the id was sent before, perhaps by another process, the order may have been executed.
-            let advice = if first { ", and draw a new id" } else { "" };
+            let advice = if first { ", and generate a new id" } else { "" };
             let why = format!(
-                "it takes nothing in under the id {id}, which is more than a minute ahead of its clock; set the clocks (NTP){advice}"
+                "it does not accept the id {id}, which is more than a minute ahead of its clock; set the clocks \
+                 (NTP){advice}"
             );
             self.put(index, Err(self.not_ready(&why)));
         }

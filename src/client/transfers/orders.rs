@@ -69,11 +69,12 @@ pub(in crate::client) struct DescribedTransfer<'a>(pub(in crate::client) Transfe
 impl ClientOrder for DescribedTransfer<'_> {
     const PER_CALL_MAX: usize = DESCRIBED_MAX;
     const VERSION: u32 = 4;
-    const TOO_OLD: &'static str = "it knows no references, notes and refunds; run a later version of paxbank there";
+    const TOO_OLD: &'static str =
+        "it does not support references, notes and refunds; run a later version of paxbank there";
 
     fn needs(&self) -> (u32, &'static str) {
         match self.1.has_terms() {
-            true => (5, "it knows no holds; run a later version of paxbank there"),
+            true => (5, "it does not support holds; run a later version of paxbank there"),
             false => (Self::VERSION, Self::TOO_OLD),
         }
     }
@@ -140,7 +141,7 @@ pub(in crate::client) struct NewState(
 impl ClientOrder for NewState {
     const PER_CALL_MAX: usize = 1;
     const VERSION: u32 = 5;
-    const TOO_OLD: &'static str = "it knows no frozen accounts; run a later version of paxbank there";
+    const TOO_OLD: &'static str = "it does not support frozen accounts; run a later version of paxbank there";
 
     fn id(&self) -> TransferId {
         self.0
@@ -184,7 +185,7 @@ pub(in crate::client) struct Cancelling(pub(in crate::client) TransferId, pub(in
 impl ClientOrder for Cancelling {
     const PER_CALL_MAX: usize = 1;
     const VERSION: u32 = 3;
-    const TOO_OLD: &'static str = "it cannot cancel anything; run a later version of paxbank there";
+    const TOO_OLD: &'static str = "it does not support cancelling; run a later version of paxbank there";
 
     fn id(&self) -> TransferId {
         self.0

@@ -72,7 +72,7 @@ pub enum BlockFault {
         next: Seq,
     },
     /// The block holds something that the format level of the chain does not have.
-    #[error("it is of the format level {found}, the chain has {level}")]
+    #[error("it has the format level {found}, the chain has {level}")]
     Level {
         /// The level of the block.
         found: u8,
@@ -89,7 +89,7 @@ pub enum BlockFault {
         store: Incarnation,
     },
     /// An entry failed.
-    #[error("entry {seq} of {origin} does not pass: {fault}")]
+    #[error("entry {seq} of {origin} is invalid: {fault}")]
     Entry {
         /// The origin of the entry.
         origin: NodeId,

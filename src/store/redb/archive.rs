@@ -104,7 +104,7 @@ impl Archive {
             let snapshot = open.snapshot()?;
             for (id, bytes) in blocks {
                 if snapshot.record(Stream::Chain, *id)?.is_some_and(|found| found != *bytes) {
-                    let what = format!("{name} holds another block there than the store, of which it is to be a copy");
+                    let what = format!("the archive {name} and the store contain different blocks at this height");
                     return Err(StoreError::corrupt(Stream::Chain.key(*id), what));
                 }
             }

@@ -80,7 +80,7 @@ impl SettledBlocks {
         match owner {
             Owner::Store(owner) if owner != self.store => {
                 let then = if height == 0 { "move it away" } else { "put the right one back" };
-                return damaged(format!("it holds the blocks of another store, not of {database}; {then}"));
+                return damaged(format!("it contains the blocks of another store, not of {database}; {then}"));
             }
             Owner::Nobody if height == 0 => return Ok(false),
             Owner::Unknown if height == 0 => return damaged("its first page is damaged".to_owned()),
@@ -89,7 +89,7 @@ impl SettledBlocks {
         }
         let length = file.length().map_err(cannot_read)?;
         if length < end {
-            return damaged(format!("it lost its end: it has {length} bytes of {end}"));
+            return damaged(format!("it is truncated: it has {length} bytes of {end}"));
         }
         let mut window = file.window(end);
         let frame = window.frame(last..last + 1, &(height..=height)).map_err(cannot_read)?;
@@ -98,7 +98,7 @@ impl SettledBlocks {
         }
         self.places.borrow_mut().insert(height, last);
         if !matches!(owner, Owner::Store(_)) {
-            warn!(file = self.name, "its first page was damaged, and is written anew");
+            warn!(file = self.name, "its first page was damaged; rewriting it");
             file.write_header(self.store).map_err(cannot_read)?;
         }
         Ok(true)
@@ -124,7 +124,7 @@ impl SettledBlocks {
     pub(super) fn missing(&self, settled: &BlocksFileEnd) -> Option<String> {
         let is_short = self.file.as_ref()?.length().is_ok_and(|length| length < settled.end.max(1));
         let is_gone = is_short || !self.place.is_in_place();
-        is_gone.then(|| format!("{}: the file was cut, moved or replaced while it was in use", self.name))
+        is_gone.then(|| format!("{}: the file was truncated, moved or replaced while it was in use", self.name))
     }
 
     /// Returns the list of damaged blocks.
@@ -221,7 +221,7 @@ impl SettledBlocks {
     fn check(&self, frame: &Frame, restored: bool, record: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let key = Stream::Chain.key(frame.height);
         let (good, what) = match record::block_bytes(&key, record) {
-            Ok(_) if restored => (Some(record.to_vec()), "its beginning was not what was written".to_owned()),
+            Ok(_) if restored => (Some(record.to_vec()), "its beginning differs from what was written".to_owned()),
             Ok(_) => {
                 self.damaged.is_intact(frame.height);
                 return Ok(None);
@@ -240,10 +240,10 @@ impl SettledBlocks {
         match file.replace(frame.at, frame.height, record) {
             Ok(()) => {
                 self.damaged.is_intact(frame.height);
-                info!(block = frame.height, "one byte of a settled block had gone bad, and was put right");
+                info!(block = frame.height, "repaired one corrupt byte of a settled block");
             }
             // The next reader finds it as this one did.
-            Err(error) => warn!(%error, block = frame.height, "a damaged block cannot be put right"),
+            Err(error) => warn!(%error, block = frame.height, "a damaged block cannot be repaired"),
         }
     }
 

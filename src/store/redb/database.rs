@@ -335,6 +335,6 @@ fn contain<T>(action: impl FnOnce() -> T) -> Result<T, String> {
     result.map_err(|panic| {
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-        format!("the file does not make sense ({})", text.unwrap_or_default())
+        format!("the file is corrupt ({})", text.unwrap_or_default())
     })
 }

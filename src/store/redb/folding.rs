@@ -110,8 +110,8 @@ impl RedbStore {
         }
         warn!(
             store = self.describe(),
-            "the log beside this store was deleted, replaced or emptied while the node was running: nothing is lost, another \
-             log is begun. Never touch that file: a start without it fails"
+            "the log beside this store was deleted, replaced or emptied while the node was running: nothing is lost, a \
+             new log is started. Never touch that file: a start without it fails"
         );
         self.close()
     }

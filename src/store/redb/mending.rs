@@ -30,7 +30,7 @@ impl RedbStore {
         }
         blocks.replace(&settled, height, &record::block(&key, copy))?;
         if blocks.read(&settled, height, height, |_, _| true).is_ok() {
-            info!(block = height, "a damaged block was replaced by the copy of a peer");
+            info!(block = height, "a damaged block was replaced with a peer's copy");
         }
         Ok(())
     }

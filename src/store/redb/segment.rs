@@ -120,7 +120,7 @@ impl Segment {
         }
         for (id, header, length) in change.voted {
             let vote = self.vote();
-            let begins = vote.len().checked_sub(length).ok_or_else(|| format!("no vote holds block {id}"))?;
+            let begins = vote.len().checked_sub(length).ok_or_else(|| format!("no vote contains block {id}"))?;
             self.appends.insert((Stream::Chain, id), [&header, &vote[begins..]].concat());
         }
         for (stream, first_kept) in change.trims {

@@ -271,7 +271,7 @@ fn read_header(file: &dyn StorageBackend) -> Result<(KeyedHasher, WalHeader), Wa
     file.read(0, &mut page)?;
     let (record_bytes, rest) = page.split_first_chunk().expect("a page is longer than a number");
     let record = usize::try_from(u64::from_le_bytes(*record_bytes)).ok().and_then(|bytes| rest.get(..bytes));
-    let record = record.ok_or_else(|| damaged("its first page makes no sense"))?;
+    let record = record.ok_or_else(|| damaged("its first page is invalid"))?;
     let (format, header) = WalHeader::decode(record).map_err(|error| damaged(&format!("its first page: {error}")))?;
     let expected = header.half_pages.checked_mul(2).and_then(|pages| (pages + 1).checked_mul(PAGE as u64));
     if expected != Some(length) {

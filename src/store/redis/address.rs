@@ -85,11 +85,11 @@ impl FromStr for RedisAddress {
         } else if let Some(rest) = text.strip_prefix("rediss://") {
             let (host, port, database) = tcp(rest)?;
             if !has_name(&host) {
-                return Err("the host is no name that a certificate can be for");
+                return Err("the host is not a valid name for a certificate");
             }
             (RedisPlace::Tls { host, port }, database)
         } else {
-            unix(text.strip_prefix("unix:").ok_or("it is none of a Redis")?)?
+            unix(text.strip_prefix("unix:").ok_or("it is not a Redis address")?)?
         };
         Ok(Self { place, database, accept_unsafe: false, credentials: None, tls: RedisTls::default(), archive: None })
     }
@@ -130,7 +130,7 @@ fn tcp(text: &str) -> Result<(String, u16, u32), &'static str> {
     };
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
     if host.is_empty() || bare.is_none() && host.contains([':', '[', ']', '?', '#']) {
-        return Err("the host is missing, or no host; an IPv6 address stands in brackets");
+        return Err("the host is missing or invalid; put an IPv6 address in brackets");
     }
     Ok((bare.unwrap_or(host).to_owned(), port, database))
 }

@@ -48,8 +48,8 @@ impl RedisServer<'_> {
     /// Returns the commands that correct these settings.
     pub(super) fn mend(&self, settings: &[UnsafeSetting], old_log: OldLog) -> String {
         if old_log == OldLog::Newer {
-            let why =
-                "the server did not read its log, which holds more than it does, and which CONFIG SET would replace";
+            let why = "the server did not read its log, which contains more data than the server has loaded, and which \
+                       CONFIG SET would replace";
             return format!("{why}; {}", steps(&self.read_log(settings)));
         }
         let cli = self.cli();
@@ -69,8 +69,8 @@ impl RedisServer<'_> {
                 let given = settings.iter().map(|setting| format!("--{} {}", setting.name, setting.needed));
                 let given = given.collect::<Vec<_>>().join(" ");
                 more = format!(
-                    "; it has no configuration file, so that its next start forgets that: add `{given}` to the command \
-                     that starts it"
+                    "; it has no configuration file, so the change is lost at its next start: add `{given}` to the \
+                     command that starts it"
                 );
             }
         }
@@ -83,7 +83,7 @@ impl RedisServer<'_> {
         let steps = steps(&[self.wait_for_log(), format!("{} SHUTDOWN SAVE", self.cli()), self.start()]);
         // A log that was switched on by that option can look the same.
         format!(
-            "{steps}; if `--appendonly yes` stands in the command that starts it, start it once more by that instead"
+            "{steps}; if its start command already contains `--appendonly yes`, restart it with that command instead"
         )
     }
 
@@ -99,8 +99,8 @@ impl RedisServer<'_> {
         let place = self.info.configuration().unwrap_or("the command that starts it");
         format!(
             "take `rename-command CONFIG` out of {place} and change nothing else yet, stop the server with `{cli} \
-             SHUTDOWN {save}`, and start it as before; the node then says what else to change. If the settings cannot be \
-             shown, as with a hosted Redis, --accept-unsafe-store takes it unseen"
+             SHUTDOWN {save}`, and start it as before; the node then says what else to change. If the settings cannot \
+             be shown, as with a hosted Redis, --accept-unsafe-store accepts it unchecked"
         )
     }
 
@@ -110,9 +110,9 @@ impl RedisServer<'_> {
             format!(", as if it had been started in another directory than before (now {})", files.directory.display())
         });
         format!(
-            "it holds nothing of node {node} any more{directory}. The store is intact if its files are: stop the server with \
-             `{} SHUTDOWN NOSAVE`, start it in the directory that has them, and then the node. Only if they are gone for good, \
-             start the node with this empty one, and let it in (paxbank members replace)",
+            "it no longer contains data of node {node}{directory}. The store is intact if its files are: stop the \
+             server with `{} SHUTDOWN NOSAVE`, start it in the directory that has them, and then the node. Only if \
+             they are permanently lost, start the node with this empty one, and let it in (paxbank members replace)",
             self.cli()
         )
     }
@@ -141,7 +141,7 @@ impl RedisServer<'_> {
             }
             Unread::Log | Unread::LogParts => steps(&[stop, aside(used), self.start()]),
         };
-        format!("to have it back, {back}. Only if a new store is to begin instead: `{}`", aside(found))
+        format!("to recover it, {back}. Only if you want to start a new store instead: `{}`", aside(found))
     }
 
     /// Returns the commands that load the files in another server, because this one already has data.
@@ -179,8 +179,8 @@ impl RedisServer<'_> {
             |files| format!("`ls -d {} {}`", quoted(&files.log_parts), quoted(&files.log)),
         );
         format!(
-            "look on its machine whether there is a log that it did not read ({look}); if there is one, CONFIG SET would \
-             replace it: have that looked at there, by a user who may read it"
+            "check on its machine whether there is a log that it did not read ({look}); if there is one, CONFIG SET \
+             would replace it: run the check there, as a user who may read it"
         )
     }
 
@@ -217,8 +217,8 @@ fn steps(commands: &[String]) -> String {
     let steps = numbered.collect::<Vec<_>>().join(", ");
     let starts_anew = commands.last().is_some_and(|last| last.contains("redis.conf --port "));
     let more = if starts_anew {
-        " with what else it was started with, such as a password (if a service manager runs the server, stop it and start it \
-         by that instead: it would start it again in between)"
+        " with its other start options, such as a password (if a service manager runs the server, use that to stop and \
+         start it; otherwise it would restart the server between the steps)"
     } else {
         ""
     };

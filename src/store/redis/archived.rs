@@ -78,7 +78,11 @@ impl ArchivedRedis {
         let (store, name) = (self.redis.describe(), self.place.clone().unwrap_or_default());
         let Some(identity) = archive.identity()? else {
             // An archive without an identity must be empty.
-            return if archive.height()? == 0 { Ok(()) } else { Err(StoreError::corrupt(name, "it is of no store")) };
+            return if archive.height()? == 0 {
+                Ok(())
+            } else {
+                Err(StoreError::corrupt(name, "it does not belong to any store"))
+            };
         };
         if fields.get(field::IDENTITY) != Some(&identity) {
             let found = whose(&identity)?;
@@ -157,7 +161,7 @@ impl ArchivedRedis {
             "epoch" => Err(other_epoch(found.what.as_deref())),
             "record" => {
                 let key = Stream::Chain.key(text(&found.more.unwrap_or_default()).parse().unwrap_or(0));
-                Err(StoreError::corrupt(key, "the chain ends here, while the head says that it goes on"))
+                Err(StoreError::corrupt(key, "the chain ends here, but according to the head record it is longer"))
             }
             _ => Err(self.redis.nonsense(StoreError::Unknown)),
         }

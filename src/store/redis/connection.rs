@@ -101,9 +101,9 @@ impl RedisConnection {
             None => {
                 let what = words(&error);
                 StoreError::Unread(format!(
-                    "{address}: {what}; does it run? Start one that was there before exactly as it was started then: \
-                     another configuration may not read what it holds. `redis-server redis.conf`, in an empty directory, \
-                     starts a new one"
+                    "{address}: {what}; is it running? Restart an existing server exactly as it was started before: \
+                     with another configuration it may not read its data. `redis-server redis.conf`, in an empty \
+                     directory, starts a new one"
                 ))
             }
         })?;
@@ -188,7 +188,7 @@ pub(super) fn not_opened(address: &RedisAddress, error: &RedisError) -> StoreErr
         Some(code) if FORBIDDEN.contains(&code) => {
             let advice = match (code, address.credentials.is_some()) {
                 ("NOAUTH", false) => {
-                    "it wants a password and none is given; name a file with it in --redis-password-file, or put it \
+                    "it requires a password and none is given; name a file with it in --redis-password-file, or put it \
                      into PAXBANK_REDIS_PASSWORD"
                 }
                 ("NOAUTH" | "WRONGPASS", _) => {

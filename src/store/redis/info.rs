@@ -86,9 +86,9 @@ impl<'a> Info<'a> {
     /// Returns a reason if the server cannot be used yet, but will be ready without help.
     pub(super) fn not_yet(&self) -> Option<&'static str> {
         if self.get("loading") == "1" {
-            Some("LOADING, it is still reading what it holds")
+            Some("LOADING, it is still loading its data")
         } else if self.may_begin_log() {
-            Some("it is only beginning its log of changes, and would lose in a crash what it writes now")
+            Some("it is still creating its log of changes, so a crash would lose current writes")
         } else {
             None
         }

@@ -114,16 +114,16 @@ impl RedisConnection {
         let said = self.info_after(address, |info| info.is_rewriting() && !info.has_log_in_parts())?;
         let info = Info::parse(&said);
         if info.will_rewrite() {
-            let what = "it has something else to write before it writes its log of changes anew";
+            let what = "it must finish another background write before it rewrites its log of changes";
             return Err(not_yet(address, what, &info));
         }
         if info.is_rewriting() && !info.has_log_in_parts() {
-            return Err(not_yet(address, "it is writing its log of changes anew", &info));
+            return Err(not_yet(address, "it is rewriting its log of changes", &info));
         }
         if let Some(error) = refused.filter(|_| info.is_on_old_log()) {
             warn!(
-                "{address}: {}; where its log was cut in the middle of a write, it may come back with half of that: run \
-                 BGREWRITEAOF there before it is started again",
+                "{address}: {}; if its log was truncated in the middle of a write, it may restart with half of that \
+                 write: run BGREWRITEAOF there before it is started again",
                 words(&error)
             );
         }
@@ -196,10 +196,10 @@ impl RedisConnection {
             let is = |found| UnsafeSetting { name: name.to_owned(), found, needed: needed.to_owned() };
             match self.setting(name) {
                 Ok(Some(value)) if value == needed => {}
-                Ok(value) => settings.push(is(value.unwrap_or_else(|| "not to be found".to_owned()))),
+                Ok(value) => settings.push(is(value.unwrap_or_else(|| "missing".to_owned()))),
                 Err(error) if code(&error).is_some_and(|code| !PASSING.contains(&code)) => {
                     let said = words(&error);
-                    settings.push(is(format!("not to be read ({said})")));
+                    settings.push(is(format!("unreadable ({said})")));
                     // The server will not show the other settings either.
                     let advice = self.server(address, info).show_settings(&said);
                     return Ok(Some(with_advice(address, settings, &advice)));
@@ -304,7 +304,7 @@ impl RedisConnection {
             };
             if let Some(node) = stores.into_keys().find(lost) {
                 let what = format!(
-                    "{} holds a store of node {node}, which the server did not read when it was started; {}",
+                    "{} contains a store of node {node}, which the server did not read when it was started; {}",
                     files.path(kind).display(),
                     server.bring_back(node, kind, files)
                 );
@@ -362,8 +362,8 @@ fn not_yet(address: &RedisAddress, what: &str, info: &Info<'_>) -> StoreError {
     let cli = address.command();
     StoreError::Unread(if info.has_failed_to_rewrite() {
         format!(
-            "{address}: {what}; its last attempt to write that log failed, and the log of the server says why: mend that, \
-             then `{cli} BGREWRITEAOF`"
+            "{address}: {what}; its last attempt to write that log failed, and the log of the server says why: fix \
+             that, then `{cli} BGREWRITEAOF`"
         )
     } else {
         format!("{address}: {what}; {UNDER_WAY}")
@@ -376,7 +376,7 @@ fn accept(address: &RedisAddress, fault: Option<StoreError>, warned: &mut bool) 
         Some(error) if !address.accept_unsafe => Err(error),
         Some(error) => {
             *warned = true;
-            warn!("used all the same, as was asked for: {error}");
+            warn!("using the store anyway, as requested: {error}");
             Ok(())
         }
         None => Ok(()),

@@ -49,7 +49,7 @@ impl std::fmt::Debug for PemFile {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RedisTlsError {
     /// The file does not exist, or this user cannot read it.
-    #[error("{what} {path} cannot be read: {why}; check its path, and whose it is")]
+    #[error("{what} {path} cannot be read: {why}; check its path and its owner")]
     Unread {
         /// Purpose of the file.
         what: &'static str,
@@ -70,7 +70,7 @@ pub enum RedisTlsError {
     },
     /// Certificate and key are valid, but do not belong together.
     #[error(
-        "the key in {key} does not fit the certificate in {certificate}; give the key that this certificate was made \
+        "the key in {key} does not match the certificate in {certificate}; give the key that this certificate was made \
          for"
     )]
     KeyDoesNotFit {
@@ -80,7 +80,7 @@ pub enum RedisTlsError {
         key: String,
     },
     /// The certificate or the key is missing.
-    #[error("a certificate is shown with its key: give both --redis-cert and --redis-key, or none")]
+    #[error("a certificate needs its key: give both --redis-cert and --redis-key, or none")]
     Half,
 }
 
@@ -188,17 +188,15 @@ pub(super) fn misunderstanding(address: &RedisAddress, error: &RedisError) -> Op
             _ if speaks_plainly(host, *port) => Some(
                 "a Redis without TLS listens there; give the port of its tls-port, or redis:// for this one".into(),
             ),
-            Some(rustls::Error::InvalidMessage(_)) => {
-                Some("what listens there speaks no TLS; check host and port".into())
-            }
+            Some(rustls::Error::InvalidMessage(_)) => Some("the server does not speak TLS; check host and port".into()),
             Some(error) => Some(format!("TLS: {error}")),
             None => None,
         },
         RedisPlace::Tcp { host, port } if !error.is_timeout() && speaks_tls(host, *port) => {
-            Some("what listens there speaks TLS; give rediss:// for it, or the port of a Redis without TLS".into())
+            Some("the server speaks TLS; give rediss:// for it, or the port of a Redis without TLS".into())
         }
         RedisPlace::Tcp { .. } | RedisPlace::Unix(_) => {
-            (error.kind() == ErrorKind::Parse).then(|| "what listens there is no Redis; check host and port".into())
+            (error.kind() == ErrorKind::Parse).then(|| "the server is not a Redis; check host and port".into())
         }
     }
 }
@@ -208,8 +206,8 @@ pub(super) fn not_tried(address: &RedisAddress, error: &RedisError) -> Option<St
     let RedisPlace::Tls { .. } = address.place else { return None };
     let of_network = cause(error).is_none_or(|cause| cause.is::<std::io::Error>());
     // The client library reads these files for each connection, even if other authorities are configured.
-    let advice = "the certificates that this system trusts are where SSL_CERT_FILE and SSL_CERT_DIR say, or else in a \
-                  directory of its own";
+    let advice = "this system's trusted certificates are read from SSL_CERT_FILE and SSL_CERT_DIR, or else from its \
+                  default directory";
     (!of_network).then(|| format!("{error}; {advice}"))
 }
 
@@ -242,12 +240,13 @@ fn untrusted(why: &CertificateError, host: &str, address: &RedisAddress) -> Stri
         // `BadSignature` occurs if another authority has the same name.
         E::UnknownIssuer | E::BadSignature => match &address.tls.authorities {
             Some(file) => format!(
-                "its certificate is signed by nobody in {}; give the certificate of its authority in --redis-ca",
+                "its certificate is not signed by any authority in {}; give the certificate of its authority in \
+                 --redis-ca",
                 file.path.display()
             ),
             None => {
-                "its certificate is signed by nobody whom this system trusts; give the certificate of its authority in \
-                     --redis-ca"
+                "its certificate is not signed by any authority that this system trusts; give the certificate of its \
+                 authority in --redis-ca"
                     .to_owned()
             }
         },
@@ -263,14 +262,13 @@ fn untrusted(why: &CertificateError, host: &str, address: &RedisAddress) -> Stri
                 _ => "no name at all".to_owned(),
             };
             format!(
-                "its certificate is not for {host} but for {names}; address it by a name in there, or make one with this \
-                 name as its subjectAltName"
+                "its certificate is not for {host} but for {names}; connect with one of those names, or make one with \
+                 this name as its subjectAltName"
             )
         }
         // A typical mistake in self-signed certificates.
         E::Other(error) if error.to_string().contains("CaUsedAsEndEntity") => {
-            "its certificate is that of an authority itself (CA:TRUE); make one for the server, signed by that"
-                .to_owned()
+            "its certificate is a CA certificate (CA:TRUE); create a server certificate that is signed by it".to_owned()
         }
         other => format!("its certificate cannot be trusted: {other}"),
     }
@@ -281,10 +279,10 @@ fn turned_away(alert: AlertDescription, address: &RedisAddress) -> String {
     use AlertDescription as A;
     match (alert, address.tls.identity.as_deref()) {
         (A::CertificateRequired | A::HandshakeFailure, None) => {
-            "it wants a certificate of its clients; give one in --redis-cert and its key in --redis-key".to_owned()
+            "it requires a client certificate; give one in --redis-cert and its key in --redis-key".to_owned()
         }
         (_, Some(ClientIdentity { certificate, .. })) => {
-            format!("it does not take the certificate in {} ({alert:?}); ask who runs it", certificate.path.display())
+            format!("it rejects the certificate in {} ({alert:?}); ask its operator", certificate.path.display())
         }
         (_, None) => format!("it ended TLS with {alert:?}; its log says why"),
     }
