@@ -57,7 +57,7 @@ pub enum TextFault {
     /// The line has bytes that are invalid in this encoding.
     #[error("this is not {0}; save the file as UTF-8")]
     Encoding(&'static str),
-    /// The line contains zero bytes.
+    /// The line contains NUL bytes.
     #[error("this contains NUL bytes, so a part may be UTF-16; save the whole file as UTF-8")]
     Zeros,
     /// The line has more than this number of bytes.
@@ -272,7 +272,7 @@ impl<'a> TextLine<'a> {
         if text.contains('\0') { Err(wrong(TextFault::Zeros)) } else { Ok(text) }
     }
 
-    /// Returns the text of a line whose notes may be in Windows-1252, as spreadsheets save them. Characters of other
+    /// Returns the text of a line with free text, which spreadsheets may save in Windows-1252. Characters of other
     /// code pages become [`char::REPLACEMENT_CHARACTER`].
     pub fn notes(&self) -> Cow<'a, str> {
         match std::str::from_utf8(self.bytes) {
@@ -285,7 +285,7 @@ impl<'a> TextLine<'a> {
     }
 
     /// Returns the text of a line in which a `#` outside of quotes begins a comment. Leaves the comment out if it is
-    /// not valid text: it may be in a code page that nothing names.
+    /// not valid text: it may be in an unknown code page.
     ///
     /// # Errors
     /// The part before the comment is not valid text.

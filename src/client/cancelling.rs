@@ -1,4 +1,7 @@
 //! Cancelling a payment at every site that could make it, and looking up ids that homes have forgotten.
+//!
+//! A *site* is a node at which an account can pay. A *part* is the money of the account at one site: the account itself
+//! at its home, and a share of it at any other node.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -21,10 +24,10 @@ use crate::wire::wall_clock_ms;
 /// definite answer.
 const SEARCH_MIN: Duration = Duration::from_secs(60);
 
-/// The time for finding the payment in a block if a site does not respond.
+/// The time limit for finding the payment in a block if a site does not respond.
 const LOOK_WITHIN: Duration = Duration::from_secs(3);
 
-/// How long a site that cannot be reached is tried. It may be starting, or very busy.
+/// The time for which an unreachable site is retried. It may be starting, or very busy.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// The outcome of an id at all sites of an account.
@@ -33,19 +36,20 @@ const PATIENCE: Duration = Duration::from_secs(3);
 pub enum Decision {
     /// The site of this part has approved the payment.
     Approved(AccountId),
-    /// No site will ever make it.
+    /// No site will ever make the payment.
     Never,
-    /// A site without an answer may have made it, or may make it later.
+    /// A site that did not answer may have made the payment, or may make it later.
     Unknown,
 }
 
-/// Combines the answers of the sites of an account, by part: approved or not, or `None` without an answer.
+/// Combines the answers of all sites of an account. Each answer is true if the payment out of that part was approved,
+/// or `None` if the site did not answer.
 #[doc(hidden)]
 pub fn decision(account: AccountId, answers: impl IntoIterator<Item = (AccountId, Option<bool>)>) -> Decision {
     let mut decision = Decision::Never;
     for (part, is_approved) in answers {
         decision = match (is_approved, decision) {
-            // The home comes first, if several sites have made a payment with this id.
+            // If several sites have made a payment with this id, the payment at the home wins.
             (Some(true), Decision::Approved(_)) if part != account => decision,
             (Some(true), _) => Decision::Approved(part),
             (None, Decision::Never) => Decision::Unknown,
@@ -74,7 +78,7 @@ impl Client {
         }
     }
 
-    /// Cancels a payment at one site. `part` is what that site can spend of the account: see [`AccountId::at`]. The
+    /// Cancels a payment at one site. `part` is the account's money at that site: see [`AccountId::at`]. The
     /// answer is final, even if other sites do not respond.
     ///
     /// # Errors
@@ -89,7 +93,7 @@ impl Client {
         }
     }
 
-    /// Cancels a payment of this payer.
+    /// Cancels a payment at all sites that `payer` includes. The outcome is unknown for [`Payer::Any`].
     pub(crate) async fn cancel_of(
         &self,
         id: TransferId,
@@ -103,6 +107,7 @@ impl Client {
         }
     }
 
+    /// Asks all sites to cancel, until one reports an approval, all have answered, or the time is over.
     async fn cancel_everywhere(
         &self,
         id: TransferId,
@@ -157,7 +162,7 @@ impl Client {
     }
 
     /// Returns the nodes that still have to cancel a payment, with the parts of the account that they decide about.
-    /// `None` if the answer is certain, or if those that are left did not respond in time.
+    /// `None` if the answer is certain, or if the remaining nodes did not respond in time.
     fn sites_to_ask(
         &self,
         payer: Payer,
@@ -178,7 +183,7 @@ impl Client {
         is_open.then_some(sites)
     }
 
-    /// Searches the chain for an id that some homes have forgotten.
+    /// Replaces `expired` receipts with the result of a search of the chain. These homes have forgotten the id.
     async fn resolve_expired(
         &self,
         id: TransferId,
@@ -248,8 +253,10 @@ impl Client {
         approval_in(&self.look_for(id, payer, LOOK_WITHIN).await.ok()?, payer)
     }
 
-    /// Resolves the outcome of a request out of `account` if its home has forgotten the id. The home accepts no request
-    /// with such an id, so a block has the payment if it was ever approved. Other outcomes stay as they are.
+    /// Resolves the outcome of a request out of `account` if its home has forgotten the id. Returns any other receipt
+    /// unchanged.
+    ///
+    /// The home accepts no request with such an id, so the payment is in a block if it was ever approved.
     ///
     /// # Errors
     /// [`ClientError::Conflict`] if the id was used for something else than `asked`.
@@ -284,7 +291,7 @@ impl Client {
         status.clock_ms.filter(|from_ms| *from_ms > wall_clock_ms())
     }
 
-    /// Returns true if the node that decides about `part` has searched its whole chain for the id.
+    /// Returns true if the node that decides about `part` has searched its whole chain, and has not found the id.
     ///
     /// A node does not search its chain if it remembers another use of the id, and it stops at the first block that has
     /// the id.
@@ -305,7 +312,7 @@ impl Client {
     }
 }
 
-/// Returns true if two actions differ at most in the account that pays. Sites have different accounts.
+/// Returns true if two actions differ at most in the account that pays, which is another part at each site.
 pub(super) fn is_same_request(one: &Action, other: &Action) -> bool {
     let content = |action: &Action| {
         let (_, to, amount) = action.parts();

@@ -28,8 +28,8 @@ use crate::wire::socket::{ReadHalf, WriteHalf};
 pub(super) const REPLY_LIMITS: FrameLimits =
     FrameLimits { bytes_max: REPLY_BYTES_MAX, idle: Duration::MAX, finish: Duration::from_secs(30) };
 
-/// Factor by which the first answer may take longer than the connection itself. A packet that is lost once arrives
-/// after three round trips.
+/// Time limit for the greeting, as a multiple of the time that connecting took. It allows for one lost packet, which
+/// arrives after three round trips.
 const ANSWER_TAKES: u32 = 5;
 
 /// Maximum number of frames that wait for the writer. Each has at most a megabyte.
@@ -46,7 +46,9 @@ pub(super) struct NodeConnection {
     address: String,
     /// Version of the protocol on this connection.
     speaks: u32,
+    /// The last reading of the node's monotonic clock. Deadlines are times on that clock.
     steady: Mutex<Steady>,
+    /// Held while the clock is read again.
     asks_clock: tokio::sync::Mutex<()>,
     calls: Arc<Calls>,
     queue: mpsc::Sender<Vec<u8>>,
@@ -55,10 +57,9 @@ pub(super) struct NodeConnection {
 }
 
 impl NodeConnection {
-    /// Connects with `address`, whose name has the addresses `found`, and reads the greeting.
+    /// Connects with `address`, which was resolved to `found`, and reads the greeting.
     ///
-    /// Each of these steps, and the first answer, may take as long as `within`. Over a slow connection the answer may
-    /// take longer.
+    /// Each of these two steps may take as long as `within`. Over a slow connection the greeting may take longer.
     pub(super) async fn open(
         address: &str,
         found: &[SocketAddr],
@@ -68,7 +69,7 @@ impl NodeConnection {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let began = Instant::now();
         let stream = connect_any(found, within).await.map_err(|error| unreachable(error.to_string()))?;
-        // A node that is far away, or behind a line that loses packets, also needs longer for its answer.
+        // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
         let within = within.max(began.elapsed() * ANSWER_TAKES);
         let greeted_at = Instant::now();
         let greeted = timeout(within, greeter.greet(address, stream)).await;
@@ -106,19 +107,19 @@ impl NodeConnection {
         self.speaks
     }
 
-    /// Returns a time on the node's steady clock that is never later than `until`.
+    /// Converts `until` to a time on the node's monotonic clock. The result may be early, but is never late.
     pub(super) async fn deadline(self: &Arc<Self>, until: Instant) -> u64 {
         let known = *locked(&self.steady);
         if known.has_slept() {
-            // More time has passed for the node than for this process. The node would refuse requests before their
-            // deadline.
+            // This machine was suspended, so the node's clock is ahead of the estimate. Without a new reading, the node
+            // would refuse requests before their deadline.
             let _alone = self.asks_clock.lock().await;
             if locked(&self.steady).has_slept() && !self.hear_clock().await {
                 let why = "this machine was suspended, and the node does not report its clock".to_owned();
                 self.close(Arc::new(NodeError::Broken { node: self.node(), why }));
             }
         } else if known.heard.elapsed() > CLOCK_HOLDS || known.round_trip > CLOCK_ROUGH {
-            // This payment does not wait for the answer, but later ones use it.
+            // The reading is old or inexact. Refresh it in the background, for later payments.
             let connection = self.clone();
             drop(tokio::spawn(async move {
                 if let Ok(_alone) = connection.asks_clock.try_lock() {
@@ -129,7 +130,7 @@ impl NodeConnection {
         locked(&self.steady).at(until)
     }
 
-    /// Reads the node's clock again.
+    /// Reads the node's clock again. Returns false if the node does not answer.
     async fn hear_clock(&self) -> bool {
         let began = Instant::now();
         let Some(Told::Welcome(welcome)) = self.ask_patiently(greeting(None), CLOCK_WITHIN).await else { return false };
@@ -202,7 +203,7 @@ impl NodeConnection {
     }
 
     /// Returns the error for a call without an answer in time. Closes the connection if the node has sent nothing at
-    /// all since then, because its machine may be gone.
+    /// all since `began`, because its machine may be gone.
     fn give_up(&self, began: Instant) -> Arc<NodeError> {
         let silent = Arc::new(NodeError::Silent { node: self.node() });
         if self.calls.heard_since(began) {

@@ -28,7 +28,9 @@ const LEARNED_MAX: usize = 32;
 /// Time for which a client remembers that the bank has no currency unit. An operator may set one.
 const NO_UNIT_HOLDS: Duration = Duration::from_secs(1);
 
+/// Finds nodes, and keeps the connections with them.
 pub(super) struct Directory {
+    /// The addresses that the client was configured with.
     given: Vec<String>,
     connect_within: Duration,
     greeter: Greeter,
@@ -55,7 +57,7 @@ struct KnownNodes {
     /// Nodes that answered at the given addresses, by address.
     at_given: BTreeMap<String, NodeId>,
     live: BTreeMap<NodeId, Arc<NodeConnection>>,
-    /// Heirs of the nodes that have left the bank. They serve the customers of these nodes.
+    /// The heir of each node that has left the bank: the node that serves its customers now.
     heirs: BTreeMap<NodeId, NodeId>,
     /// The currency unit of the bank, and when a node reported it.
     unit: Option<(Unit, Instant)>,
@@ -99,8 +101,8 @@ impl Directory {
         locked(&self.known).heirs.clone()
     }
 
-    /// Returns the currency unit of the bank. `None` if it is unknown, or if the information that there is none has
-    /// expired.
+    /// Returns the currency unit of the bank, or `None` if a node has to be asked. The answer that the bank has no unit
+    /// is cached only for [`NO_UNIT_HOLDS`].
     pub(super) fn unit(&self) -> Option<Unit> {
         let heard = locked(&self.known).unit;
         heard.filter(|(unit, at)| !unit.is_none() || at.elapsed() < NO_UNIT_HOLDS).map(|(unit, _)| unit)
@@ -138,6 +140,7 @@ impl Directory {
         self.live(None).is_none()
     }
 
+    /// Returns true if a node may still work on a call that this client has given up.
     #[cfg(feature = "http")]
     pub(super) fn is_behind(&self) -> bool {
         locked(&self.known).live.values().any(|connection| connection.is_behind())
@@ -180,12 +183,12 @@ impl Directory {
             },
             _ => self.search(wanted, BTreeSet::new(), None, until).await,
         };
-        // A node may have reported meanwhile that this node has left the bank.
+        // During the search, another node may have reported that `node` has left the bank.
         let heir = self.serving(node);
         if heir != node {
             return Box::pin(self.connection(Some(heir), until)).await;
         }
-        // All nodes were asked, because a node that lacks blocks does not know the nodes that were added last.
+        // Call a node unknown only after the search has asked all nodes: one that is behind may not know a new node.
         let homes = self.homes();
         if found.is_err() && !homes.is_empty() && !homes.contains_key(&node) {
             return Err(unknown(node, &homes));
@@ -195,6 +198,9 @@ impl Directory {
 
     /// Tries all addresses at the same time until one leads to `wanted`. Includes addresses that are learned during the
     /// search.
+    ///
+    /// Skips the addresses in `tried`; `last` is the error of that earlier attempt. If the search fails, it returns the
+    /// error with the highest [`rank`].
     async fn search(
         &self,
         wanted: Option<NodeId>,
@@ -315,8 +321,8 @@ impl Directory {
         Ok(self.live(Some(opened.node())).unwrap_or(opened))
     }
 
-    /// Connects with the node at `address`, whose name has the addresses `found`. The connection is new, so no payment
-    /// has used it.
+    /// Connects with the node at `address`, which was resolved to `found`. Always returns a new connection, so no
+    /// payment is queued on it.
     pub(super) async fn open_at(
         &self,
         address: &str,
@@ -350,13 +356,13 @@ impl Directory {
         };
         self.learn(node, homes);
         self.hear_unit(unit);
-        // Only add heirs, because a node that lacks blocks does not know all of them.
+        // Never remove an heir, because a node that is behind may not know all of them.
         locked(&self.known).heirs.extend(heirs);
         locked(&self.known).homes.insert(node, Some(connection.address().to_owned()));
         Ok(connection)
     }
 
-    /// Adopts the addresses that `teller` reported for other nodes. Addresses of connected nodes are certain, and stay.
+    /// Adopts the addresses that `teller` reported for other nodes. Keeps the addresses of connected nodes.
     pub(super) fn learn(&self, teller: NodeId, homes: BTreeMap<NodeId, Option<String>>) {
         let mut known = locked(&self.known);
         for (node, address) in homes {
@@ -386,7 +392,7 @@ pub(super) fn unknown(node: NodeId, homes: &BTreeMap<NodeId, Option<String>>) ->
     NotFound { error, for_good: true }
 }
 
-/// Rank of errors that a retry does not resolve.
+/// The [`rank`] of a node of another bank or protocol version. A retry does not resolve these errors.
 const RANK_STRANGER: u8 = 4;
 
 /// Returns how well an error explains why a node is not found. The caller adds 1 if the error is about that very node.

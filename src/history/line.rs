@@ -103,7 +103,7 @@ fn is_false(value: &bool) -> bool {
     !value
 }
 
-/// An invalid line in a file. It says nothing about the bank.
+/// An invalid line in a history file. It is an error of the file, not a violation by the bank.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {number}: {what}")]
 pub struct LineError {
@@ -245,7 +245,7 @@ impl Line {
         if self.result != Told::NotSent {
             history.asked(identity, content, self.call);
             if self.again {
-                // Another client has used the id before the clock of this file began.
+                // Another client used the id before this history began, so add a request at time 0.
                 history.asked(identity, content, 0);
             }
         }
@@ -277,6 +277,7 @@ impl Line {
         Ok(())
     }
 
+    /// Builds the reason of a refusal from the fields of the line.
     fn reason(self, (from, _): Identity, (to, _): Content) -> Result<Reason, String> {
         let reason = need(self.reason, "reason")?;
         Ok(match reason.as_str() {
@@ -337,6 +338,7 @@ fn need<T>(field: Option<T>, name: &str) -> Result<T, String> {
     field.ok_or_else(|| format!("{name} is missing"))
 }
 
+/// Returns an error if the line `has` the fields `names`, which its `op` does not allow.
 fn lacks(has: bool, names: &str) -> Result<(), String> {
     if has { Err(format!("{names} does not belong to this op")) } else { Ok(()) }
 }

@@ -52,7 +52,7 @@ pub fn content(request: &Request) -> Content {
 pub enum Outcome {
     /// Approved as this entry.
     Approved(NodeId, Seq),
-    /// Refused for a reason that depends on the state. Refusals of the request's form are not outcomes.
+    /// Refused for a reason that depends on the state. Refusals of malformed requests are not outcomes.
     Refused(Reason),
 }
 
@@ -63,8 +63,8 @@ pub struct Story {
     pub asked: Vec<(u64, Content)>,
     /// The outcome, the content that it belongs to, and the time at which a client first got it.
     pub outcome: Option<(Outcome, Content, u64)>,
-    /// The heights at which clients were told that it is settled, and when they first were. There should be at most
-    /// one.
+    /// Each height at which the request was reported as settled, with the time of the first such report. More than one
+    /// height is a violation.
     pub heights: BTreeMap<Height, u64>,
     /// The time of the first answer `expired`, and the number of requests until then.
     pub expired: Option<(u64, usize)>,
@@ -177,10 +177,10 @@ impl History {
         self.story(identity).turned_away += 1;
     }
 
-    /// Checks a refusal of the request's form. It is not an outcome.
+    /// Checks the refusal of a malformed request, such as one with the amount 0. Such a refusal is not an outcome.
     ///
     /// # Errors
-    /// If the reason does not match the form.
+    /// If the reason does not apply to the request.
     pub fn refused_by_form(identity: Identity, content: Content, reason: &Reason) -> Result<(), Violation> {
         let ((from, _), (to, amount)) = (identity, content);
         let opens = matches!(Action::of_parts(from, to, amount), Action::Open { .. });

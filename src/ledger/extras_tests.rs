@@ -6,6 +6,7 @@ fn note(text: &str) -> Details {
     Details::new("", text, None).unwrap()
 }
 
+/// Encodes and decodes `extras`. Checks the bound of the size, and that both decoders agree.
 fn back(extras: &Extras) -> Extras {
     let mut bytes = Vec::new();
     codec::encode_into(&mut bytes, extras);
@@ -19,18 +20,20 @@ fn what_is_said_of_an_entry_stays_with_it_however_a_log_is_cut() {
     let mut entropy = Entropy::from_seed(1);
     let mut below = |max: u64| usize::try_from(entropy.below(max)).unwrap();
     for _ in 0..500 {
-        // The expected times and notes, as a plain list with one item per entry.
+        // Apply random steps to `extras` and to `plain`, a model with the time and the note of each entry.
         let (mut plain, mut extras, mut first) = (Vec::new(), Extras::default(), Seq(1));
         for _ in 0..below(20) {
             match below(5) {
-                // Some entries have neither a time nor a note.
+                // Append an entry with neither a time nor a note.
                 1 => plain.push((0, None)),
+                // Drop entries from the front.
                 0 => {
                     let count = below(plain.len() as u64 + 1);
                     plain.drain(..count);
                     first = first.plus(count as u64);
                     extras.drop_front(count, first);
                 }
+                // Append entries with one time. Some get a note.
                 _ => {
                     let (count, time) = (below(4), below(3) as u64);
                     extras.push(plain.len(), count, time);
@@ -53,7 +56,7 @@ fn what_is_said_of_an_entry_stays_with_it_however_a_log_is_cut() {
             assert!(some.fits(seq, range.len()), "{some:?}");
             assert_eq!(told(&some, seq, range.len()), plain[range.clone()]);
             assert_eq!(back(&some), some);
-            // The parts together equal the whole again.
+            // Joining the slices gives the whole again.
             let mut whole = extras.of(first, 0..range.start);
             whole.append(range.start, range.len(), some);
             whole.append(range.end, plain.len() - range.end, extras.of(first, range.end..plain.len()));

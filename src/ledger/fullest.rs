@@ -1,4 +1,7 @@
-//! Finds the fullest shelves of the memory without a scan over all of them.
+//! Finds the fullest shelves without a scan over all of them.
+//!
+//! A home remembers the outcomes of recent ids, and evicts from the fullest shelves first. A *shelf* contains the ids
+//! of one account, and is identified by the account's [`Place`]. Accounts that do not exist share one shelf.
 
 use super::accounts::Place;
 use super::prefetch::prefetch;
@@ -8,7 +11,7 @@ use crate::entropy::Entropy;
 /// the shared shelf.
 #[derive(Clone, Debug)]
 pub(super) struct Fullest {
-    /// The shared shelf first, then all others by position.
+    /// The shared shelf first, then all others in the order of their places.
     known: Vec<ShelfPosition>,
     /// The shelves of each class, unsorted. Empty shelves, which are class 0, are left out.
     classes: Vec<Vec<Option<Place>>>,
@@ -24,10 +27,10 @@ impl Default for Fullest {
 /// Size and class position of a shelf.
 #[derive(Clone, Copy, Debug, Default)]
 struct ShelfPosition {
-    /// An upper bound for the number of ids, because removals need not be reported. It is a copy, because the shelf has
-    /// its size behind a pointer.
+    /// An upper bound for the number of ids, because removals need not be reported. It is cached here, because reading
+    /// it from the shelf would follow a pointer.
     size: u32,
-    /// The index within the class of this size.
+    /// The index of the shelf in the list of its class.
     at: u32,
 }
 
@@ -66,6 +69,7 @@ impl Fullest {
         self.known.get(index_of(shelf)).map_or(0, |standing| standing.size)
     }
 
+    /// Sets the size of a shelf, and moves it to the class of that size. Returns true if its class changes.
     fn stand(&mut self, shelf: Option<Place>, size: u32) -> bool {
         let index = index_of(shelf);
         if index >= self.known.len() {
@@ -101,8 +105,8 @@ impl Fullest {
         self.classes.iter().rev().find_map(|shelves| shelves.last().copied())
     }
 
-    /// Returns up to `count` shelves of higher classes than that of `size`, different ones each time. If there are
-    /// none, returns a shelf of the highest class.
+    /// Returns a random sample of up to `count` shelves from the classes above that of `size`. If there are none,
+    /// returns a shelf of the highest class.
     pub(super) fn some_above(&mut self, size: usize, count: usize) -> Vec<Option<Place>> {
         let class = usize::from(class_of(u32::try_from(size).unwrap_or(u32::MAX)));
         let above = self.classes.get(class + 1..).unwrap_or_default();

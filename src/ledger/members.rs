@@ -1,5 +1,8 @@
 //! The nodes of the bank and their stores, as blocks change them: a new store (R16), a new node (R17), a node that
 //! leaves (R18).
+//!
+//! An *incarnation* identifies one store of a node. A *seq* numbers an entry in a home's log, and the *watermark* of a
+//! home is its last settled seq. A *founder* is a node that the bank began with.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +16,8 @@ mod view;
 #[cfg(feature = "node")]
 pub(crate) use view::{Objection, View};
 
-/// Number of seqs that a home skips when its store is replaced. If a node still offers unsettled entries of the lost
-/// store, these can never follow on the chain.
+/// Number of seqs that a home skips when its store is replaced. Because of this gap, unsettled entries of the lost
+/// store can never be settled, even if a node still offers them.
 pub const SEQS_LEFT_OUT: u64 = 1_000_000_000;
 
 /// A new store for a node that lost its old one.
@@ -27,7 +30,7 @@ pub struct Replacement {
     pub incarnation: Incarnation,
     /// The home never executes ids up to this one, unless a block contains them.
     pub horizon: TransferId,
-    /// The stores of all nodes that the proposer knows. They count for nodes whose store no block has named yet.
+    /// The stores of all nodes that the proposer knows. Used only for nodes whose store no block names yet.
     pub known: BTreeMap<NodeId, Incarnation>,
 }
 
@@ -134,7 +137,7 @@ fn is_founder(joined: &Height) -> bool {
     *joined == Height(0)
 }
 
-/// The store of one node, as blocks name it.
+/// The store of one node, as the chain records it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Member {
@@ -145,13 +148,13 @@ pub struct Member {
     /// Height of the block that added the node, or 0 for a founder.
     #[serde(default, skip_serializing_if = "is_founder")]
     pub joined: Height,
-    /// The last settled entry of its earlier stores. Their later approvals are lost.
+    /// The last settled seq of the node's earlier stores. Their later approvals are lost.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub lost_after: Seq,
     /// The node never executes ids up to this one, unless a block contains them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub horizon: Option<TransferId>,
-    /// Its earlier stores.
+    /// The node's earlier stores.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub before: BTreeSet<Incarnation>,
 }
@@ -167,7 +170,7 @@ impl Member {
     }
 }
 
-/// The nodes whose stores the chain names: none before the first change, and all after it.
+/// The nodes and their stores, as the chain records them. Empty until the first change of members, which records all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Members {
     /// Height of the last change, or 0 if there was none.
@@ -187,7 +190,7 @@ pub struct Members {
 pub struct Heir {
     /// The new home.
     pub node: NodeId,
-    /// Only the earlier homes know what became of ids up to this one.
+    /// The heir decides only about ids above this one. Only the earlier homes know the outcomes of the others.
     pub above: TransferId,
 }
 
@@ -233,7 +236,7 @@ impl Members {
         &self.heirs
     }
 
-    /// Returns the home of the accounts that carry the name of this node.
+    /// Returns the present home of the accounts named `...@node`: the node itself, or its heir if it has left.
     pub fn home_of(&self, node: NodeId) -> NodeId {
         if self.heirs.is_empty() { node } else { self.heirs.get(&node).map_or(node, |heir| heir.node) }
     }
@@ -260,7 +263,7 @@ impl Members {
         replaced.fold(0, |sum, replaced| sum.saturating_add(replaced.saturating_mul(SEQS_LEFT_OUT)))
     }
 
-    /// Returns a copy that also names the stores in `known`, for nodes without a named store.
+    /// Returns a copy for a change at `height`. Nodes without a recorded store get theirs from `known`.
     fn naming(&self, known: &BTreeMap<NodeId, Incarnation>, height: Height) -> Self {
         let mut next = Self { changed: height, ..self.clone() };
         for (node, incarnation) in known {
@@ -269,7 +272,7 @@ impl Members {
         next
     }
 
-    /// Returns `None` if any node has or had this store. So an old disk cannot come back.
+    /// Returns `self`, or `None` if any node has or had this store. This keeps an old disk from rejoining.
     fn unless_used(self, store: Incarnation) -> Option<Self> {
         (!self.nodes.values().any(|member| member.had(store))).then_some(self)
     }
@@ -286,8 +289,8 @@ impl Members {
 
     /// Returns the nodes after one has left at `height`.
     ///
-    /// All others have a vote then. If one had none before, the number of nodes is odd now. Otherwise a majority still
-    /// needs as many disks as before.
+    /// All remaining nodes have a vote. If one had none before, their number is odd now. Otherwise it is even, and a
+    /// majority is as large as before.
     pub(crate) fn without(&self, change: &Removal, height: Height) -> Self {
         let mut next = self.naming(&change.known, height);
         next.voteless = None;

@@ -1,10 +1,10 @@
-//! Finds the block that settled an entry of this home.
+//! Finds the block that settled an entry of this home. An entry is identified by its seq, its number in the home's log.
 
 use std::collections::BTreeMap;
 
 use crate::types::{Height, Seq};
 
-/// The largest number of blocks whose heights are kept: about as many as ids are remembered.
+/// The largest number of blocks whose heights are kept. A home remembers about as many ids.
 const BLOCKS_MAX: usize = 1_000_000;
 
 /// The heights of the last blocks that settled entries of one home.
@@ -30,7 +30,7 @@ impl SettledAt {
         Self { heights: BTreeMap::new(), forgotten: Seq(0), last: Seq(0), blocks_max }
     }
 
-    /// Restores the state that [`SettledAt::forgotten`] and [`SettledAt::up_to`] returned.
+    /// Restores a state from the results of [`SettledAt::forgotten`] and [`SettledAt::up_to`].
     pub(super) fn resume(forgotten: Seq, blocks: impl IntoIterator<Item = (Seq, Height)>) -> Self {
         let heights: BTreeMap<_, _> = blocks.into_iter().collect();
         let last = heights.last_key_value().map_or(forgotten, |(last, _)| *last);
@@ -43,7 +43,7 @@ impl SettledAt {
     }
 
     /// Returns the last seq and the height of the last block that ends at `seq` or below. If that block is forgotten,
-    /// returns the position before the first known one.
+    /// returns the last forgotten seq, and the height just below the first known block.
     pub fn last_up_to(&self, seq: Seq) -> (Seq, Height) {
         let before_first = || {
             let first = self.heights.first_key_value().filter(|_| self.forgotten > Seq(0));

@@ -1,4 +1,4 @@
-//! Verifies a store that no node is using. Takes no epoch and changes nothing.
+//! Verifies a store that no node is using. Does not take ownership of the store, and changes nothing.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub struct Audit {
     pub extras: Extras,
     /// The hashes of all blocks, beginning with the genesis.
     pub hashes: Vec<Hash>,
-    /// The incarnation of the store.
+    /// The incarnation of the store, which distinguishes it from other stores of the same node.
     pub incarnation: Incarnation,
 }
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::codec::{self, DecodeError};
 
-/// Size of a frame's length, in bytes.
+/// Size of a frame's length prefix, in bytes.
 const LENGTH_BYTES: usize = 4;
 
 /// Initial size of the buffer for a frame.
@@ -26,7 +26,7 @@ pub(crate) const READ_BYTES: usize = 1 << 13;
 /// Limits for the frames of the other side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameLimits {
-    /// Maximum length of a frame in bytes, without its length.
+    /// Maximum length of a frame in bytes, without the length prefix.
     pub bytes_max: usize,
     /// Time limit until the length of the next frame has arrived.
     pub idle: Duration,
@@ -79,7 +79,7 @@ pub async fn read_frame(from: &mut (impl AsyncRead + Unpin), limits: &FrameLimit
     Ok(frame)
 }
 
-/// Reads the bytes of the next frame from a trusted sender, over a line of any speed.
+/// Reads the bytes of the next frame from a trusted sender, however slow the connection is.
 ///
 /// The time limit [`FrameLimits::finish`] applies to each part of the frame, and not to all of it. `part` is called for
 /// each part except the last.

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use crate::ledger::{Answer, Approval, Cause, Grounds, Wait};
 use crate::types::{Height, NodeId, Seq, TransferId};
 
-/// Outcome of one transfer of a call. An array: index, kind, seq, height, and a last element that most outcomes leave
-/// empty.
+/// Outcome of one transfer of a call. An array: index, kind, seq, height, and the grounds of a refusal or the id of
+/// an earlier payment. Most outcomes leave the last element empty.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome(u32, OutcomeKind, Option<Seq>, Option<Height>, Option<Box<More>>);
 
@@ -88,7 +88,7 @@ impl Outcome {
         matches!(self.1, OutcomeKind::Approved | OutcomeKind::PaidBefore) && (wait == Wait::Local || self.3.is_some())
     }
 
-    /// Returns the cause, which says more than the answer.
+    /// Takes the cause, which explains a refusal in more detail, or names the earlier payment with the same reference.
     pub fn take_cause(&mut self) -> Option<Cause> {
         match self.4.as_deref_mut()? {
             More::Refused(grounds) => grounds.cause.take(),

@@ -1,4 +1,6 @@
-//! The audit log: one line for each answered call of a known client. The chain has the rest, under the ids in the line.
+//! The audit log: one line for each answered call of a known client.
+//!
+//! A line lists payments only by their ids. The chain has the accounts and amounts of those that are settled.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -13,7 +15,7 @@ use crate::types::TransferId;
 use crate::wire::calls::{Audit, CallRow};
 use crate::wire::client::{Ask, Failure};
 
-/// Log target of the audit lines. The log of a node includes these at every level.
+/// Log target of the audit lines. A node writes them at every log level.
 pub(crate) const TARGET: &str = "audit";
 
 /// Identity of a client after its `hello`, which is the same in all lines of a connection.
@@ -21,6 +23,7 @@ pub(super) struct IntroducedClient {
     client: String,
     /// Fingerprint of the client's certificate or token.
     shown: Option<String>,
+    /// Network address of the client.
     from: Option<String>,
 }
 
@@ -39,8 +42,9 @@ pub(super) struct CallAudit {
     call: &'static str,
     /// Subject of the call, such as an account, unless the call makes payments.
     about: Option<String>,
-    /// Ids of the requests by their index; `None` for those that are decided.
+    /// Ids of the undecided requests by their index; `None` for those that are decided.
     open: Vec<Option<TransferId>>,
+    /// Ids of the approved requests, separated by spaces like the two lists below.
     approved: String,
     refused: String,
     /// Ids of requests whose reference an earlier payment has used. Nothing was paid for these.
@@ -73,7 +77,7 @@ impl CallAudit {
         let place = usize::try_from(index).ok().and_then(|index| self.open.get_mut(index));
         if let Some(id) = place.and_then(Option::take) {
             let space = if list.is_empty() { "" } else { " " };
-            // Writing to a text cannot fail.
+            // Writing to a `String` cannot fail.
             let _ = write!(list, "{space}{id}");
         }
     }

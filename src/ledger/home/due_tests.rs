@@ -19,6 +19,7 @@ fn causes(effects: &[Effect<HomeAction>]) -> Vec<Option<Cause>> {
     answers.flat_map(|answers| answers.with_causes().map(|(.., cause)| cause.cloned()).collect::<Vec<_>>()).collect()
 }
 
+/// Returns true if the first effect stores a refusal with its cause.
 fn is_durable(effects: &[Effect<HomeAction>]) -> bool {
     matches!(&effects[0], Effect::Persist(Record::Refused { refusals, .. }) if refusals[0].grounds.cause.is_some())
 }

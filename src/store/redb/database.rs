@@ -1,5 +1,7 @@
-//! The database of an embedded store: one table for each stream, one for the fields, and one for the state of the other
-//! files.
+//! The database of an embedded store.
+//!
+//! It has one table for each stream of numbered records, one for the named fields, and one for the state of the store's
+//! other files: the write-ahead log and the blocks file.
 //!
 //! redb writes copy-on-write and syncs on commit, so each change is atomic. This module handles two of its properties:
 //!
@@ -68,7 +70,7 @@ pub(super) struct OpenDatabase {
 }
 
 impl DatabaseHandle {
-    /// Opens a database. Messages call it `name`. The cache has `cache_bytes`.
+    /// Opens a database with a cache of `cache_bytes`. `name` is used in error messages.
     pub(super) fn open(
         name: &str,
         opener: Opener,
@@ -101,7 +103,7 @@ impl DatabaseHandle {
 
     fn open_database(&self) -> Result<Arc<Database>, StoreError> {
         let mut builder = Builder::new();
-        // redb would not check a file that was closed in order, but a store must verify its data.
+        // By default redb skips the check after a clean shutdown, but a store must verify its data.
         builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(true);
         let opened = contain(|| (self.opener)(&builder)).map_err(|panic| corrupt(&self.name, panic))?;
         opened.map(Arc::new).map_err(|error| match error {
@@ -115,7 +117,7 @@ impl DatabaseHandle {
         })
     }
 
-    /// Returns true if the next call has to open the database. No other thread may use it then.
+    /// Returns true if the next call has to reopen the database. Other threads must release their handles before that.
     pub(super) fn is_closed(&self) -> bool {
         self.database.is_none()
     }
@@ -132,7 +134,7 @@ impl DatabaseHandle {
         let database = match &self.database {
             Some(database) => database.clone(),
             None => self.open_database().map_err(|error| match error {
-                // The database was open before, so this error may pass.
+                // The database was open before, so this error may be transient.
                 StoreError::Open { path, what } => failing(format!("{path}: {what}")),
                 error => error,
             })?,
@@ -180,7 +182,7 @@ impl Drop for DatabaseHandle {
 }
 
 impl OpenDatabase {
-    /// Runs `action`. Returns a panic as damage.
+    /// Runs `action`. Converts a panic to [`StoreError::Corrupt`].
     pub(super) fn contained<T>(&self, action: impl FnOnce(&Self) -> Result<T, StoreError>) -> Result<T, StoreError> {
         contain(|| action(self)).unwrap_or_else(|panic| Err(corrupt(&self.name, panic)))
     }
@@ -199,7 +201,7 @@ impl OpenDatabase {
         let mut transaction = self.database.begin_write().map_err(|error| failed(error.into()))?;
         transaction.set_durability(Durability::Immediate).map_err(|error| failed(error.into()))?;
         // Without the second sync of a two-phase commit, redb takes a damaged last commit for an incomplete one, and
-        // opens the previous state. The store would go back without an error (R13).
+        // opens the previous state. The store would silently lose a durable write (R13).
         transaction.set_two_phase_commit(true);
         // Otherwise redb reads the whole file after a kill, to find the free pages.
         transaction.set_quick_repair(true);
@@ -245,7 +247,7 @@ impl Snapshot<'_> {
         WalState::decode(bytes.value()).map(Some)
     }
 
-    /// Returns the length of the blocks file.
+    /// Returns the recorded end of the blocks file.
     pub(super) fn settled(&self) -> Result<BlocksFileEnd, StoreError> {
         let Some(table) = self.table(WAL)? else { return Ok(BlocksFileEnd::default()) };
         let bytes = table.get(BlocksFileEnd::KEY).map_err(|error| self.failed(error))?;
@@ -294,7 +296,7 @@ impl Snapshot<'_> {
         Ok(value.map(|bytes| bytes.value().to_vec()))
     }
 
-    /// Returns the id of the first record from an id on.
+    /// Returns the first id of a stream that is at least `from`.
     pub(super) fn first_id(&self, stream: Stream, from: u64) -> Result<Option<u64>, StoreError> {
         let mut first = None;
         self.records(stream, from, u64::MAX, |id, _| {
@@ -304,6 +306,7 @@ impl Snapshot<'_> {
         Ok(first)
     }
 
+    /// Returns the last id of a stream. For the chain, this includes the blocks in the blocks file.
     pub(super) fn last_id(&self, stream: Stream) -> Result<Option<u64>, StoreError> {
         let Some(table) = self.table(table(stream))? else { return Ok(None) };
         let last = table.last().map_err(|error| self.failed(error))?.map(|(id, _)| id.value());
@@ -314,7 +317,7 @@ impl Snapshot<'_> {
     }
 }
 
-/// Converts an error of redb. Disk errors may pass and are converted with `passing`. All other errors mean damage.
+/// Converts an error of redb. IO errors may be transient, and are converted with `passing`. All others mean damage.
 pub(super) fn failed(name: &str, error: ::redb::Error, passing: fn(String) -> StoreError) -> StoreError {
     use ::redb::Error::{Backend, DatabaseClosed, Io, LockPoisoned, PreviousIo};
     match error {

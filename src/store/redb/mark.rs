@@ -1,6 +1,6 @@
-//! Marks in the write-ahead log: the beginning of each record, and its seal.
+//! Marks in the write-ahead log: the header of each record, and the *seal* that follows a record once it is synced.
 //!
-//! Marks have a keyed hash, so no content of a record can look like one.
+//! Marks have a keyed hash, so the content of a record cannot be mistaken for a mark.
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
 
@@ -17,8 +17,8 @@ const SEAL: u64 = u64::MAX;
 pub(super) enum KeyedHasher {
     /// Format 1, which is only read.
     Blake3(Hash),
-    /// `HighwayHash` (Alakuijala, Cox and Wassenberg, 2016). It takes a fifth of the time, and is as hard to forge
-    /// without the key. Records also have checksums of their own.
+    /// `HighwayHash` (Alakuijala, Cox and Wassenberg, 2016). It takes a fifth of the time of BLAKE3, and is as hard
+    /// to forge without the key. Records also have checksums of their own.
     Highway(Hash),
 }
 
@@ -45,7 +45,7 @@ impl KeyedHasher {
     }
 }
 
-/// The beginning of a record, or a seal after it.
+/// The header of a record, or a seal after it.
 pub(super) struct RecordMark {
     hash: [u8; 32],
     /// The number of the record.

@@ -1,4 +1,4 @@
-//! Queries about a Redis for commands that are not a node.
+//! Inspects a Redis without opening a store in it, for commands such as `paxbank doctor`.
 
 use super::connection::{CallKind, RedisConnection};
 use super::{PREFIXES, RedisAddress, RedisMemory, RedisStore};
@@ -6,11 +6,11 @@ use crate::store::{StoreError, UnsafeSetting};
 use crate::types::NodeId;
 
 impl RedisStore {
-    /// Returns all unsafe settings of the Redis with advice, as the error of a node that refuses it. `None` if it is
-    /// safe.
+    /// Returns the error with which a node would refuse this Redis: all unsafe settings, with advice. Returns `None` if
+    /// the Redis is safe.
     ///
     /// # Errors
-    /// Like [`RedisStore::open`], if the server cannot be reached or cannot be a store with any settings.
+    /// Like [`RedisStore::open`], if the server cannot be reached, or is unusable whatever its settings.
     pub fn fault(address: &RedisAddress) -> Result<Option<StoreError>, StoreError> {
         let any = RedisAddress { accept_unsafe: true, ..address.clone() };
         RedisConnection::open(&any, &mut true)?.fault(address)
@@ -22,6 +22,7 @@ impl RedisStore {
     /// Like [`RedisStore::fault`].
     pub fn faults(address: &RedisAddress) -> Result<Vec<StoreError>, StoreError> {
         let Some(StoreError::Unsafe { address, settings }) = Self::fault(address)? else { return Ok(Vec::new()) };
+        // The advice is appended to the needed value of the last setting, after a semicolon.
         let advice = settings.last().and_then(|last| last.needed.split_once("; ")).map(|(_, advice)| advice.to_owned());
         let alone = |mut setting: UnsafeSetting| {
             if let Some(advice) = advice.as_ref().filter(|_| !setting.needed.contains("; ")) {
@@ -32,8 +33,8 @@ impl RedisStore {
         Ok(settings.into_iter().map(alone).collect())
     }
 
-    /// Returns an error if a file of the Redis has a store of a node that is not in `held`. The server did not load
-    /// this file at its start.
+    /// Returns an error if the Redis has a file that it did not load at its start, and that contains a node's store.
+    /// Ignores the nodes in `held`, whose stores are loaded.
     ///
     /// Finds such files only on the machine of the Redis, and only if this user can read its directory.
     ///

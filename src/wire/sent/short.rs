@@ -6,9 +6,9 @@ use crate::paxos::{Commit, Message, NackKind, SentBlock};
 use crate::types::NodeId;
 
 impl SentMessage {
-    /// Returns the summary of a message, or `None` if the message only opens, keeps or refuses a connection.
+    /// Returns the summary of a message, or `None` for a handshake, a heartbeat or the refusal of a connection.
     ///
-    /// A HELLO that also asks for money is called PULL.
+    /// A HELLO in which the node asks its peer for funds is reported as PULL.
     pub fn new(number: u64, at_ms: u64, to: NodeId, message: &Message) -> Option<Self> {
         let (ballot, height, last, hash, seq, entries, why) = Default::default();
         let name = message.name().into();
