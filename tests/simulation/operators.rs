@@ -119,10 +119,11 @@ impl Bank<'_> {
                 let ask = Ask::Remove { node, heir, within_ms: 4_000 };
                 drop(timeout(PATIENCE * 3, access.service.answer(ask)).await);
             });
-            // The node leaves within a few messages, so customers must hurry to meet it.
-            for _ in 0..self.any(40) {
+            // The node leaves within a few messages once its log is settled. Customers must come in that moment.
+            let pause_max_ms = [15, 40, 100][self.any(3)];
+            for _ in 0..self.any(20) {
+                self.nemesis.wait(Duration::from_millis(1 + self.random.below(pause_max_ms))).await;
                 self.customers.pay_at(self.nemesis.world, node);
-                self.nemesis.wait(Duration::from_millis(1 + self.random.below(5))).await;
             }
             if !is_off && self.any(2) == 0 {
                 // The machine restarts while the node is leaving.
