@@ -2,7 +2,7 @@
 
 use clap::Args;
 use jiff::civil::{Date, DateTime, Time};
-use jiff::fmt::temporal::DateTimeParser;
+use jiff::fmt::temporal::{DateTimeParser, Pieces};
 use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
 
@@ -12,6 +12,8 @@ pub(super) struct Moment {
     /// The text that the user wrote.
     pub(super) text: String,
     when: When,
+    /// The zone in brackets after the day or the time. It takes precedence over `--zone`.
+    zone: Option<TimeZone>,
     /// The length of the time. Times without a fraction stand for their whole second, because they are printed that
     /// way.
     lasts_ms: i64,
@@ -20,9 +22,9 @@ pub(super) struct Moment {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum When {
     Day(Date),
-    /// A local time in the zone of `--zone`.
+    /// A time as the clocks of a zone show it.
     Time(DateTime),
-    /// A time with an offset or a zone of its own.
+    /// A time with an offset.
     Exactly(Timestamp),
 }
 
@@ -31,15 +33,6 @@ const YEARS: std::ops::RangeInclusive<i16> = 1970..=9999;
 
 /// Parses a day or a time, for arguments.
 pub(super) fn moment(text: &str) -> Result<Moment, String> {
-    let when = match text.len() {
-        10 => text.parse().map(When::Day),
-        // 2026-11-30T17:00:00[Europe/Berlin]
-        _ if text.ends_with(']') => {
-            let zoned = DateTimeParser::new().parse_zoned_with(&tables(), text);
-            zoned.map(|zoned| When::Exactly(zoned.timestamp()))
-        }
-        _ => text.parse().map(When::Exactly).or_else(|_| text.parse().map(When::Time)),
-    };
     let year = |when: &When| match when {
         When::Day(day) => day.year(),
         When::Time(time) => time.year(),
@@ -48,12 +41,26 @@ pub(super) fn moment(text: &str) -> Result<Moment, String> {
     // Rejects other forms of ISO 8601, which few programs read.
     let is_usual = text.as_bytes().get(4) == Some(&b'-') && text.as_bytes().get(7) == Some(&b'-');
     let lasts_ms = if text.contains('.') { 1 } else { 1_000 };
-    match when.ok().filter(|when| is_usual && YEARS.contains(&year(when))) {
-        Some(when) => Ok(Moment { text: text.to_owned(), when, lasts_ms }),
+    match parse(text).ok().filter(|(when, _)| is_usual && YEARS.contains(&year(when))) {
+        Some((when, zone)) => Ok(Moment { text: text.to_owned(), when, zone, lasts_ms }),
         None => Err("give a day that there is, such as 2026-11-30, or a time, such as 2026-11-30T17:00:00 or \
                      2026-11-30T17:00:00+01:00"
             .to_owned()),
     }
+}
+
+/// Parses a day or a time, and the zone in brackets after it: `2026-11-30T17:00:00[Europe/Berlin]`.
+fn parse(text: &str) -> Result<(When, Option<TimeZone>), jiff::Error> {
+    let pieces = Pieces::parse(text)?;
+    let zone = pieces.to_time_zone_with(&tables())?;
+    let when = match (pieces.time(), pieces.offset()) {
+        (None, _) => When::Day(pieces.date()),
+        (Some(time), None) => When::Time(pieces.date().to_datetime(time)),
+        // This fails if the zone has another offset at that time.
+        _ if zone.is_some() => When::Exactly(DateTimeParser::new().parse_zoned_with(&tables(), text)?.timestamp()),
+        _ => When::Exactly(text.parse()?),
+    };
+    Ok((when, zone))
 }
 
 /// The time zone of a command.
@@ -72,19 +79,24 @@ fn tables() -> TimeZoneDatabase {
 fn time_zone(name: &str) -> Result<TimeZone, String> {
     match name {
         "" => Ok(TimeZone::UTC),
-        "local" => {
-            let system = TimeZone::try_system().map_err(|error| {
-                format!("the time zone of this machine is unknown ({error}); give one such as Europe/Berlin")
-            })?;
-            let named = system.iana_name().and_then(|name| tables().get(name).ok());
-            Ok(named.unwrap_or(system))
-        }
+        "local" => local_zone(std::env::var("TZ").ok().as_deref()),
         // The machine may know a zone that is newer than this program.
         name => tables()
             .get(name)
             .or_else(|_| TimeZone::get(name))
             .map_err(|_| "there is no such time zone; give one such as Europe/Berlin".to_owned()),
     }
+}
+
+/// Returns the time zone of this machine. `variable` is the value of `TZ`, whose zone the machine's tables may lack.
+fn local_zone(variable: Option<&str>) -> Result<TimeZone, String> {
+    if let Some(zone) = variable.and_then(|name| tables().get(name.trim_start_matches(':')).ok()) {
+        return Ok(zone);
+    }
+    let system = TimeZone::try_system().map_err(|error| {
+        format!("the time zone of this machine is unknown ({error}); give one such as Europe/Berlin")
+    })?;
+    Ok(system.iana_name().and_then(|name| tables().get(name).ok()).unwrap_or(system))
 }
 
 impl Zone {
@@ -100,13 +112,10 @@ impl Zone {
     /// Periods that follow on each other by the clock also do so in time, when the clocks change too: a shift until
     /// 02:59:59 ends where the one from 03:00:00 begins.
     pub(super) fn of(&self, moment: &Moment) -> (u64, u64) {
+        let at = |time| first_at(moment.zone.as_ref().unwrap_or(&self.zone), time);
         let (begins, ends) = match moment.when {
-            When::Day(day) => {
-                (self.first_at(day.to_datetime(Time::midnight())), self.first_at(day.saturating_add(1.day()).into()))
-            }
-            When::Time(time) => {
-                (self.first_at(time), self.first_at(time.saturating_add(moment.lasts_ms.milliseconds())))
-            }
+            When::Day(day) => (at(day.to_datetime(Time::midnight())), at(day.saturating_add(1.day()).into())),
+            When::Time(time) => (at(time), at(time.saturating_add(moment.lasts_ms.milliseconds()))),
             When::Exactly(time) => (time.as_millisecond(), time.as_millisecond().saturating_add(moment.lasts_ms)),
         };
         (u64::try_from(begins).unwrap_or_default(), u64::try_from(ends).unwrap_or_default())
@@ -119,22 +128,22 @@ impl Zone {
         if matches!(moment.when, When::Day(_)) { ends } else { begins }
     }
 
-    /// Returns the first moment at which the clocks show this time or a later one, in milliseconds since 1970.
-    fn first_at(&self, time: DateTime) -> i64 {
-        let ambiguous = self.zone.to_ambiguous_zoned(time);
-        let is_skipped = matches!(ambiguous.offset(), AmbiguousOffset::Gap { .. });
-        let Ok(earlier) = ambiguous.earlier() else { return i64::MAX };
-        // The clocks skip this time at their next change.
-        let change = self.zone.following(earlier.timestamp()).next().filter(|_| is_skipped);
-        change.map_or(earlier.timestamp(), |change| change.timestamp()).as_millisecond()
-    }
-
     /// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.
     pub(super) fn text(&self, unix_ms: u64) -> String {
         let time = i64::try_from(unix_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
         let time = time.unwrap_or(Timestamp::MAX).to_zoned(self.zone.clone());
         time.strftime("%Y-%m-%d %H:%M:%S").to_string()
     }
+}
+
+/// Returns the first moment at which the clocks show this time or a later one, in milliseconds since 1970.
+fn first_at(zone: &TimeZone, time: DateTime) -> i64 {
+    let ambiguous = zone.to_ambiguous_zoned(time);
+    let is_skipped = matches!(ambiguous.offset(), AmbiguousOffset::Gap { .. });
+    let Ok(earlier) = ambiguous.earlier() else { return i64::MAX };
+    // The clocks skip this time at their next change.
+    let change = zone.following(earlier.timestamp()).next().filter(|_| is_skipped);
+    change.map_or(earlier.timestamp(), |change| change.timestamp()).as_millisecond()
 }
 
 #[cfg(test)]
@@ -187,6 +196,17 @@ mod tests {
             assert_eq!(of("America/New_York", text), noon, "{text}");
         }
         assert!(moment("2026-11-30T12:00:00[Europe/Nowhere]").is_err());
+        assert!(moment("2026-11-30T12:00:00+05:00[Europe/Berlin]").is_err());
+        for text in ["2026-10-25", "2026-10-25T02:59:59", "2026-03-29T02:30:00"] {
+            assert_eq!(of("UTC", &format!("{text}[Europe/Berlin]")), of("Europe/Berlin", text), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_zone_of_the_environment_needs_no_tables_of_the_machine() {
+        for variable in ["America/Vancouver", ":America/Vancouver"] {
+            assert_eq!(local_zone(Some(variable)), time_zone("America/Vancouver"));
+        }
     }
 
     #[test]
