@@ -377,6 +377,28 @@ async fn an_approval_is_settled_at_the_latest_when_it_has_aged() {
 }
 
 #[actix_rt::test]
+async fn an_approval_ages_from_its_own_time_while_the_timer_of_a_settled_one_runs() {
+    let probes = Probes::start();
+    let ledger = ledger_with(&probes, Some(AGE));
+    let written = async || {
+        probes.seen().await;
+        probes.durable();
+        probes.seen().await;
+    };
+    ledger.do_send(submit(&probes, &[(1, "B", 60)]));
+    written().await;
+    ledger.do_send(Apply(block(&bank(&[]), "A", vec![transfer(1, "A", "B", 60)]), Urgency::Now));
+    written().await;
+    probes.pass(AGE / 4).await;
+    ledger.do_send(submit(&probes, &[(2, "B", 10)]));
+    written().await;
+    probes.pass(AGE - SLACK).await;
+    probes.see_nothing().await;
+    probes.pass(SLACK).await;
+    probes.see([Settle(None).into()]).await;
+}
+
+#[actix_rt::test]
 async fn an_aged_approval_that_a_collection_did_not_settle_is_asked_for_again() {
     let probes = Probes::start();
     let ledger = ledger_with(&probes, Some(AGE));
