@@ -6,8 +6,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::Hasher;
 use super::hash::Part;
+use super::{Hasher, TransferId};
 
 /// Longest node name, in bytes.
 pub const NODE_NAME_BYTES_MAX: usize = 16;
@@ -24,9 +24,9 @@ pub enum NameError {
     #[error("a name is empty; give at least one character")]
     Empty,
     /// The name is too long.
-    #[error("the name that begins {name:?}… is too long ({bytes} bytes, {max} are allowed)")]
+    #[error("the name that begins {name:?}… is too long ({bytes} bytes, {max} are allowed); {}", shorter(.name, *.max))]
     TooLong {
-        /// The beginning of the name as given.
+        /// The beginning of the name as given, or all of a UUID.
         name: String,
         /// Its length, in bytes.
         bytes: usize,
@@ -41,6 +41,23 @@ pub enum NameError {
         /// The first character that is not allowed.
         character: char,
     },
+}
+
+/// Returns advice for a name that is longer than `max` bytes.
+fn shorter(name: &str, max: usize) -> String {
+    match ulid_of(name) {
+        Some(ulid) if max == ACCOUNT_NAME_BYTES_MAX => {
+            format!("a UUID fits if it is written as the ULID of the same value: {ulid}")
+        }
+        _ => "write a shorter one".to_owned(),
+    }
+}
+
+/// Returns the ULID with the value of a UUID, which may have dashes and braces. It has 26 characters instead of 36.
+pub(super) fn ulid_of(uuid: &str) -> Option<TransferId> {
+    let digits = uuid.trim_matches(['{', '}']).replace('-', "");
+    let is_uuid = uuid.len() <= 38 && digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    u128::from_str_radix(&digits, 16).ok().filter(|_| is_uuid).map(TransferId::from)
 }
 
 /// True for each byte that a name may contain.
@@ -72,7 +89,8 @@ impl<const N: usize> Name<N> {
             return Err(NameError::Empty);
         }
         if text.len() > N {
-            let name = text.chars().take(SHOWN_CHARACTERS).collect();
+            let shown = if ulid_of(text).is_some() { text.len() } else { SHOWN_CHARACTERS };
+            let name = text.chars().take(shown).collect();
             return Err(NameError::TooLong { name, bytes: text.len(), max: N });
         }
         if let Some(place) = text.bytes().position(|byte| !ALLOWED[usize::from(byte)]) {
@@ -360,6 +378,21 @@ mod tests {
         assert!(matches!("x@y@z".parse::<AccountId>(), Err(NameError::Character { character: '@', .. })));
         assert!(matches!("a\u{0}".parse::<NodeId>(), Err(NameError::Character { .. })));
         let long = "seventeen-letters".parse::<NodeId>().unwrap_err().to_string();
-        assert_eq!(long, "the name that begins \"seventeen-le\"… is too long (17 bytes, 16 are allowed)");
+        let expected =
+            "the name that begins \"seventeen-le\"… is too long (17 bytes, 16 are allowed); write a shorter one";
+        assert_eq!(long, expected);
+    }
+
+    #[test]
+    fn a_uuid_gets_the_advice_to_be_a_ulid_which_every_site_can_spend() {
+        let (uuid, ulid) = ("01563e3a-b5d3-d676-4c61-efb99302bd5b", "01ARZ3NDEKTSV4RRFFQ69G5FAV");
+        for name in [uuid.to_owned(), format!("{{{}}}", uuid.to_uppercase())] {
+            let told = format!("{name}@A").parse::<AccountId>().unwrap_err().to_string();
+            assert!(told.ends_with(&format!("the ULID of the same value: {ulid}")), "{told}");
+        }
+        let at_site = |name: &str| format!("{name}@East").parse::<AccountId>().unwrap().at("North".parse().unwrap());
+        assert!(at_site(ulid).is_ok());
+        let told = at_site(&uuid.replace('-', "")).unwrap_err().to_string();
+        assert!(told.ends_with(ulid), "{told}");
     }
 }

@@ -4,6 +4,7 @@
 //! These functions see only names. Earlier releases opened ordinary accounts with such names, so an account is a share
 //! only if the account of the share exists (S1): see `Bank::share_of`.
 
+use super::names::ulid_of;
 use super::{AccountId, NodeId};
 
 /// Separates the name of the account from its home in the name of a share. The last one counts.
@@ -21,13 +22,15 @@ pub struct NoShare {
 }
 
 impl NoShare {
-    fn why(self) -> &'static str {
-        match self.account.is_share() {
-            true => "that is what one site can spend already; name the account itself",
-            false => {
-                "its name and its node would have to make one name, and are longer than 30 bytes, or have dots where they meet; it is paid \
-                 from without a site"
-            }
+    fn why(self) -> String {
+        if self.account.is_share() {
+            return "that is what one site can spend already; name the account itself".to_owned();
+        }
+        let why = "its name and its node would have to make one name, and are longer than 30 bytes, or have dots where \
+                   they meet; it is paid from without a site";
+        match ulid_of(self.account.name()) {
+            Some(ulid) => format!("{why}. A UUID is shorter as the ULID of the same value: {ulid}"),
+            None => why.to_owned(),
         }
     }
 }
