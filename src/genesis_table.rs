@@ -1,14 +1,17 @@
 //! Reads the accounts of a new bank from a table of customers and balances, as a spreadsheet saves it.
 
+mod sums;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io::Read;
 
+use self::sums::RowSums;
 use crate::genesis_file::beginning;
 use crate::ledger::{Genesis, GenesisError};
 use crate::table::{
-    Cell, CellContent, Column, ColumnCount, Header, Identifiers, Separator, cells, heading, is_empty, parted_number,
-    without_margins,
+    Amounts, Cell, CellContent, Column, ColumnCount, Header, Identifiers, Separator, cells, heading, is_empty,
+    parted_number, without_margins,
 };
 use crate::text::printable;
 use crate::text_file::{TextError, TextReader};
@@ -87,21 +90,6 @@ const COLUMNS: [Column<GenesisColumnKind>; 4] = [
 /// Message for a row whose balance is the sum of others.
 const SUM: &str = "is this the sum of the rows above, and no account? delete it, or move it up if it is an account";
 
-/// Sums of the rows that were read so far.
-#[derive(Default)]
-struct RowSums {
-    all: Amount,
-    rows: u64,
-    /// Number of rows with a balance above 0.
-    filled: u64,
-    /// Sum of the rows that are not subtotals themselves.
-    accounts: Amount,
-    subtotals: u64,
-    /// Sum of the rows after the last subtotal.
-    part: Amount,
-    part_rows: u64,
-}
-
 /// The cells of a row that define an account.
 struct Row<'a> {
     account: Cell<'a>,
@@ -121,37 +109,6 @@ struct OpeningAccount {
     has_home: bool,
 }
 
-impl RowSums {
-    /// Returns true if a balance may be the sum of two or more rows above it.
-    ///
-    /// Only the last row of a table is certainly a sum: 100, 100 and 200 may also be three accounts. So may 100, 0 and
-    /// 100, if the last one names its home.
-    fn is_sum(&self, balance: Amount, has_home: bool) -> bool {
-        let has_subtotals = self.subtotals > 0 && (self.is_subtotal(balance) || balance == self.accounts);
-        let has_parts = self.filled > 1 || self.rows > 1 && !has_home;
-        has_parts && balance > Amount::ZERO && (balance == self.all || has_subtotals)
-    }
-
-    fn is_subtotal(&self, balance: Amount) -> bool {
-        self.part_rows > 1 && balance == self.part && balance > Amount::ZERO
-    }
-
-    fn add(&mut self, balance: Amount) -> Result<(), String> {
-        let is_subtotal = self.is_subtotal(balance);
-        let too_much = || format!("the balances add up to more than {}, the most that fits", u64::MAX);
-        self.all = self.all.checked_add(balance).ok_or_else(too_much)?;
-        self.rows += 1;
-        self.filled += u64::from(balance > Amount::ZERO);
-        if is_subtotal {
-            (self.subtotals, self.part, self.part_rows) = (self.subtotals + 1, Amount::ZERO, 0);
-        } else {
-            self.accounts = self.accounts.checked_add(balance).ok_or_else(too_much)?;
-            (self.part, self.part_rows) = (self.part.checked_add(balance).ok_or_else(too_much)?, self.part_rows + 1);
-        }
-        Ok(())
-    }
-}
-
 impl GenesisTable {
     /// Reads a table. Accounts are written as `alice@A`, or as `alice` with a column for the home. `home` is the home
     /// of all other accounts.
@@ -159,66 +116,28 @@ impl GenesisTable {
     /// # Errors
     /// The first row that is invalid or ambiguous.
     pub fn read(input: impl Read, nodes: &BTreeSet<NodeId>, home: Option<NodeId>) -> Result<Self, TableError> {
-        let (mut lines, mut header, mut table) = (TextReader::new(input, ROW_BYTES_MAX), None, Self::default());
-        // Line of each account, to detect duplicates.
-        let mut places = BTreeMap::new();
-        let (mut sums, mut last_sum, mut names) = (RowSums::default(), None, Identifiers::new("name"));
+        let (mut lines, mut reader) = (TextReader::new(input, ROW_BYTES_MAX), TableReader::new(nodes, home));
         while let Some(line) = lines.next_line()? {
             let number = line.number();
-            let wrong = |what: String| TableError { line: number, what };
-            // Notes may be in any code page. Names are checked below.
+            // Notes may be in any code page, but names may not.
             let text = String::from_utf8_lossy(line.bytes());
-            let had_header = header.is_some();
-            let found =
-                row(&text, &mut header).and_then(|row| row.map(|row| entry(row, nodes, home, &sums)).transpose());
-            let OpeningAccount { account, balance, written, is_renamed, has_home } = match found {
-                Ok(Some(entry)) => entry,
-                Ok(None) if header.is_some() && !had_header && !places.is_empty() => {
-                    let first = places.values().min().copied().unwrap_or(number);
-                    let what = format!("this stands above the header in line {number}; delete it, or move it below");
-                    return Err(TableError { line: first, what });
+            match reader.read_row(number, &text) {
+                Ok(Some(opening)) => {
+                    if opening.written.contains(char::REPLACEMENT_CHARACTER) {
+                        line.text()?;
+                    }
+                    reader.add(number, opening).map_err(|what| TableError { line: number, what })?;
                 }
-                Ok(None) => continue,
+                Ok(None) => reader.check_nothing_above_header()?,
                 Err(what) => {
                     line.text()?;
-                    let shown: String = text.trim().chars().take(60).collect();
                     let text = text.into_owned();
-                    let heading = (!had_header && places.len() < 2).then(|| heading(&text, &mut lines, &COLUMNS));
-                    return Err(wrong(match heading.flatten() {
-                        Some(heading) => format!("{shown:?} is not an account with its balance; {heading}"),
-                        None => what,
-                    }));
+                    let what = reader.advice_on_heading(&text, &mut lines).unwrap_or(what);
+                    return Err(TableError { line: number, what });
                 }
-            };
-            if written.contains(char::REPLACEMENT_CHARACTER) {
-                line.text()?;
-            }
-            if let Some(before) = places.insert(account, number) {
-                return Err(wrong(format!(
-                    "{written:?} is the account {account}, as line {before} is; keep one, or give one another name"
-                )));
-            }
-            // Spreadsheets do not change a name with its home, because that is neither a number nor a day.
-            if !written.contains('@') {
-                names.add(number, &written).map_err(wrong)?;
-            }
-            last_sum = sums.is_sum(balance, has_home).then_some(number);
-            sums.add(balance).map_err(wrong)?;
-            table.accounts.push((account, balance));
-            if is_renamed {
-                table.renamed.insert(account, Renamed { line: number, written, account });
             }
         }
-        if let Some(line) = last_sum {
-            return Err(TableError { line, what: SUM.to_owned() });
-        }
-        if let Some((line, what)) = names.changed() {
-            return Err(TableError { line, what });
-        }
-        match table.accounts.is_empty() {
-            true => Err(TableError { line: 1, what: "no account follows; a row is such as alice@A,250".to_owned() }),
-            false => Ok(table),
-        }
+        reader.finish()
     }
 
     /// Returns the accounts whose names differ from those in the table, in the order of the table.
@@ -264,14 +183,109 @@ impl From<TextError> for TableError {
     }
 }
 
-/// Reads a row. Returns `None` for an empty row, a comment, or a header, which is kept for the rows below.
-fn row<'a>(text: &'a str, header: &mut Option<Header<GenesisColumnKind>>) -> Result<Option<Row<'a>>, String> {
-    if is_empty(text) {
-        return Ok(None);
+/// A table that is being read.
+struct TableReader<'a> {
+    nodes: &'a BTreeSet<NodeId>,
+    /// The home of accounts that name none.
+    home: Option<NodeId>,
+    header: Option<Header<GenesisColumnKind>>,
+    /// The line of the first header.
+    header_line: Option<u64>,
+    table: GenesisTable,
+    line_by_account: BTreeMap<AccountId, u64>,
+    names: Identifiers,
+    balances: Amounts,
+    sums: RowSums,
+    /// The line of the last account, if its balance may be the sum of the others.
+    last_sum: Option<u64>,
+}
+
+impl<'a> TableReader<'a> {
+    fn new(nodes: &'a BTreeSet<NodeId>, home: Option<NodeId>) -> Self {
+        let (header, header_line, table, line_by_account, sums, last_sum) = Default::default();
+        let (names, balances) = (Identifiers::new("name"), Amounts::new(Unit::spoken()));
+        Self { nodes, home, header, header_line, table, line_by_account, names, balances, sums, last_sum }
     }
-    // A header cannot be an account, because it has no amount.
-    if let Some(read) = Header::read(text, &COLUMNS) {
-        *header = Some(read?);
+
+    /// Returns the account in a row, or `None` for an empty row, a comment, or a header, which is kept for the rows
+    /// below.
+    fn read_row(&mut self, line: u64, text: &str) -> Result<Option<OpeningAccount>, String> {
+        // A header cannot be an account, because it has no amount.
+        if let Some(header) = Header::read(text, &COLUMNS) {
+            self.header = Some(header?);
+            self.header_line.get_or_insert(line);
+            self.balances.next_table();
+            return Ok(None);
+        }
+        let Some(row) = row(text, self.header.as_ref())? else { return Ok(None) };
+        let balance = self.balances.read(line, without_apostrophe(&row.balance.text));
+        let account = account(&row, self.nodes, self.home);
+        if let Ok(balance) = balance
+            && (account.is_err() && self.sums.is_sum(balance, false)
+                || is_total(&row.account.text) && balance == self.sums.all)
+        {
+            return Err(SUM.to_owned());
+        }
+        let (account, is_renamed) = account?;
+        let balance = balance.map_err(|error| format!("{account}: {error}"))?;
+        let has_home = row.home.is_some() || row.account.text.contains('@');
+        Ok(Some(OpeningAccount { account, balance, written: row.account.text.into_owned(), is_renamed, has_home }))
+    }
+
+    fn add(&mut self, line: u64, opening: OpeningAccount) -> Result<(), String> {
+        let OpeningAccount { account, balance, written, is_renamed, has_home } = opening;
+        if let Some(before) = self.line_by_account.insert(account, line) {
+            return Err(format!(
+                "{written:?} is the account {account}, as line {before} is; keep one, or give one another name"
+            ));
+        }
+        // Spreadsheets do not change a name with its home, because that is neither a number nor a day.
+        if !written.contains('@') {
+            self.names.add(line, &written)?;
+        }
+        self.last_sum = self.sums.is_sum(balance, has_home).then_some(line);
+        self.sums.add(balance)?;
+        self.table.accounts.push((account, balance));
+        if is_renamed {
+            self.table.renamed.insert(account, Renamed { line, written, account });
+        }
+        Ok(())
+    }
+
+    /// Fails if the first account stands above the header. It may be a title such as `Customers 2026`.
+    fn check_nothing_above_header(&self) -> Result<(), TableError> {
+        let first = self.table.accounts.first().map(|(account, _)| self.line_by_account[account]);
+        match first.zip(self.header_line) {
+            Some((line, header)) if line < header => {
+                let what = format!("this stands above the header in line {header}; delete it, or move it below");
+                Err(TableError { line, what })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns advice for an invalid row that may be a title, or a header in another language.
+    fn advice_on_heading(&self, text: &str, below: &mut TextReader<impl Read>) -> Option<String> {
+        if self.header.is_some() || self.table.accounts.len() > 1 {
+            return None;
+        }
+        let shown: String = text.trim().chars().take(60).collect();
+        heading(text, below, &COLUMNS).map(|advice| format!("{shown:?} is not an account with its balance; {advice}"))
+    }
+
+    /// Returns the table, unless a whole column shows a mistake.
+    fn finish(mut self) -> Result<GenesisTable, TableError> {
+        let ambiguous = self.balances.end().map(|(line, error)| (line, error.to_string()));
+        let sum = self.last_sum.map(|line| (line, SUM.to_owned()));
+        let empty = || (1, "no account follows; a row is such as alice@A,250".to_owned());
+        let mistake = ambiguous.or(sum).or(self.names.changed()).or(self.table.accounts.is_empty().then(empty));
+        mistake.map_or(Ok(self.table), |(line, what)| Err(TableError { line, what }))
+    }
+}
+
+/// Splits a row into its cells. Returns `None` for an empty row or a comment.
+fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>) -> Result<Option<Row<'a>>, String> {
+    if is_empty(text) {
         return Ok(None);
     }
     let no_row = || {
@@ -307,26 +321,6 @@ fn row<'a>(text: &'a str, header: &mut Option<Header<GenesisColumnKind>>) -> Res
             Err(format!("the balance of {:?} is missing; write 0 if nothing is on it", account.text))
         }
     }
-}
-
-/// Returns the account and the balance in a row. `sums` are those of the rows above.
-fn entry(
-    row: Row<'_>,
-    nodes: &BTreeSet<NodeId>,
-    home: Option<NodeId>,
-    sums: &RowSums,
-) -> Result<OpeningAccount, String> {
-    let balance = Unit::spoken().read(without_apostrophe(&row.balance.text));
-    let account = account(&row, nodes, home);
-    if let Ok(balance) = balance
-        && (account.is_err() && sums.is_sum(balance, false) || is_total(&row.account.text) && balance == sums.all)
-    {
-        return Err(SUM.to_owned());
-    }
-    let (account, is_renamed) = account?;
-    let balance = balance.map_err(|error| format!("{account}: {error}"))?;
-    let has_home = row.home.is_some() || row.account.text.contains('@');
-    Ok(OpeningAccount { account, balance, written: row.account.text.into_owned(), is_renamed, has_home })
 }
 
 /// Returns the text of a cell without the apostrophe that only marks it as text.
@@ -379,7 +373,7 @@ fn account(row: &Row<'_>, nodes: &BTreeSet<NodeId>, home: Option<NodeId>) -> Res
     if plain.is_empty() {
         return Err(format!("{written:?} has no letter that a name may have; names are ASCII letters and digits"));
     }
-    AccountId::new(&plain, home).map(|account| (account, true)).map_err(|error| format!("{error}; write a shorter one"))
+    AccountId::new(&plain, home).map(|account| (account, true)).map_err(|error| error.to_string())
 }
 
 /// Returns a name in ASCII letters and digits, with a dash for all other characters between them.

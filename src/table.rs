@@ -5,12 +5,14 @@ use std::borrow::Cow;
 use crate::types::Unit;
 use crate::types::currency::is_currency;
 
+mod amounts;
 mod header;
 mod identifiers;
 
+pub(crate) use amounts::Amounts;
 pub(crate) use header::{CellContent, Column, ColumnCount, Header, heading};
 pub(crate) use identifiers::Identifiers;
-use identifiers::is_changed;
+use identifiers::{is_changed, is_error};
 
 /// The separator between the cells of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,11 +33,11 @@ impl Separator {
     /// the cells.
     pub(crate) fn of(row: &str) -> Self {
         let (mut is_quoted, mut before, mut found) = (false, ',', Self::Blanks);
-        for character in row.chars() {
+        for (at, character) in row.char_indices() {
             match character {
                 '"' => is_quoted = !is_quoted,
                 _ if is_quoted => {}
-                '#' => break,
+                '#' if failed_formula(&row[at..], at == 0).is_none() => break,
                 ';' => return Self::Character(';'),
                 '\t' if before != ',' => found = Self::Character('\t'),
                 ',' if found == Self::Blanks => found = Self::Character(','),
@@ -60,7 +62,7 @@ impl Separator {
 /// their cells, a `#` does not begin a comment.
 ///
 /// # Errors
-/// A quote is opened and not closed.
+/// A quote is opened and not closed, or a cell has the error of a formula instead of its value.
 pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> bool) -> Result<Vec<Cell<'_>>, String> {
     let mut cells = Vec::new();
     // Several blanks are a single separator. Blanks at both ends of the row are not separators.
@@ -74,6 +76,12 @@ pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> 
         let is_comment = |after: &str| !is_text || after.is_empty() || after.starts_with(char::is_whitespace);
         if separator == Separator::Blanks && (rest.is_empty() || rest.strip_prefix('#').is_some_and(is_comment)) {
             return Ok(cells);
+        }
+        if !is_text && let Some(error) = failed_formula(rest, cells.is_empty()) {
+            let number = cells.len() + 1;
+            return Err(format!(
+                "a spreadsheet wrote {error:?} instead of cell {number}; correct the cell, and save again"
+            ));
         }
         let (cell, after) = match quoted(rest, separator)? {
             Some((text, after)) => (Cell { text, is_quoted: true }, after),
@@ -89,6 +97,16 @@ pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> 
             _ => return Ok(cells),
         }
     }
+}
+
+/// Returns the cell at the beginning of `rest` if it is the error of a formula, such as `#DIV/0!`, and not a comment.
+fn failed_formula(rest: &str, is_first_cell: bool) -> Option<&str> {
+    let name = rest.strip_prefix('#')?;
+    let end = name.find([',', ';', '\t']);
+    let name = name[..end.unwrap_or(name.len())].trim_end();
+    // Lines such as #TODO! and ##### are comments.
+    let is_comment = name.contains(char::is_lowercase) || is_first_cell && (end.is_none() || name.starts_with('#'));
+    (is_error(name) && !is_comment).then(|| &rest[..=name.len()])
 }
 
 /// Returns the text of a cell in quotes at the beginning of `row`, and the rest of the row. Returns `None` if the cell
@@ -176,9 +194,12 @@ pub(crate) fn is_empty(row: &str) -> bool {
 /// Returns true if a spreadsheet would take a text for a formula, a number or a day. An apostrophe before the text
 /// prevents that.
 pub(crate) fn is_misread(text: &str) -> bool {
+    is_formula(text) || text.parse::<f64>().is_ok() || may_be_a_day(text)
+}
+
+fn is_formula(text: &str) -> bool {
     // Japanese Excel also computes texts that begin with full-width signs.
-    let is_formula = text.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '\t', '\r']);
-    is_formula || text.parse::<f64>().is_ok() || may_be_a_day(text)
+    text.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '\t', '\r'])
 }
 
 /// Returns a text without the signs that only mark it as text: an apostrophe before it, or `="..."` around it. A second
@@ -196,17 +217,34 @@ pub(crate) fn has_mark(text: &str) -> bool {
     is_misread(text) || is_changed(text)
 }
 
+/// Like [`without_mark`], for a note. An apostrophe before words belongs to them: `'90s night`.
+pub(crate) fn note_without_mark(text: &str) -> &str {
+    if text.starts_with('\'') && !note_has_mark(text) { text } else { without_mark(text) }
+}
+
+/// Returns true if an apostrophe before this note would only mark it as text.
+pub(crate) fn note_has_mark(text: &str) -> bool {
+    let text = text.trim_start_matches('\'');
+    // Days and numbers have short words too: 5 May, 1E5, 9:30 AM.
+    let is_word = |letters: &str| letters.chars().count() > 3 && !begins_with_month(letters);
+    let has_words = text.split(|c: char| !c.is_alphabetic()).any(is_word);
+    is_formula(text) || is_changed(text) || !has_words && is_misread(text)
+}
+
 /// Returns true if a spreadsheet may read a text as a day or a time.
 ///
 /// Those begin with a number or a month, and contain another number or a separator. Ids have no separators, and
 /// accounts have an `@`.
 fn may_be_a_day(text: &str) -> bool {
-    const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
-    let begins_with = |month: &&str| text.get(..3).is_some_and(|start| start.eq_ignore_ascii_case(month));
     let has = |wanted: fn(&char) -> bool| text.chars().any(|c| wanted(&c));
     match text.starts_with(|c: char| c.is_ascii_digit()) {
         _ if text.contains('@') => false,
-        true => has(|c| !c.is_alphanumeric() || matches!(c, '年' | '月' | '日')),
-        false => has(char::is_ascii_digit) && MONTHS.iter().any(begins_with),
+        true => has(|c| !c.is_alphanumeric() || matches!(c, '年' | '月' | '日' | '년' | '월' | '일')),
+        false => has(char::is_ascii_digit) && begins_with_month(text),
     }
+}
+
+fn begins_with_month(text: &str) -> bool {
+    const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+    text.get(..3).is_some_and(|start| MONTHS.iter().any(|month| start.eq_ignore_ascii_case(month)))
 }

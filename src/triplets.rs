@@ -1,11 +1,14 @@
 //! Reads files of transfers: on each line a triplet `(A, B, 4)` or `A B 4`, or a table as spreadsheets save it, CSV or
 //! TSV, with or without a header. Blanks, empty rows and `#` comments are allowed.
 
+mod columns;
+
 use std::io::Read;
 
+use self::columns::{COLUMNS, TransferColumnKind};
 use crate::ledger::{Details, DetailsError};
 use crate::table::{
-    Cell, CellContent, Column, ColumnCount, Header, Identifiers, Separator, cells, heading, is_empty, parted_number,
+    Amounts, Cell, Header, Identifiers, Separator, cells, heading, is_empty, note_without_mark, parted_number,
     without_margins, without_mark,
 };
 use crate::text_file::{TextError, TextReader};
@@ -84,83 +87,39 @@ pub struct Line {
 
 /// Reads the transfers of a file one after the other, with bounded memory for files of any length.
 ///
-/// The first invalid line ends the iteration with an error. Some references look changed by a spreadsheet only when the
-/// whole column is known. These are reported at the end.
+/// The first invalid line ends the iteration with an error. Some references look changed by a spreadsheet, and some
+/// amounts are ambiguous, only when the whole column is known. These are reported at the end, so read all lines before
+/// paying one.
 #[derive(Debug)]
 pub struct Reader<R> {
     lines: TextReader<R>,
-    header: Option<Header<TransferColumnKind>>,
-    references: Identifiers,
+    table: Table,
     /// Number of transfers that were read.
     count: u64,
     is_over: bool,
 }
 
-/// The kinds of columns.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum TransferColumnKind {
-    From,
-    To,
-    Amount,
-    Reference,
-    Note,
-    Refund,
-    At,
-    Remark,
+/// The facts about a file that its earlier rows have shown.
+#[derive(Debug)]
+struct Table {
+    header: Option<Header<TransferColumnKind>>,
+    references: Identifiers,
+    amounts: Amounts,
 }
 
-const COLUMNS: [Column<TransferColumnKind>; 8] = [
-    Column {
-        kind: TransferColumnKind::From,
-        names: &["from", "fromaccount", "debit", "debitaccount", "sender", "payer", "source"],
-        number: ColumnCount::One,
-        content: CellContent::Name,
-    },
-    Column {
-        kind: TransferColumnKind::To,
-        names: &["to", "toaccount", "credit", "creditaccount", "receiver", "recipient", "payee", "destination"],
-        number: ColumnCount::One,
-        content: CellContent::Name,
-    },
-    Column {
-        kind: TransferColumnKind::Amount,
-        names: &["amount", "sum"],
-        number: ColumnCount::One,
-        content: CellContent::Amount,
-    },
-    Column {
-        kind: TransferColumnKind::Reference,
-        names: &["reference"],
-        number: ColumnCount::AtMostOne,
-        content: CellContent::Text,
-    },
-    Column {
-        kind: TransferColumnKind::Note,
-        names: &["note", "notes"],
-        number: ColumnCount::Any,
-        content: CellContent::Text,
-    },
-    Column {
-        kind: TransferColumnKind::Refund,
-        names: &["for", "refundof"],
-        number: ColumnCount::AtMostOne,
-        content: CellContent::Name,
-    },
-    Column { kind: TransferColumnKind::At, names: &["at"], number: ColumnCount::AtMostOne, content: CellContent::Name },
-    // Remarks explain a row to people, and are not recorded.
-    Column {
-        kind: TransferColumnKind::Remark,
-        names: &["comment", "comments", "description", "purpose", "memo", "remark", "remarks", "text"],
-        number: ColumnCount::Any,
-        content: CellContent::Text,
-    },
-];
+/// Reads the amount of a row.
+type ReadAmount<'a> = &'a mut dyn FnMut(&str) -> Result<Amount, SumError>;
+
+/// Reads an amount that has no column around it.
+fn amount_alone(text: &str) -> Result<Amount, SumError> {
+    Unit::spoken().read(text)
+}
 
 impl Triplet {
-    fn read(from: &str, to: &str, amount: &str) -> Result<Self, TripletFault> {
+    fn read([from, to, amount]: [&str; 3], read_amount: ReadAmount<'_>) -> Result<Self, TripletFault> {
         // An apostrophe at the beginning only marks a cell as text. Names and amounts do not begin with one.
         let [from, to, amount] = [from, to, amount].map(|text| text.strip_prefix('\'').unwrap_or(text));
-        Ok(Self { from: from.parse()?, to: to.parse()?, amount: Unit::spoken().read(amount)? })
+        Ok(Self { from: from.parse()?, to: to.parse()?, amount: read_amount(amount)? })
     }
 
     /// Returns the transfer with `site` as the paying site, which spends its share of the payer's account.
@@ -204,8 +163,9 @@ impl Line {
 impl<R: Read> Reader<R> {
     /// Returns a reader of `input`, which does not have to be buffered.
     pub fn new(input: R) -> Self {
-        let (lines, references) = (TextReader::new(input, ROW_BYTES_MAX), Identifiers::new("reference"));
-        Self { lines, header: None, references, count: 0, is_over: false }
+        let (references, amounts) = (Identifiers::new("reference"), Amounts::new(Unit::spoken()));
+        let table = Table { header: None, references, amounts };
+        Self { lines: TextReader::new(input, ROW_BYTES_MAX), table, count: 0, is_over: false }
     }
 
     fn line(&mut self) -> Result<Option<Line>, TripletError> {
@@ -213,7 +173,7 @@ impl<R: Read> Reader<R> {
             let number = line.number();
             // Invalid characters are harmless in a comment, because names and amounts are ASCII.
             let row = line.notes();
-            match read_row(number, &row, &mut self.header, &mut self.references) {
+            match read_row(number, &row, &mut self.table) {
                 Ok(None) => {}
                 Ok(Some((triplet, details))) => {
                     self.count += 1;
@@ -232,7 +192,7 @@ impl<R: Read> Reader<R> {
                     let row = row.into_owned();
                     // A single transfer above this line may be a title of the same form, such as Payments November
                     // 2026.
-                    let heading = (self.header.is_none() && self.count < 2)
+                    let heading = (self.table.header.is_none() && self.count < 2)
                         .then(|| heading(&row, &mut self.lines, &COLUMNS))
                         .flatten();
                     let fault = match heading {
@@ -243,7 +203,8 @@ impl<R: Read> Reader<R> {
                 }
             }
         }
-        match self.references.changed() {
+        let ambiguous = self.table.amounts.end().map(|(line, error)| (line, error.to_string()));
+        match ambiguous.or_else(|| self.table.references.changed()) {
             Some((line, what)) => Err(TripletError { line: place(line), fault: TripletFault::Form(what) }),
             None => Ok(None),
         }
@@ -286,22 +247,15 @@ pub fn parse(text: &str, exists: impl Fn(AccountId) -> bool, known: &str) -> Res
 /// # Errors
 /// The reason why the triplet is invalid.
 pub(crate) fn parse_line(content: &str) -> Result<Triplet, TripletFault> {
-    match content.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')) {
-        Some(inner) => in_brackets(inner, content),
-        None => Err(no_transfer(content, &[])),
-    }
+    in_brackets(content, &mut amount_alone)
 }
 
 /// A transfer and its details.
 type Row = (Triplet, Result<Details, DetailsError>);
 
 /// Reads a row of a file. Returns `None` for an empty row, a comment, or a header, which is kept for the rows below.
-fn read_row(
-    line: u64,
-    row: &str,
-    header: &mut Option<Header<TransferColumnKind>>,
-    references: &mut Identifiers,
-) -> Result<Option<Row>, TripletFault> {
+fn read_row(line: u64, row: &str, table: &mut Table) -> Result<Option<Row>, TripletFault> {
+    let Table { header, references, amounts } = table;
     if is_empty(row) {
         return Ok(None);
     }
@@ -314,14 +268,16 @@ fn read_row(
     {
         return Err(TripletFault::Form("this header is a comment; delete the # before it".to_owned()));
     }
+    let read_amount = &mut |text: &str| amounts.read(line, text);
     let read = match header {
-        Some(header) => below(header, line, row, references),
-        None => plain(row).map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default())))),
+        Some(header) => below(header, line, row, references, read_amount),
+        None => plain(row, read_amount).map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default())))),
     };
     // A header cannot be a transfer, because it has no amount. A file that was joined from others has several headers.
     read.or_else(|fault| match Header::read(row, &COLUMNS) {
         Some(read) => {
             *header = Some(read.map_err(|what| TripletFault::Form(what + about_holds(row)))?);
+            amounts.next_table();
             Ok(None)
         }
         None if is_title(row) => Ok(None),
@@ -336,28 +292,28 @@ fn is_title(row: &str) -> bool {
 }
 
 /// Reads a row of a file without a header: FROM, TO, AMOUNT.
-fn plain(row: &str) -> Result<Option<Triplet>, TripletFault> {
+fn plain(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, TripletFault> {
     let margin = |c: char| c.is_whitespace() || matches!(c, ',' | ';');
     let content = row.split('#').next().unwrap_or_default().trim_matches(margin);
     if content.starts_with('(') {
-        return parse_line(content).map(Some);
+        return in_brackets(content, read_amount).map(Some);
     }
     // If the unit has decimals, the comma in 12,50 does not separate cells.
     if let [from, to, amount] = content.split_whitespace().collect::<Vec<_>>()[..]
         && Unit::spoken().decimals() > 0
         && ![from, to].iter().any(|name| name.contains([',', ';']))
     {
-        return Triplet::read(from, to, amount).map(Some);
+        return Triplet::read([from, to, amount], read_amount).map(Some);
     }
     let cells = cells(row, Separator::of(row), |_| false).map_err(TripletFault::Form)?;
     match without_margins(&cells) {
         [] => Ok(None),
         // A single cell with a whole triplet. It is shorter than the row, which ends the recursion.
-        [Cell { text, .. }] if text.len() < row.trim().len() && !text.is_empty() => plain(text),
+        [Cell { text, .. }] if text.len() < row.trim().len() && !text.is_empty() => plain(text, read_amount),
         // A spreadsheet may have split a triplet with its brackets, and put each part in quotes.
         [from, to, amount] => match (from.text.strip_prefix('('), amount.text.strip_suffix(')')) {
-            (Some(from), Some(amount)) => Triplet::read(from.trim(), &to.text, amount.trim()).map(Some),
-            _ => Triplet::read(&from.text, &to.text, &amount.text).map(Some),
+            (Some(from), Some(amount)) => Triplet::read([from.trim(), &to.text, amount.trim()], read_amount).map(Some),
+            _ => Triplet::read([&from.text, &to.text, &amount.text], read_amount).map(Some),
         },
         cells => Err(no_transfer(row.trim(), &cells.iter().map(|cell| &*cell.text).collect::<Vec<_>>())),
     }
@@ -376,6 +332,7 @@ fn below(
     line: u64,
     row: &str,
     references: &mut Identifiers,
+    read_amount: ReadAmount<'_>,
 ) -> Result<Option<Row>, TripletFault> {
     let form = |what: String| TripletFault::Form(what);
     let cells = header.cells(row).map_err(form)?;
@@ -390,31 +347,30 @@ fn below(
         }
         text => Ok(text),
     };
-    let triplet = Triplet::read(
-        needed(TransferColumnKind::From, "from")?,
-        needed(TransferColumnKind::To, "to")?,
-        needed(TransferColumnKind::Amount, "amount")?,
-    )?;
+    let (from, to) = (needed(TransferColumnKind::From, "from")?, needed(TransferColumnKind::To, "to")?);
+    let triplet = Triplet::read([from, to, needed(TransferColumnKind::Amount, "amount")?], read_amount)?;
     let refund_of = match text(TransferColumnKind::Refund) {
         "" => None,
         id => Some(id.parse().map_err(|error| form(format!("the cell for names no payment: {error}")))?),
     };
     let reference = text(TransferColumnKind::Reference);
     references.add(line, reference).map_err(form)?;
-    let details = Details::new(without_mark(reference), without_mark(text(TransferColumnKind::Note)), refund_of);
+    let details = Details::new(without_mark(reference), note_without_mark(text(TransferColumnKind::Note)), refund_of);
     match (text(TransferColumnKind::At), &details) {
         ("", _) | (_, Err(_)) => Ok(Some((triplet, details))),
         (site, Ok(said)) => Ok(Some((triplet.paid_at(site.parse()?, said).map_err(form)?, details))),
     }
 }
 
-/// Reads the content of the brackets of a triplet, separated by commas or as a spreadsheet splits it.
-fn in_brackets(inner: &str, content: &str) -> Result<Triplet, TripletFault> {
+/// Reads a triplet in brackets, whose parts are separated by commas or as a spreadsheet splits them.
+fn in_brackets(content: &str, read_amount: ReadAmount<'_>) -> Result<Triplet, TripletFault> {
+    let inner = content.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+    let inner = inner.ok_or_else(|| no_transfer(content, &[]))?;
     let separator = [';', ',', '\t'].into_iter().find(|separator| inner.contains(*separator)).unwrap_or(' ');
     let parts: Vec<_> =
         inner.split(separator).map(without_quotes).filter(|part| separator != ' ' || !part.is_empty()).collect();
     match parts[..] {
-        [from, to, amount] => Triplet::read(from, to, amount),
+        [from, to, amount] => Triplet::read([from, to, amount], read_amount),
         _ => Err(no_transfer(content, &parts)),
     }
 }
@@ -455,7 +411,7 @@ fn no_transfer(row: &str, parts: &[&str]) -> TripletFault {
         (Some(amount), _) => {
             format!("{row:?} is not a transfer; is its amount {amount}? write that without anything between its digits")
         }
-        (None, [from, to, amount, ..]) if Triplet::read(from, to, amount).is_ok() => format!(
+        (None, [from, to, amount, ..]) if Triplet::read([from, to, amount], &mut amount_alone).is_ok() => format!(
             "{row:?} is not a transfer; it has more than FROM, TO and AMOUNT: begin the file with a header such as \
              from,to,amount,note, or write # before the note"
         ),

@@ -234,3 +234,31 @@ fn a_file_without_end_is_read_in_bounded_memory_and_ends_at_its_first_error() {
     assert!(reader.next().is_none());
     assert!(Reader::new(std::io::repeat(b'A')).next().unwrap().unwrap_err().to_string().contains("longer than 64 KiB"));
 }
+
+#[test]
+fn the_error_of_a_formula_is_neither_an_empty_cell_nor_a_comment() {
+    for (text, expected) in [
+        ("from,to,amount\nA,B,#DIV/0!", "line 2: a spreadsheet wrote \"#DIV/0!\" instead of cell 3"),
+        ("from;to;amount;note\nA;B;#WERT!;rent", "line 2: a spreadsheet wrote \"#WERT!\" instead of cell 3"),
+        ("from,to,amount\n#N/A,B,4", "line 2: a spreadsheet wrote \"#N/A\" instead of cell 1"),
+        ("from,to,amount,at,reference\nA,B,4,#N/A,R-1", "line 2: a spreadsheet wrote \"#N/A\" instead of cell 4"),
+        ("A;B;4\n#¡REF!;B;4", "line 2: a spreadsheet wrote \"#¡REF!\" instead of cell 1"),
+        ("A\tB\t#####", "line 1: a spreadsheet wrote \"#####\" instead of cell 3"),
+    ] {
+        assert!(error(text).starts_with(expected), "{}", error(text));
+    }
+    for text in
+        ["#TODO!\n#####\n#####,,\nA,B,4 #PAID!", "A B 4 #PAID!", "A,B,4,#Really?", "from,to,amount,note\nA,B,4,#N/A"]
+    {
+        assert_eq!(read(text), Ok(transfers(&[("A", "B", 4)])), "{text:?}");
+    }
+}
+
+#[test]
+fn an_apostrophe_before_the_words_of_a_note_stays() {
+    for (cell, note) in [("'90s night", "'90s night"), ("'t Hoekje", "'t Hoekje"), ("'=1+1", "=1+1"), ("'007", "007")] {
+        let file = format!("from,to,amount,note\nA,B,4,{cell}");
+        let line = Reader::new(file.as_bytes()).next().unwrap().unwrap();
+        assert_eq!(line.details.unwrap().note.as_deref(), Some(note));
+    }
+}

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use clap::ValueEnum;
 use deunicode::deunicode;
 
-use crate::table::{has_mark, is_misread};
+use crate::table::{has_mark, is_misread, note_has_mark};
 use crate::types::unit::digits_in_unit;
 
 /// The form of a table, named after the program that reads it.
@@ -50,16 +50,21 @@ impl Dialect {
     pub(super) fn text(self, text: &str) -> Cow<'_, str> {
         match self {
             _ if text.is_empty() => text.into(),
-            Self::Programs => quoted(if is_misread(text) { format!("'{text}").into() } else { text.into() }),
+            // A reader removes one apostrophe before such a text, so a text that has its own gets another one.
+            Self::Programs => marked(text, is_misread(text.trim_start_matches('\''))),
             _ if is_changed(text) => format!("\"{HAIR_SPACE}{}\"", text.replace('"', "\"\"")).into(),
             _ => quoted(text.into()),
         }
     }
 }
 
-/// Returns the cell of a text in a file for [`crate::triplets`], which reads the same text again.
-pub(super) fn to_read_back(text: &str) -> Cow<'_, str> {
-    quoted(if has_mark(text) { format!("'{text}").into() } else { text.into() })
+/// Returns the cells of a reference and a note in a file for [`crate::triplets`], which reads the same texts again.
+pub(super) fn to_read_back<'a>(reference: &'a str, note: &'a str) -> [Cow<'a, str>; 2] {
+    [marked(reference, has_mark(reference)), marked(note, note_has_mark(note))]
+}
+
+fn marked(text: &str, needs_mark: bool) -> Cow<'_, str> {
+    quoted(if needs_mark { format!("'{text}").into() } else { text.into() })
 }
 
 fn quoted(text: Cow<'_, str>) -> Cow<'_, str> {
@@ -82,11 +87,14 @@ fn is_changed(text: &str) -> bool {
     let is_in_latin = text.starts_with(|c: char| c < '\u{250}');
     let has_digit = text.contains(char::is_numeric);
     match text.chars().next() {
+        // Some spreadsheets take it for their own mark, and drop it.
+        Some('\'') => true,
         Some(first) if first.is_alphanumeric() && text.contains('@') => false,
         Some(first) if first.is_alphabetic() && has_digit => !is_in_latin || is_month(),
         Some(first) if first.is_numeric() && !first.is_ascii() => true,
         Some(first) if first.is_alphanumeric() => is_misread(text) || TRUTHS.split(' ').any(|truth| truth == plain),
-        _ => has_digit && !text.starts_with('#') || is_misread(text),
+        Some('#') => has_mark(text),
+        _ => has_digit || is_misread(text),
     }
 }
 
@@ -108,6 +116,8 @@ mod tests {
             ("2026年1月1日", "'2026年1月1日"),
             ("＝SUM(A:A)", "'＝SUM(A:A)"),
             ("Mar 5", "'Mar 5"),
+            ("'tis", "'tis"),
+            ("'=1", "''=1"),
             ("1001@A", "1001@A"),
             ("R-1042", "R-1042"),
             ("a,b", "\"a,b\""),
@@ -145,6 +155,10 @@ mod tests {
             "2026年1月1日",
             "＝SUM(A:A)",
             "＠SUM(A:A)",
+            "＋SUM(A:A)",
+            "－SUM(A:A)",
+            "#DIV/0!",
+            "'tis",
         ] {
             assert_eq!(Dialect::Excel.text(changed), format!("\"\u{200a}{changed}\""));
         }
@@ -162,8 +176,8 @@ mod tests {
     fn a_file_of_payments_has_each_text_as_it_was() {
         let texts =
             ["'24-001", "24-001", "''5", "'", "'tis", "=1", "INV#1042", "#17", "a, \"b\"", "1,5", "-", "1E5", "17"];
-        for text in texts {
-            let file = format!("from,to,amount,reference,note\nA,B,4,{0},{0}", to_read_back(text));
+        for text in texts.into_iter().chain(["'90s night", "90s night", "5 May", "#N/A"]) {
+            let file = format!("from,to,amount,reference,note\nA,B,4,{}", to_read_back(text, text).join(","));
             let line = crate::triplets::Reader::new(file.as_bytes()).next().unwrap().unwrap();
             let details = line.details.unwrap();
             assert_eq!([details.reference.as_deref(), details.note.as_deref()], [Some(text); 2], "{file}");

@@ -141,8 +141,8 @@ fn form(text: &str) -> Form {
 }
 
 /// Returns true for the name of an error, as in #N/A or #REF!, and for a cell that was too narrow.
-fn is_error(name: &str) -> bool {
-    let is_shouted = name.starts_with(char::is_uppercase) && name.ends_with(['!', '?']);
+pub(super) fn is_error(name: &str) -> bool {
+    let is_shouted = name.trim_start_matches(['¡', '¿']).starts_with(char::is_uppercase) && name.ends_with(['!', '?']);
     let is_too_wide = name.len() > 2 && name.bytes().all(|byte| byte == b'#');
     is_shouted && !name.contains(char::is_whitespace) || is_too_wide || matches!(name, "N/A" | "NV" | "N/D" | "N/V")
 }

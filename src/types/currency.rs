@@ -11,20 +11,27 @@ const HUNDREDTHS: &str = "AED AFN ALL AMD ANG AOA ARS AUD AWG AZN BAM BBD BDT BG
                           SCR SDG SEK SGD SHP SLE SOS SRD SSP STN SVC SYP SZL THB TJS TMT TOP TRY TTD TWD TZS UAH USD UYU UZS \
                           VES WST XCD YER ZAR ZMW";
 
-/// Signs and short names, each with the currencies for which people write it.
-const SIGNS: [(&str, &str); 27] = [
+/// Signs and short names, each with the currencies for which people write it. A point may follow each.
+const SIGNS: &[(&str, &str)] = &[
     ("€", "EUR"),
     ("euro", "EUR"),
     ("$", "USD AUD CAD NZD SGD HKD TWD MXN ARS CLP COP UYU DOP BBD BMD BSD BZD FJD JMD KYD LRD NAD SBD SRD TTD XCD"),
     ("£", "GBP EGP FKP GIP LBP SDG SHP SSP SYP"),
     ("¥", "JPY CNY"),
+    // The code pages of Japan and Korea have their sign in the place of the backslash.
+    ("\\", "JPY KRW"),
     ("円", "JPY"),
     ("元", "CNY"),
     ("₩", "KRW"),
+    ("원", "KRW"),
     ("₹", "INR"),
+    ("Rs", "INR PKR LKR NPR MUR"),
     ("₽", "RUB"),
+    ("руб", "RUB BYN"),
     ("₺", "TRY"),
+    ("TL", "TRY"),
     ("₴", "UAH"),
+    ("грн", "UAH"),
     ("₪", "ILS"),
     ("₫", "VND"),
     ("₱", "PHP"),
@@ -39,7 +46,12 @@ const SIGNS: [(&str, &str); 27] = [
     ("lei", "RON MDL"),
     ("лв", "BGN"),
     ("R$", "BRL"),
-    ("Fr.", "CHF"),
+    ("Fr", "CHF"),
+    ("SFr", "CHF"),
+    ("Rp", "IDR"),
+    ("RM", "MYR"),
+    ("R", "ZAR"),
+    ("S/", "PEN"),
 ];
 
 fn lists(codes: &str, code: &str) -> bool {
@@ -57,13 +69,20 @@ pub(super) fn decimals_of(code: &str) -> Option<u8> {
 
 /// Returns true if people write this sign for the currency with this code.
 pub(super) fn has_sign(code: &str, sign: &str) -> bool {
+    let sign = sign.strip_suffix('.').unwrap_or(sign);
+    // A dollar may have the beginning of its code before it: US$, A$, HK$.
+    let sign = if sign.strip_suffix('$').is_some_and(|country| code.starts_with(country)) { "$" } else { sign };
     SIGNS.iter().any(|(listed, codes)| listed.eq_ignore_ascii_case(sign) && lists(codes, code))
 }
 
 /// Returns true for signs such as € and kr, and for texts that look like a code, such as EUR.
 pub(crate) fn is_currency(text: &str) -> bool {
     let text = text.trim();
-    SIGNS.iter().any(|(sign, _)| sign.eq_ignore_ascii_case(text))
+    let sign = text.strip_suffix('.').unwrap_or(text);
+    // A single letter is more often the beginning of a code, as in R-5.
+    let is_letter = sign.len() == 1 && sign.starts_with(|c: char| c.is_ascii_alphabetic());
+    !is_letter && SIGNS.iter().any(|(listed, _)| listed.eq_ignore_ascii_case(sign))
+        || sign.len() <= 3 && sign.ends_with('$')
         || text.len() == 3 && text.bytes().all(|byte| byte.is_ascii_uppercase())
         || !text.is_ascii() && text.chars().count() == 1
 }

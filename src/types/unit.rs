@@ -1,5 +1,6 @@
 //! The unit of the bank's money, and amounts as people write them. Programs use whole numbers of the smallest part.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::{PoisonError, RwLock};
@@ -15,6 +16,9 @@ const NAME_MAX: usize = 8;
 
 /// Largest number of decimals. With three, `1.000` could be a thousand.
 const DECIMALS_MAX: u8 = 2;
+
+/// Dashes that people write for the decimals of a whole amount: `12,-`.
+const DASHES: [char; 3] = ['-', '–', '—'];
 
 /// The unit of the bank's money, such as `EUR:2`: a name and a number of decimals. Without a name, people also write
 /// whole numbers of the smallest part.
@@ -36,8 +40,8 @@ pub(crate) fn in_unit(amount: Amount) -> Sum {
 
 /// Formats a sum that may be negative in the unit of this process, without its name: `-12.50`.
 pub(crate) fn digits_in_unit(sum: i128) -> String {
-    let digits = Unit::spoken().digits(Amount::new(u64::try_from(sum.unsigned_abs()).unwrap_or(u64::MAX)));
-    if sum < 0 { format!("-{digits}") } else { digits.to_string() }
+    let digits = Unit::spoken().decimal(sum.unsigned_abs());
+    if sum < 0 { format!("-{digits}") } else { digits }
 }
 
 /// Why a text is no unit.
@@ -97,6 +101,7 @@ impl Unit {
 
     /// Returns true if a text may be an amount in some unit.
     pub(crate) fn may_read(text: &str) -> bool {
+        let text = usual_form(text);
         let number = text.trim_matches(|c: char| !c.is_ascii_digit());
         let around = text.trim().replacen(number, "", 1);
         let is_name = |name: &str| {
@@ -141,7 +146,16 @@ impl Unit {
         10_u64.pow(self.decimals.into())
     }
 
-    /// Parses an amount as people write it: `12.50`, `12,5`, `1.250,00`, `50EUR`.
+    /// Formats a number of smallest parts with the decimals of the unit.
+    fn decimal(self, parts: u128) -> String {
+        let (whole, rest) = (parts / u128::from(self.parts()), parts % u128::from(self.parts()));
+        match usize::from(self.decimals) {
+            0 => whole.to_string(),
+            width => format!("{whole}.{rest:0width$}"),
+        }
+    }
+
+    /// Parses an amount as people write it: `12.50`, `12,5`, `1.250,00`, `50EUR`, `1 250,- kr`.
     ///
     /// # Errors
     /// Returns an error with advice if the text is no amount, or could mean two.
@@ -149,8 +163,9 @@ impl Unit {
         if self.is_none() {
             return Ok(text.parse()?);
         }
+        let shown = || text.trim().chars().take(40).collect::<String>();
+        let text = usual_form(text);
         let text = text.trim();
-        let shown = || text.chars().take(40).collect::<String>();
         let example = match self.decimals {
             0 => "250",
             1 => "12.5",
@@ -161,12 +176,12 @@ impl Unit {
             return Err(error.into());
         }
         let (number, is_named) = self.without_name(text).ok_or_else(no_sum)?;
-        let number = self.without_zeros(number);
+        let (written, number) = (number, self.without_zeros(number));
         let (whole, decimals) = parted(number, self.decimals.into()).ok_or_else(no_sum)?;
         let too_large = || SumError::Amount(AmountError::TooLarge(shown()));
         let whole: u64 = whole.parse().map_err(|_| too_large())?;
-        // A meter writes 1.500 for one and a half. Nobody writes parts of a yen.
-        let has_parts = decimals_of(self.name()) != Some(0);
+        // A meter writes 1.500 for one and a half. Nobody writes parts of a yen, or two fractions as in 1,500.00.
+        let has_parts = decimals_of(self.name()) != Some(0) && number == written;
         if self.decimals == 0 && has_parts && number.matches(['.', ',']).count() == 1 {
             let parts = number.replace(',', ".").trim_end_matches('0').trim_end_matches('.').to_owned();
             return Err(SumError::Ambiguous { text: shown(), whole: whole.to_string(), parts });
@@ -201,7 +216,35 @@ impl Unit {
     /// Removes the decimals of a number such as `3480.00`, which some programs write for whole units.
     fn without_zeros(self, number: &str) -> &str {
         let whole = [".00", ",00", ".0", ",0"].iter().find_map(|zeros| number.strip_suffix(zeros));
-        whole.filter(|_| self.decimals == 0).unwrap_or(number)
+        // The decimal mark cannot also separate thousands.
+        let is_fraction = |whole: &&str| !whole.contains(&number[whole.len()..=whole.len()]);
+        whole.filter(|_| self.decimals == 0).filter(is_fraction).unwrap_or(number)
+    }
+}
+
+/// Returns an amount with the usual characters for its digits and signs: `￥１，０００` is `¥1,000`, and `1 250,- kr` is
+/// `1 250,0 kr`.
+fn usual_form(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() && !text.contains('-') {
+        return text.into();
+    }
+    let narrow = |c: char| match c {
+        // The full-width forms of East Asian keyboards.
+        '！'..='～' => char::from_u32(u32::from(c) - 0xfee0),
+        '￡' => Some('£'),
+        '￥' => Some('¥'),
+        '￦' => Some('₩'),
+        // Marks of direction, which surround amounts in Hebrew and Arabic sheets.
+        '\u{200e}' | '\u{200f}' | '\u{61c}' => None,
+        c => Some(c),
+    };
+    let text: String = text.chars().filter_map(narrow).collect();
+    let (number, rest) = text.split_at(text.rfind(|c: char| c.is_ascii_digit()).map_or(0, |at| at + 1));
+    // Dashes in the place of the decimals stand for zeros. In Sweden they follow a colon.
+    let dashes = rest.strip_prefix([',', '.', ':']).filter(|dashes| dashes.starts_with(DASHES));
+    match dashes {
+        Some(dashes) => format!("{number}{}0{}", rest[..1].replace(':', ","), dashes.trim_start_matches(DASHES)).into(),
+        None => text.into(),
     }
 }
 
@@ -222,10 +265,14 @@ fn parted(number: &str, decimals_max: usize) -> Option<(String, &str)> {
     let are_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let mut marks = whole.chars().filter(|c| !c.is_ascii_digit());
     let first_mark = marks.next();
+    let are_long = |groups: &[&str], digits| groups.iter().all(|group| group.len() == digits);
+    // India groups by hundreds above the first thousand: 12,50,000.
+    let is_indian = matches!(&groups[..], [first, middle @ .., last]
+        if first_mark == Some(',') && first.len() <= 2 && are_long(middle, 2) && last.len() == 3);
     let are_thousands = groups.len() == 1
         || groups[0].len() <= 3
             && !groups[0].starts_with('0')
-            && groups[1..].iter().all(|group| group.len() == 3)
+            && (are_long(&groups[1..], 3) || is_indian)
             && marks.all(|c| Some(c) == first_mark);
     let is_number = between.all(is_between) && groups.iter().all(|group| are_digits(group));
     (is_number && are_thousands && (decimals.is_empty() || are_digits(decimals))).then(|| (groups.concat(), decimals))
@@ -283,11 +330,7 @@ pub struct Sum {
 impl fmt::Display for Sum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { unit, amount, has_name } = *self;
-        let (whole, parts) = (amount.units() / unit.parts(), amount.units() % unit.parts());
-        let mut text = whole.to_string();
-        if unit.decimals > 0 {
-            text.push_str(&format!(".{parts:0width$}", width = unit.decimals.into()));
-        }
+        let mut text = unit.decimal(amount.units().into());
         if has_name && !unit.is_none() {
             text.push_str(&format!(" {}", unit.name()));
         }
@@ -296,105 +339,5 @@ impl fmt::Display for Sum {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn unit(text: &str) -> Unit {
-        text.parse().unwrap()
-    }
-
-    #[test]
-    fn a_unit_is_a_name_with_its_decimals() {
-        for text in ["EUR:2", "kWh:0", "Credits:1"] {
-            assert_eq!(unit(text).to_string(), text);
-        }
-        assert_eq!(["EUR", "JPY"].map(|code| unit(code).to_string()), ["EUR:2", "JPY:0"]);
-        for wrong in ["", "kWh", "EUR:3", "EUR:-1", ":2", "E R:2", "EU1:2", "€:2", "Ninechars:2", "EUR:2:2"] {
-            let told = wrong.parse::<Unit>().unwrap_err().to_string();
-            assert!(told.contains("EUR:2 or kWh:0"), "{told}");
-        }
-        assert!(Unit::NONE.is_none() && Unit::default() == Unit::NONE);
-    }
-
-    #[test]
-    fn what_people_read_is_what_they_may_type() {
-        for name in ["EUR:2", "Credits:1", "kWh:0"] {
-            let unit = unit(name);
-            for units in [0, 1, 9, 10, 99, 100, 1_250, 123_456_789, u64::MAX] {
-                let amount = Amount::new(units);
-                assert_eq!(unit.read(&unit.show(amount).to_string()), Ok(amount), "{}", unit.show(amount));
-                if unit.decimals() > 0 {
-                    assert_eq!(unit.read(&unit.digits(amount).to_string()), Ok(amount));
-                }
-            }
-        }
-        assert_eq!(unit("EUR:2").show(Amount::new(1_205)).to_string(), "12.05 EUR");
-        assert_eq!(Unit::NONE.show(Amount::new(1_205)).to_string(), "1205");
-        assert_eq!(format!("{:>8}|", unit("EUR:2").digits(Amount::new(5))), "    0.05|");
-    }
-
-    #[test]
-    fn sums_are_read_as_people_and_spreadsheets_write_them() {
-        let euro = unit("EUR:2");
-        for (text, cents) in [
-            ("50.00", 5_000),
-            ("50,00", 5_000),
-            ("12.5", 1_250),
-            ("50EUR", 5_000),
-            ("50 eur", 5_000),
-            ("EUR 50", 5_000),
-            ("€12.50", 1_250),
-            ("12,50 €", 1_250),
-            ("1,250.00", 125_000),
-            ("1.250,00", 125_000),
-            ("1 250,00", 125_000),
-            ("1\u{a0}250,00", 125_000),
-            ("1'250.00", 125_000),
-            ("1,000 EUR", 100_000),
-            ("0", 0),
-            ("0.00", 0),
-        ] {
-            assert_eq!(euro.read(text), Ok(Amount::new(cents)), "{text:?}");
-        }
-        for (text, units) in [("1 000", 1_000), ("1.000.000", 1_000_000), ("250 kWh", 250), ("3480.00", 3_480)] {
-            assert_eq!(unit("kWh:0").read(text), Ok(Amount::new(units)));
-        }
-        for (text, yen) in [("¥1,000", 1_000), ("1,000 JPY", 1_000), ("1.000円", 1_000), ("1,000,000", 1_000_000)] {
-            assert_eq!(unit("JPY").read(text), Ok(Amount::new(yen)), "{text:?}");
-        }
-        for (name, text) in [("AUD", "$12.50"), ("PLN", "12,50 zł"), ("SEK", "12,50 kr"), ("DKK", "kr 12,50")] {
-            assert_eq!(unit(name).read(text), Ok(Amount::new(1_250)), "{text:?}");
-        }
-    }
-
-    #[test]
-    fn what_could_be_two_sums_is_neither() {
-        let euro = unit("EUR:2");
-        for (text, expected) in [
-            ("50", "\"50\" could mean 50.00 or 0.50"),
-            ("1.000", "could mean 1000.00 or 10.00"),
-            ("-5.00", "is negative"),
-            ("$50", "is not a sum in EUR; write a sum such as 12.50"),
-            ("1.2.3", "is not a sum"),
-            ("12.505", "could mean 12505.00 or 125.05"),
-            ("1,00,00", "is not a sum"),
-            ("0.500 EUR", "is not a sum"),
-            ("€0.001", "is not a sum"),
-            ("12.", "is not a sum"),
-            ("five", "is not a sum"),
-            ("", "is not a sum"),
-            ("1e5", "is not a sum"),
-            ("184467440737095516.16", "is larger than"),
-        ] {
-            let told = euro.read(text).unwrap_err().to_string();
-            assert!(told.contains(expected), "{expected:?} is not in {told:?}");
-        }
-        for (text, expected) in
-            [("1.500", "could mean 1500 or 1.5;"), ("0.500", "is not a sum"), ("00.100", "is not a sum")]
-        {
-            let told = unit("kWh:0").read(text).unwrap_err().to_string();
-            assert!(told.contains(expected), "{expected:?} is not in {told:?}");
-        }
-        assert!(Unit::NONE.read("50.00").is_err() && Unit::NONE.read("50") == Ok(Amount::new(50)));
-    }
-}
+#[path = "unit_tests.rs"]
+mod tests;

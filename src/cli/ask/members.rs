@@ -358,7 +358,7 @@ fn line_of(entry: &Entry, details: Option<&Details>) -> String {
             let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
             let own = || format!("lost {}:{}", entry.origin, entry.seq).into();
             let texts = [reference.unwrap_or_else(own), note.unwrap_or_default()];
-            let [reference, note] = texts.each_ref().map(|said| to_read_back(said));
+            let [reference, note] = to_read_back(&texts[0], &texts[1]);
             Dialect::Programs.row([
                 from.to_string().into(),
                 to.to_string().into(),

@@ -1,0 +1,97 @@
+//! Reads a column of amounts. Alone, `50` could be 50.00 or 0.50. But spreadsheets save 50.00 and 12.50 as `50` and
+//! `12.5`, so the rest of the column can decide.
+
+use crate::types::{Amount, SumError, Unit};
+
+/// The amounts of a column, read from top to bottom.
+#[derive(Debug)]
+pub(crate) struct Amounts {
+    unit: Unit,
+    /// The first whole number of the current table, with its line.
+    whole: Option<(u64, SumError)>,
+    /// True if an amount has decimals, so that the table counts in whole units.
+    has_decimals: bool,
+    /// True if the decimals of an amount end with a zero. Its writer would have written 50.00.
+    keeps_zeros: bool,
+    /// The first whole number that its table has not explained.
+    ambiguous: Option<(u64, SumError)>,
+}
+
+impl Amounts {
+    pub(crate) fn new(unit: Unit) -> Self {
+        Self { unit, whole: None, has_decimals: false, keeps_zeros: false, ambiguous: None }
+    }
+
+    /// Reads the next amount. A whole number counts as whole units, which holds only if [`Self::end`] confirms it.
+    pub(crate) fn read(&mut self, line: u64, text: &str) -> Result<Amount, SumError> {
+        let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+        match self.unit.read(text) {
+            Err(error @ SumError::Ambiguous { .. }) if are_digits(text) => {
+                self.whole.get_or_insert((line, error));
+                self.unit.read(&format!("{text}{}", self.unit.fraction()))
+            }
+            Ok(amount) if self.unit.decimals() > 0 => {
+                if let Some((whole, decimals)) = text.split_once(['.', ','])
+                    && are_digits(whole)
+                    && are_digits(decimals)
+                {
+                    self.has_decimals = true;
+                    self.keeps_zeros |= decimals.ends_with('0');
+                }
+                Ok(amount)
+            }
+            read => read,
+        }
+    }
+
+    /// Begins another table of the same file. It may come from another program, and count in other units.
+    pub(crate) fn next_table(&mut self) {
+        *self = Self { ambiguous: self.end(), ..Self::new(self.unit) };
+    }
+
+    /// Returns the first whole number that could mean two sums, with its line.
+    pub(crate) fn end(&mut self) -> Option<(u64, SumError)> {
+        let is_explained = self.has_decimals && !self.keeps_zeros;
+        self.ambiguous.take().or(self.whole.take().filter(|_| !is_explained))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the cents of a column, or the line that is rejected. `|` stands for a new header.
+    fn read(column: &str) -> Result<Vec<u64>, u64> {
+        let (mut amounts, mut cents) = (Amounts::new("EUR".parse().unwrap()), Vec::new());
+        for (line, text) in (1..).zip(column.split(' ')) {
+            match text {
+                "|" => amounts.next_table(),
+                text => cents.push(amounts.read(line, text).map_err(|_| line)?.units()),
+            }
+        }
+        amounts.end().map_or(Ok(cents), |(line, _)| Err(line))
+    }
+
+    #[test]
+    fn a_whole_number_next_to_decimals_without_zeros_means_whole_units() {
+        assert_eq!(read("50 12.5"), Ok(vec![5_000, 1_250]));
+        assert_eq!(read("12,55 0 1250 7EUR"), Ok(vec![1_255, 0, 125_000, 700]));
+        assert_eq!(read("50 12.5 | 12.50"), Ok(vec![5_000, 1_250, 1_250]));
+    }
+
+    #[test]
+    fn a_whole_number_that_its_table_does_not_explain_is_rejected() {
+        for (column, line) in [
+            ("50", 1),
+            ("0 50 1250", 2),
+            ("12.50 50", 2),
+            ("12.55 50 3.00", 2),
+            ("50 €12.5", 1),
+            ("12.5 1.250", 2),
+            ("1250 | 12.5", 1),
+            ("12.5 | 1250", 3),
+        ] {
+            assert_eq!(read(column), Err(line), "{column}");
+        }
+    }
+}

@@ -1,0 +1,159 @@
+use super::*;
+
+fn unit(text: &str) -> Unit {
+    text.parse().unwrap()
+}
+
+#[test]
+fn a_unit_is_a_name_with_its_decimals() {
+    for text in ["EUR:2", "kWh:0", "Credits:1"] {
+        assert_eq!(unit(text).to_string(), text);
+    }
+    assert_eq!(["EUR", "JPY"].map(|code| unit(code).to_string()), ["EUR:2", "JPY:0"]);
+    for wrong in ["", "kWh", "EUR:3", "EUR:-1", ":2", "E R:2", "EU1:2", "€:2", "Ninechars:2", "EUR:2:2"] {
+        let told = wrong.parse::<Unit>().unwrap_err().to_string();
+        assert!(told.contains("EUR:2 or kWh:0"), "{told}");
+    }
+    assert!(Unit::NONE.is_none() && Unit::default() == Unit::NONE);
+}
+
+#[test]
+fn what_people_read_is_what_they_may_type() {
+    for name in ["EUR:2", "Credits:1", "kWh:0"] {
+        let unit = unit(name);
+        for units in [0, 1, 9, 10, 99, 100, 1_250, 123_456_789, u64::MAX] {
+            let amount = Amount::new(units);
+            assert_eq!(unit.read(&unit.show(amount).to_string()), Ok(amount), "{}", unit.show(amount));
+            if unit.decimals() > 0 {
+                assert_eq!(unit.read(&unit.digits(amount).to_string()), Ok(amount));
+            }
+        }
+    }
+    assert_eq!(unit("EUR:2").show(Amount::new(1_205)).to_string(), "12.05 EUR");
+    assert_eq!(Unit::NONE.show(Amount::new(1_205)).to_string(), "1205");
+    assert_eq!(format!("{:>8}|", unit("EUR:2").digits(Amount::new(5))), "    0.05|");
+}
+
+#[test]
+fn sums_are_read_as_people_and_spreadsheets_write_them() {
+    let euro = unit("EUR:2");
+    for (text, cents) in [
+        ("50.00", 5_000),
+        ("50,00", 5_000),
+        ("12.5", 1_250),
+        ("50EUR", 5_000),
+        ("50 eur", 5_000),
+        ("EUR 50", 5_000),
+        ("€12.50", 1_250),
+        ("12,50 €", 1_250),
+        ("1,250.00", 125_000),
+        ("1.250,00", 125_000),
+        ("1 250,00", 125_000),
+        ("1\u{a0}250,00", 125_000),
+        ("1'250.00", 125_000),
+        ("1,000 EUR", 100_000),
+        ("0", 0),
+        ("0.00", 0),
+    ] {
+        assert_eq!(euro.read(text), Ok(Amount::new(cents)), "{text:?}");
+    }
+    for (text, units) in [("1 000", 1_000), ("1.000.000", 1_000_000), ("250 kWh", 250), ("3480.00", 3_480)] {
+        assert_eq!(unit("kWh:0").read(text), Ok(Amount::new(units)));
+    }
+    for (text, yen) in [("¥1,000", 1_000), ("1,000 JPY", 1_000), ("1.000円", 1_000), ("1,000,000", 1_000_000)] {
+        assert_eq!(unit("JPY").read(text), Ok(Amount::new(yen)), "{text:?}");
+    }
+    for (name, text) in [("AUD", "$12.50"), ("PLN", "12,50 zł"), ("SEK", "12,50 kr"), ("DKK", "kr 12,50")] {
+        assert_eq!(unit(name).read(text), Ok(Amount::new(1_250)), "{text:?}");
+    }
+}
+
+#[test]
+fn what_could_be_two_sums_is_neither() {
+    let euro = unit("EUR:2");
+    for (text, expected) in [
+        ("50", "\"50\" could mean 50.00 or 0.50"),
+        ("1.000", "could mean 1000.00 or 10.00"),
+        ("-5.00", "is negative"),
+        ("$50", "is not a sum in EUR; write a sum such as 12.50"),
+        ("1.2.3", "is not a sum"),
+        ("12.505", "could mean 12505.00 or 125.05"),
+        ("1,00,00", "is not a sum"),
+        ("0.500 EUR", "is not a sum"),
+        ("€0.001", "is not a sum"),
+        ("12.", "is not a sum"),
+        ("five", "is not a sum"),
+        ("", "is not a sum"),
+        ("1e5", "is not a sum"),
+        ("184467440737095516.16", "is larger than"),
+    ] {
+        let told = euro.read(text).unwrap_err().to_string();
+        assert!(told.contains(expected), "{expected:?} is not in {told:?}");
+    }
+    for (text, expected) in
+        [("1.500", "could mean 1500 or 1.5;"), ("0.500", "is not a sum"), ("00.100", "is not a sum")]
+    {
+        let told = unit("kWh:0").read(text).unwrap_err().to_string();
+        assert!(told.contains(expected), "{expected:?} is not in {told:?}");
+    }
+    assert!(Unit::NONE.read("50.00").is_err() && Unit::NONE.read("50") == Ok(Amount::new(50)));
+}
+
+#[test]
+fn sums_are_read_as_each_country_writes_them() {
+    for (name, text, parts) in [
+        ("JPY", "￥1,000", 1_000),
+        ("JPY", "１，０００円", 1_000),
+        ("JPY", "\\1,000", 1_000),
+        ("JPY", "¥3,480.00", 3_480),
+        ("JPY", "¥1,000.-", 1_000),
+        ("KRW", "￦12,500", 12_500),
+        ("KRW", "12,500원", 12_500),
+        ("CNY", "￥１２．５０", 1_250),
+        ("NOK", "1 250,- kr", 125_000),
+        ("NOK", "kr 1\u{a0}250,–", 125_000),
+        ("DKK", "1.250,50 kr.", 125_050),
+        ("SEK", "125:-", 12_500),
+        ("ISK", "1.250,- kr.", 1_250),
+        ("CHF", "Fr. 1'250.--", 125_000),
+        ("EUR", "1.250,- €", 125_000),
+        ("EUR", "50,-", 5_000),
+        ("USD", "US$12.50", 1_250),
+        ("AUD", "A$12.50", 1_250),
+        ("BRL", "R$ 12,50", 1_250),
+        ("ZAR", "R 12,50", 1_250),
+        ("ILS", "\u{200f}12.50\u{a0}\u{200f}₪", 1_250),
+        ("INR", "₹12,50,000.00", 125_000_000),
+        ("kWh:0", "3,480.00", 3_480),
+    ] {
+        assert_eq!(unit(name).read(text), Ok(Amount::new(parts)), "{text:?}");
+        assert!(Unit::may_read(text), "{text:?}");
+    }
+}
+
+#[test]
+fn a_dash_or_a_sign_never_makes_another_sum() {
+    for (name, text) in [
+        ("NOK", "-1 250,- kr"),
+        ("NOK", "1 250- kr"),
+        ("NOK", "12,50-"),
+        ("NOK", "12,50,-"),
+        ("NOK", "1,250,-"),
+        ("JPY", "－￥1,000"),
+        ("JPY", "1.000.-"),
+        ("JPY", "¥3,480.50"),
+        ("AUD", "US$12.50"),
+        ("EUR", "￥1,000"),
+        ("EUR", "E$12.50"),
+        ("EUR", "５０"),
+        ("EUR", ",-"),
+    ] {
+        assert!(unit(name).read(text).is_err(), "{text:?} is {:?}", unit(name).read(text));
+    }
+}
+
+#[test]
+fn a_turnover_may_be_larger_than_any_amount() {
+    assert_eq!(unit("EUR").decimal(22_000_000_000_000_000_005), "220000000000000000.05");
+    assert_eq!(digits_in_unit(-22_000_000_000_000_000_000), "-22000000000000000000");
+}
