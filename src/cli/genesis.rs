@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Failure, Finished, Report, remark};
 use crate::genesis_table::{GenesisTable, Renamed};
+use crate::json::Digits;
 use crate::text::printable;
 use crate::types::{NodeId, Unit};
 
@@ -83,7 +84,8 @@ impl MakeGenesis {
             table.toml(&nodes)
         );
         let json = json!({
-            "cluster": genesis.id(), "total": genesis.total(), "accounts": genesis.opening().len(),
+            "cluster": genesis.id(), "total": genesis.total(), "total_text": Digits(genesis.total()),
+            "accounts": genesis.opening().len(),
             "renamed": renamed.iter().map(|renamed| renamed_json(renamed)).collect::<Vec<_>>(), "genesis": human,
         });
         Ok(Report { human, json }.into())

@@ -67,6 +67,10 @@ pub(crate) struct BalanceJson {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     pub(crate) elsewhere: BTreeMap<NodeId, Amount>,
+    /// `elsewhere` with its amounts as texts.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    pub(crate) elsewhere_text: BTreeMap<NodeId, Digits>,
     /// The day or time that was asked for, if this is a past balance. A day stands for its end.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) at: Option<String>,
@@ -88,7 +92,7 @@ impl BalanceJson {
         node: NodeId,
     ) -> Self {
         let (spendable_text, settled_text) = (spendable.map(Digits), Digits(settled));
-        let (state, not_heard, elsewhere, at, uncovered, uncovered_text) = Default::default();
+        let (state, not_heard, elsewhere, elsewhere_text, at, uncovered, uncovered_text) = Default::default();
         Self {
             account,
             height,
@@ -100,6 +104,7 @@ impl BalanceJson {
             state,
             not_heard,
             elsewhere,
+            elsewhere_text,
             at,
             uncovered,
             uncovered_text,
@@ -114,7 +119,9 @@ impl BalanceJson {
     ) -> Self {
         let balance = Self::new(told.account, told.spendable, told.settled, told.height, *node);
         let state = Some(told.state).filter(|state| !state.is_open());
-        Self { state, not_heard: (read == ReadLevel::Fresh).then(|| told.not_heard.clone()), elsewhere, ..balance }
+        let not_heard = (read == ReadLevel::Fresh).then(|| told.not_heard.clone());
+        let elsewhere_text = elsewhere.iter().map(|(site, amount)| (*site, Digits(*amount))).collect();
+        Self { state, not_heard, elsewhere, elsewhere_text, ..balance }
     }
 
     /// Returns the balance at an earlier time.

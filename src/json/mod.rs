@@ -95,6 +95,15 @@ pub(crate) fn time(unix_ms: u64) -> String {
     humantime::format_rfc3339_seconds(time).to_string()
 }
 
+/// Returns a sum of amounts as a number and as a text. A sum may be negative, or larger than any amount. The number is
+/// rounded if it has more than 64 bits.
+#[cfg(feature = "cli")]
+pub(crate) fn sum(sum: i128) -> [serde_json::Value; 2] {
+    #[expect(clippy::cast_precision_loss, reason = "the text is exact")]
+    let number = serde_json::to_value(sum).unwrap_or_else(|_| (sum as f64).into());
+    [number, sum.to_string().into()]
+}
+
 /// Returns the JSON value of an answer, for callers that add fields to it or print its fields in alphabetical order.
 pub(crate) fn value(form: &impl Serialize) -> serde_json::Value {
     serde_json::to_value(form).expect("these forms have texts for names, and no value that can fail")

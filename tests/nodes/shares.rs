@@ -30,6 +30,7 @@ async fn a_site_pays_what_it_has_while_the_home_of_the_account_is_away() {
     let mut bank = bank().await;
     let (_, balance) = told(&bank, "balance alice@A --read fresh").await;
     let there = balance["elsewhere"]["B"].as_u64().unwrap();
+    assert_eq!(balance["elsewhere_text"]["B"], there.to_string());
     assert_eq!(balance["spendable"].as_u64().unwrap() + there, 45, "{balance}");
     bank.kill("A").await;
     bank.kill("C").await;
@@ -194,7 +195,10 @@ async fn s1_ordinary_accounts_of_an_earlier_release_share_nothing_and_stay_ordin
     let (_, balance) = told(&bank, "balance tips..eu@A").await;
     assert_eq!((&balance["settled"], &balance["elsewhere"]), (&json!(50), &Value::Null), "{balance}");
     let (_, report) = told(&bank, "report --from 2020-01-01 --to 2100-01-01").await;
-    let line = json!({ "account": "tips..eu@B", "before": 5, "credits": 10, "debits": 0, "after": 15 });
+    let line = json!({
+        "account": "tips..eu@B", "before": 5, "credits": 10, "debits": 0, "after": 15,
+        "before_text": "5", "credits_text": "10", "debits_text": "0", "after_text": "15",
+    });
     assert!(report["lines"].as_array().unwrap().contains(&line), "{report}");
 }
 

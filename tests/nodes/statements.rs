@@ -173,12 +173,21 @@ async fn the_command_tells_a_statement_as_table_csv_and_json() {
 
     let month = ["report", "--from", "2024-12-01", "--to", "2024-12-31"];
     let (status, told) = bank.json(&month).await;
-    let of_bob = json!({ "account": "bob@B", "before": 30, "credits": 12, "debits": 0, "after": 42 });
-    let of_b = json!({ "account": "B@B", "before": 70, "credits": 0, "debits": 12, "after": 58 });
+    let of_bob = json!({
+        "account": "bob@B", "before": 30, "credits": 12, "debits": 0, "after": 42,
+        "before_text": "30", "credits_text": "12", "debits_text": "0", "after_text": "42",
+    });
+    let of_b = json!({
+        "account": "B@B", "before": 70, "credits": 0, "debits": 12, "after": 58,
+        "before_text": "70", "credits_text": "0", "debits_text": "12", "after_text": "58",
+    });
     let lines = told["lines"].as_array().unwrap();
     assert!(status == 0 && lines.len() == 4 && lines.contains(&of_bob) && lines.contains(&of_b), "{told}");
     let (_, told) = bank.json(&[&month[..], &["--by", "site"]].concat()).await;
-    let of_site = json!({ "site": "B", "before": 100, "credits": 12, "debits": 12, "after": 100 });
+    let of_site = json!({
+        "site": "B", "before": 100, "credits": 12, "debits": 12, "after": 100,
+        "before_text": "100", "credits_text": "12", "debits_text": "12", "after_text": "100",
+    });
     assert!(told["lines"].as_array().unwrap().contains(&of_site), "{told}");
 
     let (status, told) = bank.json(&["statement", "nobody@A"]).await;

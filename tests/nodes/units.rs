@@ -29,6 +29,21 @@ async fn people_write_sums_in_the_unit_and_programs_go_on_with_whole_numbers() {
     std::fs::write(&file, "from;to;amount\nA;B;1,25\nA;C;2,00 EUR\n").unwrap();
     let (status, ran) = bank.json(&["run", file.to_str().unwrap()]).await;
     assert_eq!((status, &ran["approved"], &ran["transfers"][0]["amount"]), (0, &json!(2), &json!(125)), "{ran}");
+    assert_eq!(ran["transfers"][0]["amount_in_unit"], "1.25");
+
+    // A spreadsheet saves 50.00 and 12.50 without their zeros.
+    std::fs::write(&file, "from,to,amount\nB,C,50\nB,A,12.5\n").unwrap();
+    let (status, ran) = bank.json(&["run", file.to_str().unwrap()]).await;
+    assert_eq!(
+        (status, &ran["transfers"][0]["amount"], &ran["transfers"][1]["amount"]),
+        (0, &json!(5_000), &json!(1_250))
+    );
+    std::fs::write(&file, "from,to,amount\nB,C,5\nB,A,12\n").unwrap();
+    let (status, unclear) = bank.json(&["run", file.to_str().unwrap()]).await;
+    assert!(status == 2 && unclear.to_string().contains("line 2: \\\"5\\\" could mean 5.00 or 0.05"), "{unclear}");
+    std::fs::write(&file, "alice@A,50\nbob@A,12.5\n").unwrap();
+    let (_, genesis) = bank.json(&["genesis", file.to_str().unwrap(), "--nodes", "A", "--unit", "EUR"]).await;
+    assert_eq!((&genesis["total"], &genesis["total_text"]), (&json!(6_250), &json!("6250")), "{genesis}");
 }
 
 #[tokio::test]
@@ -46,4 +61,35 @@ async fn more_money_comes_once_however_often_it_is_asked_for() {
     assert!(statement["entries"].as_array().unwrap().iter().any(|entry| entry["credit"] == json!(700)), "{statement}");
     let (status, verified) = told(&bank, "verify").await;
     assert_eq!(status, 0, "{verified}");
+}
+
+#[tokio::test]
+async fn a_report_balances_with_new_money_and_with_a_turnover_above_64_bits() {
+    let bank = Bank::start(Stores::Redb, 100).await;
+    assert_eq!(told(&bank, "supply 12000000000000000300 --at A").await.0, 0);
+    for accounts in ["A B", "B A", "A B", "B A"] {
+        assert_eq!(told(&bank, &format!("transfer {accounts} 11000000000000000000 --wait settled")).await.0, 0);
+    }
+    let (_, report) = told(&bank, "report --from 2020-01-01 --to 2999-01-01").await;
+    let figures = |line: &Value| {
+        let texts = ["account", "before_text", "credits_text", "debits_text", "after_text"];
+        texts.map(|field| line[field].as_str().unwrap()).join(" ")
+    };
+    let expected = [
+        "A@A 100 34000000000000000000 22000000000000000000 12000000000000000100",
+        "B@B 100 22000000000000000000 22000000000000000000 100",
+        "C@C 100 0 0 100",
+        "(new money) 12000000000000000000 0 12000000000000000000 0",
+    ];
+    assert_eq!(report["lines"].as_array().unwrap().iter().map(figures).collect::<Vec<_>>(), expected);
+    assert_eq!(report["lines"][1]["credits"], json!(2.2e19));
+    let table = bank.paxbank(&["report", "--from", "2020-01-01", "--to", "2999-01-01"]).await;
+    let table = String::from_utf8(table.stdout).unwrap();
+    let all: Vec<_> = table.lines().last().unwrap().split_whitespace().collect();
+    assert_eq!(
+        all,
+        ["all", "12000000000000000300", "56000000000000000000", "56000000000000000000", "12000000000000000300"]
+    );
+    let (_, later) = told(&bank, "report --from 2999-01-01 --to 2999-01-01").await;
+    assert_eq!(later["lines"].as_array().unwrap().len(), 3, "earlier money needs no line: {later}");
 }

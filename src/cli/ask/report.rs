@@ -1,6 +1,7 @@
 //! `paxbank report`: sums up the credits and debits of all accounts for a period.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
@@ -11,7 +12,8 @@ use crate::cli::csv::Dialect;
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::State;
-use crate::ledger::{Action, Change};
+use crate::json;
+use crate::ledger::{Action, Block, Change, Genesis};
 use crate::types::unit::digits_in_unit;
 use crate::types::{AccountId, Amount, Height};
 
@@ -23,9 +25,14 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Each line has the balance before the period, what came in, what went out, and the balance after it, as the statement of the account has
 them. The whole chain is read for that. Of an account that several sites can spend there is one line, without what the sites gave each
-other. Accounts on which there was nothing are left out.
+other. Accounts on which there was nothing are left out. Money that supply made in the period comes out of the line (new money).
 
 Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
+
+const COLUMNS: [&str; 4] = ["before", "credits", "debits", "after"];
+
+/// The name of the line out of which new money is paid. No account or site can have it.
+const NEW_MONEY: &str = "(new money)";
 
 /// Sums up all accounts for a period: balance before, credits, debits, balance after.
 #[derive(Args)]
@@ -70,8 +77,17 @@ struct PeriodSums {
 }
 
 impl PeriodSums {
-    fn after(self) -> i128 {
-        self.before + self.credits - self.debits
+    /// Returns the sums in the order of [`COLUMNS`].
+    fn figures(self) -> [i128; 4] {
+        [self.before, self.credits, self.debits, self.before + self.credits - self.debits]
+    }
+
+    fn json(self, key: &str, line: &str) -> Value {
+        let mut json = json!({ key: line });
+        for (column, figure) in COLUMNS.into_iter().zip(self.figures()) {
+            [json[column], json[format!("{column}_text")]] = json::sum(figure);
+        }
+        json
     }
 
     fn add(&mut self, other: Self) {
@@ -85,18 +101,73 @@ impl PeriodSums {
     }
 }
 
-impl ReportGrouping {
-    /// Returns the sums of each line that has any, by its name.
-    fn lines(self, accounts: BTreeMap<AccountId, PeriodSums>) -> BTreeMap<String, PeriodSums> {
-        let mut lines: BTreeMap<String, PeriodSums> = BTreeMap::new();
-        for (account, sums) in accounts.into_iter().filter(|(_, sums)| !sums.is_empty()) {
-            let line = match self {
-                Self::Account => format!("{}@{}", account.name(), account.home()),
-                Self::Site => account.home().to_string(),
-            };
-            lines.entry(line).or_default().add(sums);
+/// The sums of all accounts for a period, as far as the chain was read.
+struct PeriodTally {
+    period_ms: Range<u64>,
+    by_account: BTreeMap<AccountId, PeriodSums>,
+    /// All accounts of the bank.
+    opened: BTreeSet<AccountId>,
+    /// The money that was created in the period.
+    created: i128,
+}
+
+impl PeriodTally {
+    fn new(genesis: &Genesis, period_ms: Range<u64>) -> Self {
+        let sums = |opening: Amount| PeriodSums { before: opening.units().into(), ..PeriodSums::default() };
+        let by_account = genesis.opening().iter().map(|(account, opening)| (*account, sums(*opening))).collect();
+        Self { period_ms, by_account, opened: genesis.opening().keys().copied().collect(), created: 0 }
+    }
+
+    fn add(&mut self, block: &Block) {
+        if let Some(Change::Supply(more)) = block.change() {
+            let (time_ms, amount) = (more.id.unix_ms(), i128::from(more.added().units()));
+            self.book(more.to, time_ms, amount);
+            self.created += if self.period_ms.contains(&time_ms) { amount } else { 0 };
         }
-        lines
+        for (entry, time_ms, _) in block.entries() {
+            let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
+            match entry.operation.action {
+                Action::Open { account } => drop(self.opened.insert(account)),
+                Action::Transfer { from, to, amount } if self.purse_of(from) != self.purse_of(to) => {
+                    self.book(from, time_ms, -i128::from(amount.units()));
+                    self.book(to, time_ms, amount.units().into());
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Adds a credit to an account, or a debit if `amount` is negative.
+    fn book(&mut self, account: AccountId, time_ms: u64, amount: i128) {
+        let sums = self.by_account.entry(account).or_default();
+        match time_ms {
+            _ if time_ms < self.period_ms.start => sums.before += amount,
+            _ if time_ms >= self.period_ms.end => {}
+            _ if amount < 0 => sums.debits -= amount,
+            _ => sums.credits += amount,
+        }
+    }
+
+    /// Returns the account that a share belongs to. An account with the name of a share is one only if that account
+    /// exists (S1).
+    fn purse_of(&self, account: AccountId) -> AccountId {
+        Some(account.purse()).filter(|whole| self.opened.contains(whole)).unwrap_or(account)
+    }
+
+    /// Returns the lines that have any sums, with their names.
+    fn lines(&self, grouping: ReportGrouping) -> Vec<(String, PeriodSums)> {
+        let mut by_name: BTreeMap<String, PeriodSums> = BTreeMap::new();
+        for (account, sums) in &self.by_account {
+            let account = self.purse_of(*account);
+            let name = match grouping {
+                ReportGrouping::Account => format!("{}@{}", account.name(), account.home()),
+                ReportGrouping::Site => account.home().to_string(),
+            };
+            by_name.entry(name).or_default().add(*sums);
+        }
+        // New money is paid out of a line of its own, so that each credit has its debit.
+        let created = PeriodSums { before: self.created, credits: 0, debits: self.created };
+        by_name.into_iter().chain([(NEW_MONEY.to_owned(), created)]).filter(|(_, sums)| !sums.is_empty()).collect()
     }
 }
 
@@ -111,66 +182,14 @@ impl MakeReport {
                 format!("--from {} lies behind --to {}; give the earlier day first", self.from.text, self.to.text);
             return Err(Failure::usage(message));
         }
-        let (accounts, height) = self.sums(from_ms, to_ms).await?;
-        let lines = self.by.lines(accounts);
-        let name = if self.by == ReportGrouping::Site { "site" } else { "account" };
-        let head = [("from", json!(self.from.text)), ("to", json!(self.to.text)), ("height", json!(height))];
-        let mut listing = Listing::begin(output.into(), &head, "lines");
-        let period =
-            format!("{} to {}, {}, by the chain up to height {height}", self.from.text, self.to.text, self.zone.name());
-        if output == Output::Human {
-            match self.csv {
-                Some(dialect) => {
-                    remark(period);
-                    listing.item(|| dialect.header([name, "before", "credits", "debits", "after"]), || Value::Null);
-                }
-                None => listing.item(
-                    || format!("{period}\n{}", text(name, ["before", "credits", "debits", "after"])),
-                    || Value::Null,
-                ),
-            }
-        }
-        let mut total = PeriodSums::default();
-        for (line, sums) in lines {
-            let PeriodSums { before, credits, debits } = sums;
-            total.add(sums);
-            let figures = [before, credits, debits, sums.after()];
-            listing.item(
-                || match self.csv {
-                    Some(dialect) => {
-                        let [before, credits, debits, after] = figures.map(|figure| dialect.sum(figure));
-                        dialect.row([dialect.text(&line), before, credits, debits, after])
-                    }
-                    None => text(&line, figures.map(digits_in_unit).each_ref().map(String::as_str)),
-                },
-                || {
-                    let [before, credits, debits, after] = figures.map(number);
-                    json!({ name: line, "before": before, "credits": credits, "debits": debits, "after": after })
-                },
-            );
-        }
-        if output == Output::Human && self.csv.is_none() {
-            let figures = [total.before, total.credits, total.debits, total.after()].map(digits_in_unit);
-            listing.item(|| text("all", figures.each_ref().map(String::as_str)), || Value::Null);
-        }
-        Ok(listing.end(""))
+        let (tally, height) = self.read_chain(from_ms..to_ms).await?;
+        Ok(self.print(tally.lines(self.by), height, output))
     }
 
-    /// Returns the sums of each account, and the height of the chain that they include.
-    async fn sums(&self, from_ms: u64, to_ms: u64) -> Result<(BTreeMap<AccountId, PeriodSums>, Height), Failure> {
+    /// Returns the sums of the period, and the height of the chain that they include.
+    async fn read_chain(&self, period_ms: Range<u64>) -> Result<(PeriodTally, Height), Failure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
-        let genesis = client.genesis(None, within).await?;
-        let mut accounts: BTreeMap<AccountId, PeriodSums> = BTreeMap::new();
-        let units = |amount: Amount| i128::from(amount.units());
-        // An account with the name of a share is a share only if the account that it would belong to exists (S1).
-        let mut known: BTreeSet<AccountId> = genesis.told.opening().keys().copied().collect();
-        let purse_of = |account: AccountId, known: &BTreeSet<AccountId>| match account.purse() {
-            whole if known.contains(&whole) => whole,
-            _ => account,
-        };
-        for (account, opening) in genesis.told.opening() {
-            accounts.entry(purse_of(*account, &known)).or_default().before += units(*opening);
-        }
+        let mut tally = PeriodTally::new(&client.genesis(None, within).await?.told, period_ms);
         // The node with the longest chain is asked, because others may lack the last blocks of a period that just
         // ended.
         let nodes = client.status().await?.nodes;
@@ -181,44 +200,50 @@ impl MakeReport {
         while let Some(blocks) = pages.next().await? {
             for block in blocks {
                 height = block.height();
-                if let Some(Change::Supply(more)) = block.change()
-                    && more.id.unix_ms() < to_ms
-                {
-                    let filled = accounts.entry(purse_of(more.to, &known)).or_default();
-                    let sum = if more.id.unix_ms() < from_ms { &mut filled.before } else { &mut filled.credits };
-                    *sum += units(more.added());
-                }
-                for (entry, time_ms, _) in block.entries() {
-                    let action = entry.operation.action;
-                    let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
-                    if let Action::Open { account } = action {
-                        known.insert(account);
-                    }
-                    let Action::Transfer { from, to, amount } = action else { continue };
-                    let [from, to] = [from, to].map(|account| purse_of(account, &known));
-                    if from == to || time_ms >= to_ms {
-                        continue;
-                    }
-                    let is_before = time_ms < from_ms;
-                    let payer = accounts.entry(from).or_default();
-                    *(if is_before { &mut payer.before } else { &mut payer.debits }) +=
-                        if is_before { -units(amount) } else { units(amount) };
-                    let payee = accounts.entry(to).or_default();
-                    *(if is_before { &mut payee.before } else { &mut payee.credits }) += units(amount);
-                }
+                tally.add(&block);
             }
         }
-        // Some accounts may have become shares after their first entry.
-        let mut purses: BTreeMap<AccountId, PeriodSums> = BTreeMap::new();
-        accounts.into_iter().for_each(|(account, sums)| purses.entry(purse_of(account, &known)).or_default().add(sums));
-        Ok((purses, height))
+        Ok((tally, height))
+    }
+
+    fn print(&self, lines: Vec<(String, PeriodSums)>, height: Height, output: Output) -> Finished {
+        let name = if self.by == ReportGrouping::Site { "site" } else { "account" };
+        let head = [("from", json!(self.from.text)), ("to", json!(self.to.text)), ("height", json!(height))];
+        let mut listing = Listing::begin(output.into(), &head, "lines");
+        let period =
+            format!("{} to {}, {}, by the chain up to height {height}", self.from.text, self.to.text, self.zone.name());
+        if output == Output::Human {
+            let [before, credits, debits, after] = COLUMNS;
+            match self.csv {
+                Some(dialect) => {
+                    remark(period);
+                    listing.item(|| dialect.header([name, before, credits, debits, after]), || Value::Null);
+                }
+                None => listing.item(|| format!("{period}\n{}", text(name, COLUMNS)), || Value::Null),
+            }
+        }
+        let mut total = PeriodSums::default();
+        for (line, sums) in lines {
+            total.add(sums);
+            listing.item(|| self.row(&line, sums), || sums.json(name, &line));
+        }
+        if output == Output::Human && self.csv.is_none() {
+            listing.item(|| self.row("all", total), || Value::Null);
+        }
+        listing.end("")
+    }
+
+    fn row(&self, line: &str, sums: PeriodSums) -> String {
+        match self.csv {
+            Some(dialect) => {
+                let [before, credits, debits, after] = sums.figures().map(|figure| dialect.sum(figure));
+                dialect.row([dialect.text(line), before, credits, debits, after])
+            }
+            None => text(line, sums.figures().map(digits_in_unit).each_ref().map(String::as_str)),
+        }
     }
 }
 
 fn text(name: &str, [before, credits, debits, after]: [&str; 4]) -> String {
     format!("{name:<24}  {before:>14}  {credits:>14}  {debits:>14}  {after:>14}")
-}
-
-fn number(figure: i128) -> Value {
-    u64::try_from(figure).map_or_else(|_| json!(i64::try_from(figure).unwrap_or(i64::MIN)), |units| json!(units))
 }

@@ -15,6 +15,7 @@ use crate::cli::check::audits;
 use crate::cli::{Failure, Finished, RedisLogin, Report};
 use crate::durable::create_new;
 use crate::genesis_file::beginning;
+use crate::json::Digits;
 use crate::ledger::{AccountState, Action, Bank, Details, Entry, Extras, Genesis, Held, HoldId, Operation};
 use crate::render::entry_text;
 use crate::store::{Audit, StoreAddress};
@@ -361,6 +362,7 @@ fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file:
     let json = json!({
         "file": file, "cluster": genesis.id(), "continues": longest.genesis.id(), "height": longest.bank.height(),
         "tip": longest.bank.tip(), "accounts": genesis.opening().len(), "total": genesis.total(),
+        "total_text": Digits(genesis.total()),
         "added": restored.booked(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
         "behind": restored.behind,
         "renamed": restored.renamed.iter().map(|(before, now)| (before.to_string(), json!(now))).collect::<serde_json::Map<_, _>>(),

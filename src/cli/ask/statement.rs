@@ -1,7 +1,6 @@
 //! `paxbank statement`: lists the settled entries of an account.
 
 use std::borrow::Cow;
-use std::fmt;
 
 use clap::Args;
 use serde_json::{Value, json};
@@ -101,7 +100,7 @@ impl ShowStatement {
                 || row(&entry, balance),
                 || {
                     let mut value = json::value(&json::StatementEntryJson::from(&entry));
-                    (value["balance"], value["balance_text"]) = (balance.json(), json!(balance.to_string()));
+                    [value["balance"], value["balance_text"]] = json::sum(balance.0);
                     value
                 },
             );
@@ -112,7 +111,8 @@ impl ShowStatement {
             let opening = StatementEntry { time_ms: Some(self.zone.of(from).0), details, ..StatementEntry::new(0) };
             listing.item(|| row(&opening, balance), || Value::Null);
         }
-        Ok(listing.end_with(&[("opening", balance.json()), ("opening_text", json!(balance.to_string()))], ""))
+        let [opening, opening_text] = json::sum(balance.0);
+        Ok(listing.end_with(&[("opening", opening), ("opening_text", opening_text)], ""))
     }
 
     /// Prints the head of the statement: its account, the height of the chain that it includes, the holds, and the
@@ -158,7 +158,7 @@ impl ShowStatement {
 /// Balance after an entry, counting the entries of the statement and all entries before its period.
 ///
 /// The rows therefore add up, from the balance before the first to that after the last, although the chain may have
-/// entries of other times between them.
+/// entries of other times between them. It is negative if money was spent before it came in, by these times.
 #[derive(Clone, Copy)]
 struct RunningBalance(i128);
 
@@ -171,18 +171,6 @@ impl RunningBalance {
 
     fn before(self, StatementEntry { credit, debit, .. }: &StatementEntry) -> Self {
         Self(self.0 - i128::from(credit.units()) + i128::from(debit.units()))
-    }
-
-    /// Returns the balance as a JSON number. It is negative if money was spent before it came in, by the times of the
-    /// entries.
-    fn json(self) -> Value {
-        u64::try_from(self.0).map_or_else(|_| json!(i64::try_from(self.0).unwrap_or(i64::MIN)), |units| json!(units))
-    }
-}
-
-impl fmt::Display for RunningBalance {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.0, f)
     }
 }
 

@@ -7,7 +7,7 @@ use crate::client::{ClientError, NodeError, Outcome, Receipt, Transfer, Unknown,
 use crate::json::{self, OutcomeCode, ReasonJson};
 use crate::ledger::{Approval, Cause, Grounds};
 use crate::render::transfer_text;
-use crate::types::{AccountId, NodeId};
+use crate::types::{AccountId, NodeId, Unit};
 use crate::wire::client::FailureCode;
 
 /// Result of a line, as far as this run knows it.
@@ -156,7 +156,13 @@ impl End {
 
     /// Formats the result for programs.
     pub(super) fn json(&self, transfer: Transfer) -> Value {
-        json::value(&self.outcome(transfer))
+        let mut json = json::value(&self.outcome(transfer));
+        // Scripts write lines into new files, which count in the unit.
+        let unit = Unit::spoken();
+        if !unit.is_none() {
+            json["amount_in_unit"] = unit.digits(transfer.3).to_string().into();
+        }
+        json
     }
 
     fn outcome(&self, Transfer(id, from, to, amount): Transfer) -> json::OutcomeJson {
