@@ -1,11 +1,11 @@
 //! Reads the access file of a node, which grants rights to clients. Clients that are not in the file have no rights.
 //!
-//! In this example, the client `shop` can spend at most 5000 per payment, from the listed accounts. `docs/access.md`
+//! In this example, the client `shop` can spend at most 50.00 per payment, from the listed accounts. `docs/access.md`
 //! describes all keys.
 //!
 //! ```toml
 //! [client.shop]
-//! most = 5000
+//! most = 50.00
 //! debit = ["sales@*", "till1@South"]
 //! ```
 
@@ -21,8 +21,8 @@ use toml::de::{DeTable, DeValue};
 use crate::access::Rights;
 use crate::access::identity::Fingerprint;
 use crate::access::rights::{Accounts, Grants};
-use crate::toml_file::{Place, TomlFileError, TomlText, nearest, whole_number};
-use crate::types::ClientName;
+use crate::toml_file::{Place, TomlFileError, TomlText, nearest, number};
+use crate::types::{AmountError, ClientName, Unit};
 
 const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client"];
 /// The keys outside the sections of clients.
@@ -198,11 +198,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         grants.tokens = list(file, "tokens", value, expected, Fingerprint::from_str)?;
     }
     if let Some(value) = table.get("most") {
-        let expected = || file.wrong_type("most", value, "a whole number of the smallest unit, such as 5000");
-        let digits = whole_number(value.get_ref()).ok_or_else(expected)?;
-        let wrong =
-            |error| AccessFileError::Value { place: file.place(value.span().start), what: format!("most: {error}") };
-        grants.most = Some(digits.parse().map_err(wrong)?);
+        limit(file, value, &mut grants)?;
     }
     if let Some(value) = table.get("may") {
         let powers: BTreeSet<&str> = list(file, "may", value, "a list, such as [\"settle\", \"members\"]", |text| {
@@ -213,6 +209,22 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         (grants.supply, grants.freeze) = (has("supply"), has("freeze"));
     }
     Ok(grants)
+}
+
+/// Reads the limit of a client: an amount in the unit of the bank, or a whole number of its smallest part.
+fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants) -> Result<(), AccessFileError> {
+    let expected = || file.wrong_type("most", value, "an amount, such as 50.00 or \"50 EUR\"");
+    let written = number(value.get_ref()).ok_or_else(expected)?;
+    match written.parse() {
+        Ok(parts) => grants.most = Some(parts),
+        Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => grants.limit_in_unit(&written),
+        Err(AmountError::NotANumber(_)) => return Err(expected().into()),
+        Err(error) => {
+            let (place, what) = (file.place(value.span().start), format!("most: {error}"));
+            return Err(AccessFileError::Value { place, what });
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the key `first`, which restricts rights, stands above the keys in `then`, which grant them. So a file

@@ -30,13 +30,34 @@ fn a_file_grants_what_it_says() {
 }
 
 #[test]
+fn a_limit_is_in_the_unit_of_the_bank_and_a_whole_number_in_its_smallest_part() {
+    for (most, unit, parts) in [
+        ("50.00", "EUR", 5_000),
+        ("12.5", "EUR", 1_250),
+        ("'50 EUR'", "EUR", 5_000),
+        ("5000", "EUR", 5_000),
+        ("50.00", "JPY", 50),
+        ("'¥1,000'", "JPY", 1_000),
+        ("5000", "", 5_000),
+        // A limit that is no amount in this bank allows nothing.
+        ("'50 USD'", "EUR", 0),
+        ("50.00", "", 0),
+    ] {
+        let rights = parse(&format!("[client.shop]\nmost = {most}\ndebit = ['A']")).unwrap();
+        let limit = rights.clients[&"shop".parse().unwrap()].most_in(unit.to_owned().try_into().unwrap());
+        assert_eq!(limit.map(|limit| limit.units()), Some(parts), "{most} in {unit}");
+    }
+}
+
+#[test]
 fn a_mistake_is_named_by_its_line_and_nothing_of_the_file_counts() {
     for (text, expected) in [
         ("[client.shop]\ndebitt = []", "access.toml, line 2: there is no key \"debitt\"; did you mean debit?"),
         ("[client.shop]\nmay = [\"setle\"]", "access.toml, line 2: there is no right \"setle\"; did you mean settle?"),
         ("[client.shop]\ndebit = [\"*\"]", "access.toml, line 2: \"*\" names no accounts: write *@* for all"),
         ("[client.shop]\ndebit = \"*@*\"", "access.toml, line 2: debit must be a list of accounts"),
-        ("[client.shop]\nmost = 1.5", "access.toml, line 2: most must be a whole number"),
+        ("[client.shop]\nmost = 0.125", "access.toml, line 2: most must be an amount, such as 50.00"),
+        ("[client.shop]\nmost = -1.5", "access.toml, line 2: most: the amount \"-1.5\" is negative"),
         ("[client.\"a b\"]", "access.toml, line 1: "),
         ("withdrawn = [\"shop\"]", "access.toml, line 1: a fingerprint is sha256: and 64 digits"),
         ("[client.shop]\ndebit = [\"A\"]\nmost = 5", "access.toml, line 3: most has to stand above debit"),

@@ -9,16 +9,12 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use rustls::RootCertStore;
-use rustls::pki_types::pem::{Error as PemError, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::party::Party;
+use super::pem::{self, KINDS_OF_KEYS, certificates, is_on_p521, pem_text, private_key};
 use super::tls;
-use crate::text_file::{TextError, TextReader};
 use crate::wire::wall_clock_ms;
-
-/// The longest accepted line of a PEM file. Some programs write a whole certificate on one line.
-const LINE_BYTES_MAX: usize = 1 << 20;
 
 /// The time before the end of a certificate from which its owner is reminded to renew it.
 pub const RENEW_BEFORE: Duration = Duration::from_secs(60 * 24 * 3_600);
@@ -98,6 +94,30 @@ pub(crate) struct OwnCertificate {
     pub(crate) dates: [u64; 2],
 }
 
+impl OwnCertificate {
+    /// Checks the first certificate of a file against the `others`, which are its `authorities`.
+    fn new(
+        first: CertificateDer<'static>,
+        key: PrivateKeyDer<'static>,
+        mut others: Vec<CertificateDer<'static>>,
+        authorities: &RootCertStore,
+    ) -> Result<Self, String> {
+        let party = Party::of(&first).map_err(|why| match others.iter().find_map(|other| Party::of(other).ok()) {
+            Some(party) => format!("its first certificate is the authority's; put that of {party} first"),
+            None => why,
+        })?;
+        let has_p521 = others.iter().any(|authority| is_on_p521(authority));
+        // Remove root certificates, because parties that trust an authority have its certificate already.
+        others.retain(|authority| !signs_itself(authority));
+        let dates = tls::dates(&first, &others, authorities).map_err(|why| match has_p521 {
+            true => format!("the key of its authority is on the curve P-521, which is not supported; {KINDS_OF_KEYS}"),
+            false => why,
+        })?;
+        let fingerprint = Fingerprint::of(&first);
+        Ok(Self { party, chain: std::iter::once(first).chain(others).collect(), key, fingerprint, dates })
+    }
+}
+
 /// Omits the key.
 impl fmt::Debug for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -121,7 +141,7 @@ impl Identity {
         })?;
         let text = pem_text(file.try_clone().map_err(|error| wrong(error.to_string()))?);
         let text = text.map_err(|error| wrong(format!("it cannot be read: {error}")))?;
-        let has_key = text.windows(KEY.len()).any(|part| part == KEY);
+        let has_key = pem::has_key(&text);
         if has_key {
             only_its_owner_reads(&file).map_err(wrong)?;
         }
@@ -129,14 +149,9 @@ impl Identity {
     }
 
     fn of_text(path: &Path, text: &[u8], has_key: bool) -> Result<Self, String> {
-        let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
-        let mut found = found.map_err(|error| match error {
-            PemError::MissingSectionEnd { .. } => "it was cut off; copy it again".to_owned(),
-            error => format!("it is no PEM ({error})"),
-        })?;
-        if found.is_empty() {
-            return Err("it holds no certificate, between -----BEGIN CERTIFICATE----- and its END".to_owned());
-        }
+        // The key comes first, because the headers of an encrypted one make the whole file unreadable.
+        let key = has_key.then(|| private_key(text).map_err(|why| format!("its key {why}"))).transpose()?;
+        let mut found = certificates(text)?;
         let first = has_key.then(|| found.remove(0));
         let mut authorities = RootCertStore::empty();
         for authority in &found {
@@ -147,22 +162,7 @@ impl Identity {
         if authorities.is_empty() {
             return Err("it names no authority to trust: add the certificate of the one that signed it".to_owned());
         }
-        let own = first.map(|first| {
-            let key = PrivateKeyDer::from_pem_slice(text).map_err(|error| match error {
-                PemError::NoItemsFound => {
-                    "its key is encrypted, and a node has nobody to ask; take one without a passphrase"
-                }
-                // Error messages never contain the key.
-                _ => "its key is no PEM",
-            })?;
-            let party = Party::of(&first)?;
-            // Remove root certificates, because parties that trust an authority have its certificate already.
-            found.retain(|authority| !signs_itself(authority));
-            let dates = tls::dates(&first, &found, &authorities)?;
-            let fingerprint = Fingerprint::of(&first);
-            let chain = std::iter::once(first).chain(found).collect();
-            Ok::<_, String>(Arc::new(OwnCertificate { party, chain, key, fingerprint, dates }))
-        });
+        let own = first.zip(key).map(|(first, key)| OwnCertificate::new(first, key, found, &authorities).map(Arc::new));
         let identity =
             Self { path: path.to_owned(), authorities: Arc::new(authorities), own: own.transpose()?, token: None };
         // This checks that the key belongs to the certificate.
@@ -255,9 +255,6 @@ impl Identity {
     }
 }
 
-/// Part of the first line of each private key in PEM.
-const KEY: &[u8] = b"PRIVATE KEY-----";
-
 /// Formats the day of a time in seconds since 1970.
 pub(crate) fn day(unix_s: u64) -> String {
     let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(unix_s.min(LAST_DAY))).to_string();
@@ -266,16 +263,6 @@ pub(crate) fn day(unix_s: u64) -> String {
 
 /// The last second with a year of four digits.
 const LAST_DAY: u64 = 253_402_300_799;
-
-/// Reads a PEM file. Any text in any encoding may stand between its blocks.
-pub(crate) fn pem_text(file: File) -> Result<Vec<u8>, TextError> {
-    let (mut lines, mut text) = (TextReader::new(file, LINE_BYTES_MAX), Vec::new());
-    while let Some(line) = lines.next_line()? {
-        text.extend(line.bytes());
-        text.push(b'\n');
-    }
-    Ok(text)
-}
 
 fn signs_itself(authority: &CertificateDer<'_>) -> bool {
     webpki::EndEntityCert::try_from(authority).is_ok_and(|authority| authority.issuer() == authority.subject())

@@ -9,6 +9,7 @@ pub mod identity;
 #[cfg(feature = "node")]
 mod ordinary;
 pub mod party;
+pub(crate) mod pem;
 #[cfg(feature = "node")]
 pub mod rights;
 #[cfg(feature = "node")]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::access::identity::Fingerprint;
 use crate::access::ordinary::OrdinaryAccounts;
-use crate::types::{AccountId, Amount, ClientName, NodeId};
+use crate::types::{AccountId, Amount, ClientName, NodeId, Unit};
 use crate::wire::calls::Right;
 use crate::wire::client::{Ask, Transfer};
 
@@ -38,7 +38,8 @@ pub struct Grants {
     pub debit: Vec<Accounts>,
     /// The accounts that it may open.
     pub open: Vec<Accounts>,
-    /// The largest amount of one transfer.
+    /// The largest amount of one transfer. Zero if the limit is written in the unit of the bank: see
+    /// [`most_in`](Self::most_in).
     pub most: Option<Amount>,
     /// Allows it to start settlements.
     pub settle: bool,
@@ -59,6 +60,9 @@ pub struct Accounts {
     home: Option<NodeId>,
     /// Exceptions: accounts that the pattern does not match.
     except: Arc<[Self]>,
+    /// The largest transfer from these accounts as people write it, such as `50.00`. Its value depends on the unit of
+    /// the bank, which may be named after the file was read.
+    most: Option<Arc<str>>,
 }
 
 impl FromStr for Accounts {
@@ -72,7 +76,7 @@ impl FromStr for Accounts {
             }
             let account: AccountId = text.parse().map_err(|error| wrong(format!("{error}")))?;
             let (name, home) = (account.name().into(), Some(account.home()));
-            return Ok(Self { name, is_beginning: false, home, except: Arc::default() });
+            return Ok(Self { name, is_beginning: false, home, except: Arc::default(), most: None });
         };
         let home = match home {
             "*" => None,
@@ -84,7 +88,7 @@ impl FromStr for Accounts {
             let any = || "A".parse().expect("a node's name");
             AccountId::new(name, home.unwrap_or_else(any)).map_err(|error| wrong(format!("{error}")))?;
         }
-        Ok(Self { name: name.into(), is_beginning, home, except: Arc::default() })
+        Ok(Self { name: name.into(), is_beginning, home, except: Arc::default(), most: None })
     }
 }
 
@@ -155,6 +159,23 @@ impl Grants {
         }
     }
 
+    /// Limits transfers to an amount as people write it, such as `50.00` or `50 EUR`.
+    pub(crate) fn limit_in_unit(&mut self, written: &str) {
+        self.debit.iter_mut().for_each(|accounts| accounts.most = Some(written.into()));
+        self.most = Some(Amount::ZERO);
+    }
+
+    /// Returns the largest amount of one transfer as the access file has it, if that is in the unit of the bank.
+    pub(crate) fn written_most(&self) -> Option<&str> {
+        self.debit.first()?.most.as_deref()
+    }
+
+    /// Returns the largest amount of one transfer in a bank with this unit. Zero if the limit is no amount in this
+    /// unit.
+    pub fn most_in(&self, unit: Unit) -> Option<Amount> {
+        self.written_most().map_or(self.most, |written| Some(unit.read(written).unwrap_or_default()))
+    }
+
     /// Returns the accounts that are excepted from all grants.
     pub fn except(&self) -> &[Accounts] {
         [&self.read, &self.debit, &self.open].into_iter().flatten().next().map_or(&[], Accounts::excepted)
@@ -200,9 +221,9 @@ impl Grants {
                     let mut said = details.iter().filter(|(at, _)| usize::try_from(*at) == Ok(index));
                     said.next_back().is_some_and(|(_, details)| details.from_hold.is_some())
                 };
-                let mut transfers = transfers.iter().enumerate();
-                transfers
-                    .try_for_each(|(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index)))
+                let allow = |(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index));
+                transfers.iter().enumerate().try_for_each(allow)?;
+                self.allow_amounts(ordinary, transfers)
             }
             Right::Cancel(account) => {
                 // The answer reveals what the account can spend.
@@ -241,12 +262,24 @@ impl Grants {
         if !is_payee && !any_has(&self.debit, *from, ordinary) {
             return Err(format!("may not debit {from}; nothing was executed"));
         }
-        match self.most {
-            Some(most) if *amount > most => {
-                Err(format!("may transfer at most {most} at a time, and not {amount}; nothing was executed"))
-            }
-            _ => Ok(()),
+        Ok(())
+    }
+
+    /// Checks that no transfer is larger than the limit.
+    fn allow_amounts(&self, ordinary: &OrdinaryAccounts, transfers: &[Transfer]) -> Result<(), String> {
+        let unit = ordinary.unit();
+        let Some(most) = self.most_in(unit) else { return Ok(()) };
+        let Some(Transfer(.., amount)) = transfers.iter().find(|Transfer(.., amount)| *amount > most) else {
+            return Ok(());
+        };
+        if let Some(written) = self.written_most().filter(|written| unit.read(written).is_err()) {
+            return Err(format!(
+                "may transfer nothing: its limit {written:?} in the access file is no amount in the unit of this bank \
+                 (paxbank unit); nothing was executed"
+            ));
         }
+        let [most, amount] = [most, *amount].map(|amount| unit.show(amount));
+        Err(format!("may transfer at most {most} at a time, and not {amount}; nothing was executed"))
     }
 }
 

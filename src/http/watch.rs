@@ -144,20 +144,21 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
     let (client, grants) = caller.grants()?.unzip();
     let grants = grants.unwrap_or_else(Grants::all);
     let names = |accounts: &[Accounts]| accounts.iter().map(ToString::to_string).collect();
-    let Grants { read, debit, open, most, settle, members, supply, freeze, .. } = &grants;
-    let unit = caller.client().await?.unit(UNIT_WITHIN).await.ok().and_then(UnitJson::new);
+    let Grants { read, debit, open, settle, members, supply, freeze, .. } = &grants;
+    let unit = caller.client().await?.unit(UNIT_WITHIN).await.unwrap_or_default();
+    let most = grants.most_in(unit);
     Ok(web::Json(CallerRights {
         client: client.map(|client| client.to_string()),
         read: names(read),
         debit: names(debit),
         open: names(open),
         except: names(grants.except()),
-        most: *most,
+        most,
         most_text: most.map(Digits),
         settle: *settle,
         members: *members,
         supply: *supply,
         freeze: *freeze,
-        unit,
+        unit: UnitJson::new(unit),
     }))
 }

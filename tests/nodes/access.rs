@@ -288,6 +288,53 @@ async fn status(bank: &Bank, identity: String) -> String {
 }
 
 #[tokio::test]
+async fn a_limit_is_written_and_shown_in_the_unit_of_the_bank() {
+    let mut known = Known::prepared().await;
+    known.write_access("[client.admin]\nmay = ['members']\n\n[client.shop]\nmost = 2.50\ndebit = ['A']\n");
+    for name in NAMES {
+        known.run(name).await;
+    }
+    known.until(&known.client("admin"), all_ready).await;
+    let early = told(&known.paxbank("shop", &["transfer", "A", "B", "1"]).await);
+    assert!(early.contains("its limit \"2.50\" in the access file is no amount in the unit"), "{early}");
+    assert!(known.paxbank("admin", &["unit", "EUR", "--yes"]).await.status.success());
+    let has_unit =
+        |status: &paxos_banking::client::Status| status.levels.as_ref().is_some_and(|levels| !levels.unit.is_none());
+    known.until(&known.client("admin"), |report| report.nodes.values().flatten().all(has_unit)).await;
+    let paid = known.paxbank("shop", &["transfer", "A", "B", "2.50"]).await;
+    assert!(paid.status.success(), "{paid:?}");
+    let more = told(&known.paxbank("shop", &["transfer", "A", "B", "2.51"]).await);
+    assert!(more.contains("may transfer at most 2.50 EUR at a time, and not 2.51 EUR"), "{more}");
+}
+
+#[test]
+fn an_identity_that_cannot_be_used_is_rejected_with_its_cause() {
+    let authority = Authority::new();
+    authority.sign("shop", "URI:paxbank:client/shop");
+    let openssl = |command: &str| authority.openssl(&command.split(' ').collect::<Vec<_>>());
+    openssl("ec -in shop.key -aes256 -passout pass:secret -out older.key");
+    openssl("pkcs8 -topk8 -in shop.key -passout pass:secret -out newer.key");
+    let new = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-521 -nodes -days 2 -subj /CN=large";
+    openssl(&format!("{new} -keyout large.key -out large.pem"));
+    openssl("x509 -req -in shop.csr -CA large.pem -CAkey large.key -days 1 -extfile extensions -out below.pem");
+    for (parts, cause) in [
+        (["older.key", "shop.pem", "ca.pem"], "its key is encrypted"),
+        (["shop.pem", "ca.pem", "newer.key"], "its key is encrypted"),
+        (
+            ["shop.key", "ca.pem", "shop.pem"],
+            "its first certificate is the authority's; put that of paxbank:client/shop",
+        ),
+        (["large.key", "shop.pem", "ca.pem"], "its key is on the curve P-521"),
+        (["shop.key", "below.pem", "large.pem"], "the key of its authority is on the curve P-521"),
+    ] {
+        let file = authority.file("identity.pem");
+        write(Path::new(&file), &parts.map(|part| std::fs::read_to_string(authority.file(part)).unwrap()).concat());
+        let why = Identity::read(Path::new(&file)).unwrap_err().why;
+        assert!(why.starts_with(cause), "{parts:?}: {why}");
+    }
+}
+
+#[tokio::test]
 async fn a_date_ends_a_client_and_no_node_and_each_mistake_is_named() {
     const OVER: &str = "20250101000000Z";
     let (authority, other) = (Authority::new(), Authority::new());

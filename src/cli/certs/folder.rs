@@ -221,7 +221,7 @@ impl Folder {
                      may = [\"settle\", \"members\"]\n"
                 ),
                 name => format!(
-                    "\n[client.{}]\n# most = 5000                # per transfer\ndebit = []                     # such as \
+                    "\n[client.{}]\n# most = 5000                # per transfer; 50.00 if the bank has a unit\ndebit = []                     # such as \
                      [\"{name}@*\"]: what it may spend from, and see\n",
                     if name.contains('.') { format!("{name:?}") } else { name.to_owned() }
                 ),

@@ -11,6 +11,7 @@ use crate::access::identity::day;
 use crate::access::rights::{Accounts, Grants, PLAIN};
 use crate::access_file;
 use crate::cli::{Report, remark};
+use crate::render::set_amount;
 
 /// Shows the owners of identity files, and when their certificates expire.
 #[derive(Args)]
@@ -94,6 +95,7 @@ fn texts(accounts: &[Accounts]) -> Vec<String> {
 
 fn sentence(grants: &Grants) -> String {
     let Grants { read, debit, open, most, settle, members, supply, freeze, .. } = grants;
+    let most = grants.written_most().map(str::to_owned).or(most.map(|most| most.to_string()));
     let most = most.map(|most| format!(", at most {most} at a time")).unwrap_or_default();
     let mut parts = Vec::new();
     for (verb, accounts, more) in [("read", read, ""), ("spend from", debit, most.as_str()), ("open", open, "")] {
@@ -121,8 +123,13 @@ fn sentence(grants: &Grants) -> String {
 
 fn json_of(grants: &Grants) -> Value {
     let Grants { read, debit, open, most, settle, members, supply, freeze, tokens } = grants;
-    json!({
-        "read": texts(read), "debit": texts(debit), "open": texts(open), "most": most, "settle": settle,
+    let mut json = json!({
+        "read": texts(read), "debit": texts(debit), "open": texts(open), "settle": settle,
         "members": members, "supply": supply, "freeze": freeze, "tokens": tokens.len(), "except": texts(grants.except()),
-    })
+    });
+    set_amount(&mut json, "most", *most);
+    if let Some(written) = grants.written_most() {
+        json["most_in_unit"] = json!(written);
+    }
+    json
 }

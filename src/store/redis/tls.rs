@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use ::redis::{ClientTlsConfig, ErrorKind, RedisError, TlsCertificates};
 use rustls::crypto::ring::default_provider;
-use rustls::pki_types::pem::{Error as PemError, PemObject};
+use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::CertifiedKey;
 use rustls::{AlertDescription, CertificateError, ClientConfig, ClientConnection, RootCertStore};
 
 use super::address::{RedisAddress, RedisPlace};
-use crate::access::identity::pem_text;
+use crate::access::pem::{has_key, pem_text, private_key};
 
 /// Trusted authorities and the client certificate for `rediss://`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -136,15 +136,10 @@ impl PemFile {
     }
 
     fn key(&self) -> Result<PrivateKeyDer<'static>, RedisTlsError> {
-        PrivateKeyDer::from_pem_slice(&self.text).map_err(|error| match error {
-            PemError::NoItemsFound if self.text.windows(9).any(|part| part == b"ENCRYPTED") => self
-                .unfit(KEY, "it is encrypted, and a node has nobody to ask; give one without a passphrase (chmod 600)"),
-            PemError::NoItemsFound => {
-                self.unfit(KEY, "it holds no key in PEM, between -----BEGIN PRIVATE KEY----- and its END")
-            }
-            // Never show content of a key file.
-            _ => self.unfit(KEY, "it is no PEM"),
-        })
+        if !has_key(&self.text) {
+            return Err(self.unfit(KEY, "it holds no key in PEM, between -----BEGIN PRIVATE KEY----- and its END"));
+        }
+        private_key(&self.text).map_err(|why| self.unfit(KEY, format!("it {why}")))
     }
 
     fn unfit(&self, what: &'static str, why: impl Into<String>) -> RedisTlsError {
