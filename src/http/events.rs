@@ -13,6 +13,7 @@ use actix_web::web::Bytes;
 use actix_web::{HttpRequest, HttpResponse, get, web};
 use futures_util::stream::{Stream, unfold};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 use utoipa::IntoParams;
@@ -30,7 +31,7 @@ use crate::wire::client::{Ask, State, StatementQuery};
 /// Maximum number of open streams.
 pub(crate) const STREAMS_MAX: usize = 64;
 
-/// Time after which a stream without events sends a comment, so that no proxy closes the connection.
+/// Time after which a stream without events repeats its position, so that no proxy closes the connection.
 const BEAT_EACH: Duration = Duration::from_secs(15);
 
 /// Time within which connected nodes learn of each block that one of them has reported.
@@ -74,9 +75,9 @@ pub(super) struct After {
 struct Event {
     /// Number of the event.
     id: String,
-    /// Kind of the event: `block` or `entry`.
+    /// Kind of the event: `block`, `entry` or `position`.
     event: String,
-    /// A `Block` or a `StatementEntry`, as JSON on one line.
+    /// A `Block`, a `StatementEntry`, or the `height` or `number` of the last one, as JSON on one line.
     data: String,
 }
 
@@ -121,7 +122,7 @@ fn of_another_bank(last: u64) -> Problem {
     tag = "chain",
     params(After, LastEvent),
     responses(
-        (status = 200, description = "Events named `block`.", body = Event, content_type = "text/event-stream"),
+        (status = 200, description = "Events named `block` and `position`.", body = Event, content_type = "text/event-stream"),
         (status = 410, description = "This bank has no such event: it was restored.", body = Failed),
         Problems,
     )
@@ -155,7 +156,7 @@ pub(super) async fn follow_blocks(
         LastEvent,
     ),
     responses(
-        (status = 200, description = "Events named `entry`.", body = Event, content_type = "text/event-stream"),
+        (status = 200, description = "Events named `entry` and `position`.", body = Event, content_type = "text/event-stream"),
         (status = 410, description = "This account has no such event: the bank was restored.", body = Failed),
         Problems,
     )
@@ -269,18 +270,12 @@ impl Source {
         }
     }
 
-    /// Returns a message that only sets the last event id in a browser. The id has the mark of this bank only if the
-    /// bank is known to have the event.
-    fn place(&self, last: u64, is_known: bool) -> Bytes {
-        let kept = if is_known { self.served.streams.mark.before(last) } else { last };
-        Bytes::from(format!("id: {kept}\n\n"))
-    }
-
     async fn stream(self, last: u64, of: Of) -> Result<HttpResponse, Problem> {
         let is_known = self.knows(last, of).await?;
-        // With this message, a client that disconnects before the first event misses none.
-        let ready = [self.place(last, is_known)].into();
-        let walk = OpenStream { source: self, of, last, is_known, looked: 0, ready, beat: Instant::now() };
+        let mut walk =
+            OpenStream { source: self, of, last, is_known, looked: 0, ready: VecDeque::new(), beat: Instant::now() };
+        // With its position, a client that disconnects before the first block or entry misses none.
+        walk.ready.push_back(walk.position());
         let mut response = HttpResponse::Ok();
         response.content_type("text/event-stream").insert_header((CACHE_CONTROL, "no-store"));
         // The next events are read only after the client has received the previous ones.
@@ -289,6 +284,20 @@ impl Source {
 }
 
 impl OpenStream {
+    /// Returns the event that tells where the stream stands. Its id has the mark of this bank only if the bank is known
+    /// to have the last event.
+    ///
+    /// It has data, because common clients mishandle events without: some forget the id, others deliver an empty
+    /// message.
+    fn position(&self) -> Bytes {
+        let id = if self.is_known { self.source.served.streams.mark.before(self.last) } else { self.last };
+        let field = match self.of {
+            Of::Blocks => "height",
+            Of::Account(_) => "number",
+        };
+        event("position", id, &json!({ field: self.last }))
+    }
+
     fn events(self) -> impl Stream<Item = Result<Bytes, Problem>> {
         unfold(Some(self), |walk| async move {
             let mut walk = walk?;
@@ -326,8 +335,8 @@ impl OpenStream {
                 Ok(found) => {
                     if let Some((last, _)) = found.last() {
                         (self.last, self.is_known) = (*last, true);
-                        let place = self.source.place(self.last, true);
-                        self.ready.extend(found.into_iter().map(|(_, event)| event).chain([place]));
+                        let position = self.position();
+                        self.ready.extend(found.into_iter().map(|(_, event)| event).chain([position]));
                     }
                 }
                 // The node may be busy or restarting.
@@ -344,7 +353,7 @@ impl OpenStream {
                 }
                 if self.beat.elapsed() >= BEAT_EACH {
                     self.beat = Instant::now();
-                    return Ok(Bytes::from_static(b":\n\n"));
+                    return Ok(self.position());
                 }
                 sleep(LOOK_EACH).await;
             }

@@ -35,12 +35,16 @@ impl Guard {
     fn is_called(&self, host: &str) -> bool {
         match &self.access {
             Some(access) => access.now().identity().is_at(host),
-            None => host == "localhost" || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback()),
+            None => {
+                matches!(host, "localhost" | "localhost.")
+                    || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
+            }
         }
     }
 
     fn check(&self, host: Option<&HeaderValue>, origin: Option<&HeaderValue>) -> Result<(), Problem> {
-        let authority = host.and_then(|host| host.to_str().ok()?.parse::<Authority>().ok());
+        // Names of hosts have no case.
+        let authority = host.and_then(|host| host.to_str().ok()?.to_ascii_lowercase().parse::<Authority>().ok());
         let name = authority.as_ref().map(|at| at.host().trim_start_matches('[').trim_end_matches(']'));
         if !name.is_some_and(|name| self.is_called(name)) {
             return Err(Problem::forbidden("host", "the header Host names another server than this one"));
@@ -48,7 +52,7 @@ impl Guard {
         let scheme = if self.access.is_some() { "https" } else { "http" };
         let own = authority.map(|at| format!("{scheme}://{at}"));
         match origin {
-            Some(origin) if own.as_deref().map(str::as_bytes) != Some(origin.as_bytes()) => {
+            Some(origin) if !own.is_some_and(|own| own.as_bytes().eq_ignore_ascii_case(origin.as_bytes())) => {
                 Err(Problem::forbidden("origin", "pages of other sites may ask nothing here"))
             }
             _ => Ok(()),

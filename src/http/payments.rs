@@ -112,6 +112,11 @@ impl NewPayment {
                            both, draw a ULID or a UUID of version 7 for the header";
                 return Err(refused(id, "key", why.to_owned()));
             }
+            Some(Key::Reference(_)) if at.is_some() => {
+                let why = "with `at`, or out of a hold at another site, the header Idempotency-Key must be a ULID or a \
+                           UUID of version 7; any other key counts only at the account's own node";
+                return Err(refused(id, "at", why.to_owned()));
+            }
             Some(Key::Reference(key)) => reference = Some(key.clone()),
             None => {}
         }
@@ -247,7 +252,10 @@ pub(super) fn of_receipt(
 
 fn conflict(id: TransferId, from: AccountId, has_reference: bool) -> String {
     match has_reference {
-        true => format!("the id {id}, or the reference, was used before by {from} for another payment"),
+        true => format!(
+            "the id {id}, or the reference, was used before by {from} for another payment; an Idempotency-Key that is no \
+             id counts as the reference"
+        ),
         false => format!("the id {id} was used before by {from} for another payment; a new payment needs a new id"),
     }
 }

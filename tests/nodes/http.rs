@@ -192,15 +192,18 @@ impl Stream {
         Self { _curl: curl, lines }
     }
 
-    /// Returns the number and the content of the next event, or `None` at the end of the stream.
+    /// Returns the number and the content of the next block or entry, or `None` at the end of the stream.
     async fn next(&mut self) -> Option<(u64, Value)> {
-        let mut id = None;
+        let (mut id, mut is_position) = (None, false);
         loop {
             let line = timeout(PATIENCE, self.lines.next_line()).await.expect("an event comes").unwrap()?;
             if let Some(number) = line.strip_prefix("id: ") {
                 id = Some(number.parse().unwrap());
             }
-            if let Some(data) = line.strip_prefix("data: ") {
+            if let Some(name) = line.strip_prefix("event: ") {
+                is_position = name == "position";
+            }
+            if let Some(data) = line.strip_prefix("data: ").filter(|_| !is_position) {
                 return Some((id.unwrap(), serde_json::from_str(data).unwrap()));
             }
         }
@@ -299,6 +302,9 @@ async fn what_a_page_of_another_site_or_a_careless_program_sends_is_turned_away(
         (vec!["Origin: null"], 403),
         (vec![own.as_str()], 200),
         (vec!["Host: localhost:80"], 200),
+        (vec!["Host: LocalHost:80", "Origin: http://localhost:80"], 200),
+        (vec!["Host: localhost.:80"], 200),
+        (vec!["Host: localhost.example"], 403),
     ] {
         let headers: Vec<_> = headers.into_iter().flat_map(|header| ["--header", header]).collect();
         assert_eq!(http.ask("/v1/status", &headers).await.0, expected, "{headers:?}");

@@ -30,6 +30,21 @@ async fn one_key_names_one_payment_whatever_ids_stand_beside_it() {
 }
 
 #[tokio::test]
+async fn a_refusal_blames_only_what_was_sent_and_no_healthy_node() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let at_site = json!({ "from": "A", "to": "C", "amount": 1, "at": "B" });
+    let key = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
+    let (status, told) = http.post_with("/v1/transfers", &at_site, &[key]).await;
+    let message = told["reason"]["message"].as_str().unwrap();
+    assert!(status == 409 && message.contains("Idempotency-Key") && !message.contains("reference"), "{told}");
+    let (_, paid) = http.post("/v1/transfers?wait=settled", &transfer("B", "A", 5)).await;
+    let refund = json!({ "from": "A", "to": "B", "amount": 6, "refund_of": paid["id"] });
+    let (_, told) = http.post("/v1/transfers", &refund).await;
+    assert_eq!((&told["reason"]["code"], &told["reason"]["not_heard"]), (&json!("refund_too_large"), &json!([])));
+}
+
+#[tokio::test]
 async fn an_amount_with_a_fraction_pays_nothing() {
     let bank = bank(1 << 60, &["A"]).await;
     let http = Http::of(&bank, "A").await;

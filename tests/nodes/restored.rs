@@ -15,14 +15,14 @@ use crate::process::PATIENCE;
 
 const STREAMS: [&str; 2] = ["/v1/events", "/v1/accounts/B/events"];
 
-/// Returns all ids of a stream, until an id without data follows this number of events. Browsers keep that id.
+/// Returns all ids of a stream, until a position follows this number of blocks or entries. Browsers keep that id.
 async fn ids(http: &Http, path: &str, events: usize) -> Vec<String> {
     let mut curl = http.curl(path, &["--no-buffer"]).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(curl.stdout.take().unwrap()).lines();
     let (mut ids, mut told) = (Vec::new(), 0);
     loop {
         let line = timeout(PATIENCE, lines.next_line()).await.expect("an event comes").unwrap().unwrap();
-        told += usize::from(line.starts_with("data: "));
+        told += usize::from(line.starts_with("event: ") && line != "event: position");
         if let Some(id) = line.strip_prefix("id: ") {
             ids.push(id.to_owned());
         }
@@ -69,7 +69,9 @@ async fn restore(bank: &mut Bank, file: &str, last: u64) {
     }
     bank.all_ready().await;
     let told = timeout(PATIENCE, early.unwrap().wait_with_output()).await.expect("the stream ends").unwrap();
-    assert_eq!(String::from_utf8(told.stdout).unwrap(), format!("id: {last}\n\n"), "this bank does not know it");
+    let position = format!("id: {last}\nevent: position\ndata: {{\"height\":{last}}}\n\n");
+    let told = String::from_utf8(told.stdout).unwrap();
+    assert!(!told.is_empty() && told.replace(&position, "").is_empty(), "this bank does not know it: {told}");
 }
 
 #[tokio::test]

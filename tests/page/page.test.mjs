@@ -91,6 +91,17 @@ test('a site that is cut off pays alone, and what it paid is settled once the ne
     assert.deepEqual(Object.values(nodes).map((one) => one.peers_up.length), [2, 2, 2]);
 });
 
+test('a payment that is refused for its deadline does not blame money that is there', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    const reason = { code: 'too_late', message: 'it was not decided by its deadline', spendable: 50, spendable_text: '50' };
+    await page.route(/\/v1\/transfers\?/, (route) => route.fulfill({ status: 409, json: { outcome: 'refused', reason } }));
+    await pay(page, 'A', 'B', 1);
+    await page.getByText('Not paid: its home did not decide in time.').waitFor();
+    await pay(page, 'A', 'B', 51);
+    await page.getByText(/Not paid\. A has only 50/).waitFor();
+});
+
 test('a customer shops at all sites, also while one is cut off, and the last unit is sold once', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, at);

@@ -72,15 +72,22 @@ function unsure(payment, way, why, what) {
     tell(payment, way, el('li', { class: 'no' }, `${why} `, el('button', { click: () => send(payment, way) }, what)));
 }
 
+/** Says why a payment is refused. Money is named as the cause only if there was too little. */
+function refusal({ from, amount, at }, { code, message = '', spendable_text: has }) {
+    const who = at ? `site ${at}` : 'its home';
+    if (code === 'insufficient_funds') return `Not paid. ${from} has only ${sum(has)}.`;
+    if (code !== 'too_late') return `Not paid: ${message}.`;
+    if (has != null && BigInt(has) < BigInt(amount)) return `Not paid. ${from} has only ${sum(has)}, and ${who} did not reach the others to ask for more.`;
+    return `Not paid: ${who} did not decide in time. Please pay again.`;
+}
+
 /** Tells what its home decided, and waits for its block. */
 async function follow(payment, way, told, took = '') {
     const { id, to } = payment;
     const reason = told.reason?.message ?? '';
     if (told.outcome === 'refused') {
         sessionStorage.removeItem(KEPT);
-        const has = ['insufficient_funds', 'too_late'].includes(told.reason?.code) ? told.reason.spendable_text : null;
-        const alone = told.reason?.code === 'insufficient_funds' ? '' : ', and its home did not reach the others to ask for more';
-        tell(payment, way, el('li', { class: 'no' }, has == null ? `Not paid: ${reason}.` : `Not paid. ${payment.from} has only ${sum(has)}${alone}.`));
+        tell(payment, way, el('li', { class: 'no' }, refusal(payment, told.reason ?? {})));
         return;
     }
     if (told.outcome !== 'approved') {
