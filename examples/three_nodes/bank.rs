@@ -7,10 +7,11 @@ use std::rc::Rc;
 use anyhow::{Result, bail};
 use paxos_banking::actors::message::{BankView, Outgoing};
 use paxos_banking::cli::say;
-use paxos_banking::cluster::{Cluster, ClusterConfig};
+use paxos_banking::cluster::{Cluster, ClusterConfig, ClusterError};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Answer, Block, Genesis, HomeLimits, Request, Wait};
 use paxos_banking::node::Timing;
+use paxos_banking::paxos::Message;
 use paxos_banking::store::StoreAddress;
 use paxos_banking::triplets::Triplet;
 use paxos_banking::types::{Height, NodeId, TransferId};
@@ -33,6 +34,8 @@ struct Wire {
     trap: Option<Trap>,
     /// True if messages are printed as they pass.
     shown: bool,
+    /// The node that was just revived, and asks what it missed.
+    zombie: Option<NodeId>,
 }
 
 pub struct Bank {
@@ -124,6 +127,12 @@ impl Bank {
         Ok(blocks)
     }
 
+    /// Starts a killed node again. Its recovery is recorded until the messages are taken.
+    pub async fn revive(&mut self, node: NodeId) -> Result<(), ClusterError> {
+        self.wire.borrow_mut().zombie = Some(node);
+        self.cluster.revive(node).await
+    }
+
     pub fn set_trap(&self, trap: Trap) {
         self.wire.borrow_mut().trap = Some(trap);
     }
@@ -133,9 +142,11 @@ impl Bank {
         self.wire.borrow_mut().shown = shown;
     }
 
-    /// Returns the messages since the last call, without the HELLOs that keep connections alive.
+    /// Returns the messages since the last call, without heartbeats.
     pub fn take_messages(&self) -> Vec<Outgoing> {
-        std::mem::take(&mut self.wire.borrow_mut().passed)
+        let mut wire = self.wire.borrow_mut();
+        wire.zombie = None;
+        std::mem::take(&mut wire.passed)
     }
 }
 
@@ -146,13 +157,27 @@ impl Wire {
             trap.sprung.notify_one();
             return false;
         }
-        if self.shown && name != "HELLO" {
+        if self.is_heartbeat(message) {
+            return true;
+        }
+        if self.shown {
             say(&format!("    {}", message_text(message)));
         }
         // The story takes the messages step by step. If a file is run, nobody takes them.
-        if name != "HELLO" && self.passed.len() < 10_000 {
+        if self.passed.len() < 10_000 {
             self.passed.push(message.clone());
         }
         true
+    }
+
+    /// Returns true for the messages that only watch a connection: HELLO, and the RECONCILE_REQUEST and R_ACK with
+    /// which a healthy node measures how far a peer is.
+    fn is_heartbeat(&self, Outgoing { from, to, message, .. }: &Outgoing) -> bool {
+        match message {
+            Message::Hello(_) => true,
+            Message::ReconcileRequest(_) => self.zombie != Some(*from),
+            Message::ReconcileAck(_) => self.zombie != Some(*to),
+            _ => false,
+        }
     }
 }

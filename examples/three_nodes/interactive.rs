@@ -205,7 +205,7 @@ impl Interactive {
             return Err(Failure::usage(format!("{node} is running already; kill {node} crashes it")));
         }
         self.say(&format!("  {node} comes back, a zombie: it asks for what it missed"));
-        self.bank.cluster.revive(node).await.map_err(|error| of_cluster(&error))?;
+        self.bank.revive(node).await.map_err(|error| of_cluster(&error))?;
         let ready = timeout(READY_WITHIN, self.bank.cluster.ready(node)).await;
         let state = match ready {
             Err(_) => "not ready yet: it hears too few of the others".to_owned(),

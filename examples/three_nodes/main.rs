@@ -56,6 +56,7 @@ struct Arguments {
     #[arg(long)]
     interactive: bool,
     /// Serve a page where you can watch the nodes, kill them and cut their network. It needs --features http.
+    /// Without any input, as in a container, it runs until Ctrl-C or SIGTERM.
     #[arg(long, conflicts_with_all = ["file", "store", "interactive"])]
     page: bool,
     #[command(flatten)]

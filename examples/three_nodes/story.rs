@@ -59,7 +59,7 @@ pub async fn play(genesis: Genesis, store: StoreAddress, tell: bool) -> Result<R
     story.say("\nC comes back, a zombie: it finds its chain and its log in its store, and asks for what it missed:");
     let began = Instant::now();
     let c: NodeId = "C".parse()?;
-    story.bank.cluster.revive(c).await?;
+    story.bank.revive(c).await?;
     story.bank.cluster.complete().await?;
     let height = story.bank.level().await?;
     story.messages();

@@ -48,6 +48,9 @@ pub(super) struct RunDemo {
     keep: Option<PathBuf>,
     #[command(flatten)]
     session: SessionArgs,
+    /// True if the demo was started for its page, which needs no input.
+    #[arg(skip)]
+    is_for_page: bool,
 }
 
 /// The names of the nodes.
@@ -56,7 +59,7 @@ const NODES: [&str; 3] = ["A", "B", "C"];
 /// Time limit of each command.
 const COMMAND_WITHIN: Duration = Duration::from_secs(10);
 
-/// Runs the demo with its page, for other programs.
+/// Runs the demo with its page, for other programs. If stdin is empty, the demo runs until a signal.
 ///
 /// # Errors
 /// Returns an error if the demo cannot start, or if this program was built without the feature `http`.
@@ -64,7 +67,7 @@ pub fn show_page(opening: Amount, session: SessionArgs, output: Output) -> Resul
     if cfg!(not(feature = "http")) {
         return Err(Failure::usage("--page: this was built without HTTP; add --features http behind cargo run"));
     }
-    RunDemo { opening, keep: None, session }.run(output).map(|finished| finished.status)
+    RunDemo { opening, keep: None, session, is_for_page: true }.run(output).map(|finished| finished.status)
 }
 
 impl RunDemo {
@@ -138,7 +141,7 @@ impl RunDemo {
             }
         });
         let client = Client::new(addresses, ClientOptions::default())?;
-        let session = converse(client, COMMAND_WITHIN, self.session, output, Some(demo.orders()));
+        let session = converse(client, COMMAND_WITHIN, self.session, output, Some(demo.orders()), self.is_for_page);
         let status = tokio::select! {
             biased;
             () = demo.obey() => Ok(0),

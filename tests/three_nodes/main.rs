@@ -30,6 +30,7 @@ fn example() -> &'static Path {
         let built = Command::new(env!("CARGO"))
             .args(["build", "--quiet", "--locked", "--example", "three_nodes", "--target-dir"])
             .arg(target)
+            .args(cfg!(feature = "http").then_some("--features=http"))
             .current_dir(env!("CARGO_MANIFEST_DIR"))
             .output()
             .unwrap();
@@ -132,6 +133,8 @@ fn the_story_tells_the_figures_and_the_messages_of_each_round() {
         let at = rest.find(line).unwrap_or_else(|| panic!("{line:?} is missing, or too early, in:\n{story}"));
         rest = &rest[at + line.len()..];
     }
+    let mut requests = story.lines().filter(|line| line.contains("RECONCILE_REQUEST"));
+    assert!(requests.all(|line| line.trim_start().starts_with("C >")), "only the zombie asks:\n{story}");
 }
 
 #[test]
@@ -413,4 +416,24 @@ fn a_reader_that_goes_away_ends_the_program_quietly() {
     let output = running.wait_with_output().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
     assert!(output.status.success());
+}
+
+#[cfg(feature = "http")]
+#[test]
+fn the_page_is_served_without_any_input_until_a_signal() {
+    use std::io::{BufRead as _, BufReader};
+    use std::process::Stdio;
+
+    let mut page = Command::new(example());
+    let mut page =
+        page.args(["--page", "--output", "json"]).stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
+    let first = BufReader::new(page.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let at: Value = serde_json::from_str(&first).unwrap();
+    let pay = ["transfer", "A", "B", "1", "--wait", "settled", "--nodes", at["nodes"].as_str().unwrap()];
+    let paid = Command::new(env!("CARGO_BIN_EXE_paxbank")).args(pay).output().unwrap();
+    let is_running = page.try_wait().unwrap().is_none();
+    if is_running {
+        assert!(Command::new("kill").arg(page.id().to_string()).status().unwrap().success());
+    }
+    assert!(page.wait().unwrap().success() && is_running && paid.status.success(), "{paid:?}");
 }

@@ -51,7 +51,7 @@ pub(in crate::cli) struct RunShell {
 impl RunShell {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
-        let status = converse(client, self.deadline.deadline, self.session, output, None).await?;
+        let status = converse(client, self.deadline.deadline, self.session, output, None, false).await?;
         Ok(Finished { report: None, status })
     }
 }
@@ -63,13 +63,14 @@ pub(in crate::cli) async fn converse(
     arguments: SessionArgs,
     output: Output,
     demo: Option<Orders>,
+    runs_without_input: bool,
 ) -> Result<u8, Failure> {
     let names = KnownNames::default();
     let layout = if output == Output::Json { Layout::JsonLine } else { Layout::Text };
     let grammar = if demo.is_some() { Grammar::Cluster } else { Grammar::Bank };
     let session = Session { program: "paxbank", grammar, output, names: names.clone(), arguments };
     let typed = if session.at_terminal() { Typed::Prompt } else { Typed::Script };
-    let mut asker = Asker { client, within, typed, layout, names, learning: Arc::default(), demo };
+    let mut asker = Asker { client, within, typed, layout, names, learning: Arc::default(), demo, runs_without_input };
     session.run(&mut asker).await
 }
 
@@ -83,6 +84,7 @@ struct Asker {
     learning: Arc<AtomicBool>,
     /// Control of the demo's nodes. `None` for the nodes of other processes.
     demo: Option<Orders>,
+    runs_without_input: bool,
 }
 
 impl Executor for Asker {
@@ -118,6 +120,10 @@ impl Executor for Asker {
 
     /// Loads the names of nodes and accounts in the background, so that the prompt does not wait for nodes that are
     /// down.
+    fn runs_without_input(&self) -> bool {
+        self.runs_without_input
+    }
+
     fn prepare(&mut self) {
         if !self.names.lock().nodes.is_empty() || self.learning.swap(true, Ordering::Relaxed) {
             return;

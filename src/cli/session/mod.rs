@@ -50,6 +50,11 @@ pub trait Executor {
 
     /// Learns names for completion, because a prompt follows.
     fn prepare(&mut self) {}
+
+    /// Returns true if the program also serves others, so that a session with an empty stdin lasts until a signal.
+    fn runs_without_input(&self) -> bool {
+        false
+    }
 }
 
 /// Names that a prompt completes. All clones share them.
@@ -145,14 +150,15 @@ impl Session {
             None if prompt => (LineSource::typed(self.program, self.grammar, self.names.clone())?, false),
             None => (LineSource::piped()?, true),
         };
-        let mut position = Position::new(prompt, numbered);
+        let (mut position, is_piped) = (Position::new(prompt, numbered), !prompt && self.arguments.commands.is_none());
         loop {
             if position.prompt {
                 executor.prepare();
             }
+            let may_stay = is_piped && position.line == 0 && executor.runs_without_input();
             let read = tokio::select! {
                 biased;
-                _ = signals.next() => ReadLine::End,
+                _ = signals.next() => break,
                 read = lines.next() => read,
             };
             position.line += 1;
@@ -160,6 +166,10 @@ impl Session {
             let then = match read {
                 ReadLine::Line(line) => self.line(&line, &mut position, executor, &mut signals).await,
                 ReadLine::Cleared => Then::GoOn,
+                ReadLine::End if may_stay => {
+                    signals.next().await;
+                    Then::End
+                }
                 ReadLine::End => Then::End,
                 ReadLine::Failed(message) => {
                     // The input has failed. This is also an error at a prompt.
