@@ -5,7 +5,7 @@ mod lines;
 use std::io::BufRead;
 use std::sync::Arc;
 
-use lines::{BlockLine, GROWING, GROWING_WITH_UNIT, GenesisLine, NEWEST};
+use lines::{BlockLine, GenesisLine, NEWEST};
 pub(super) use lines::{block_line, genesis_line, growing_header, growing_line};
 use serde::Deserialize;
 
@@ -13,9 +13,12 @@ use crate::cli::Failure;
 use crate::ledger::{Block, Genesis, Replay};
 use crate::text::brief;
 use crate::text_file::{TextError, TextFault, TextLine, TextReader};
+use crate::types::Height;
 
 /// First bytes of every exported file.
 const HEADER: &[u8] = b"{\"format\":";
+/// The content of the first line, for messages.
+const FIRST_LINE: &str = "the genesis of an exported chain";
 /// Longest line in bytes: room for a block of the largest reply, each byte of which takes less than four in JSON.
 const LINE_BYTES_MAX: usize = 64 << 20;
 
@@ -50,28 +53,7 @@ impl Archive {
         mut each: impl FnMut(&Genesis, &Arc<Block>) -> Result<(), String>,
     ) -> Result<Self, Failure> {
         let mut lines = FileLines { name, text: TextReader::new(input, LINE_BYTES_MAX) };
-        let Some(header) = lines.next()? else {
-            return Err(Failure::usage(format!("{name} is empty; give a file that paxbank export wrote")));
-        };
-        header.is_header()?;
-        // The format number is parsed alone first, because a later format may have other fields.
-        let first: FormatLine = header.parse("the genesis of an exported chain")?;
-        if first.format > NEWEST {
-            let message =
-                format!("{name} has format {}, this program reads up to {NEWEST}; use a newer one", first.format);
-            return Err(Failure::usage(message));
-        }
-        let first: GenesisLine = header.parse("the genesis of an exported chain")?;
-        let grows = [GROWING, GROWING_WITH_UNIT].contains(&first.format);
-        if grows == first.height.is_some() {
-            return Err(header.damage("it does not say how many blocks follow, or says so where it cannot know"));
-        }
-        let genesis = Genesis::new(first.nodes, first.opening).map_err(|error| header.damage(&error.to_string()))?;
-        let genesis = genesis.in_unit(first.unit);
-        if genesis.id() != first.cluster {
-            let what = format!("it names the bank {}, its nodes and balances make {}", first.cluster, genesis.id());
-            return Err(header.damage(&what));
-        }
+        let (genesis, announced) = lines.read_genesis()?;
         let (mut replay, mut entries) = (Replay::new(&genesis), 0);
         let (mut last, mut blank) = (1, None);
         while let Some(line) = lines.next()? {
@@ -85,11 +67,11 @@ impl Archive {
                 return Err(damage);
             }
             // `paxbank export --follow` may still be writing the last line.
-            if grows && !line.text.is_ended() {
+            if announced.is_none() && !line.text.is_ended() {
                 break;
             }
             let block: BlockLine = line.parse("a block")?;
-            if let Some(height) = first.height.filter(|height| replay.height() == *height) {
+            if let Some(height) = announced.filter(|height| replay.height() == *height) {
                 return Err(line.damage(&format!("the first line says that block {height} is the last")));
             }
             let block = Arc::new(block.block().map_err(|what| line.damage(&what))?);
@@ -97,7 +79,7 @@ impl Archive {
             entries += block.entry_count();
             each(&genesis, &block).map_err(|what| line.damage(&what))?;
         }
-        if let Some(announced) = first.height.filter(|height| replay.height() != *height) {
+        if let Some(announced) = announced.filter(|height| replay.height() != *height) {
             let here = replay.height();
             return Err(Failure::damage(format!(
                 "{name}, line {}: the file ends after block {here}, its first line says {announced}: it was cut",
@@ -121,6 +103,18 @@ struct FileLine<'a> {
 }
 
 impl<R: BufRead> FileLines<'_, R> {
+    /// Reads and verifies the first line. Returns the genesis, and the height of the last block unless the file grows.
+    fn read_genesis(&mut self) -> Result<(Genesis, Option<Height>), Failure> {
+        let name = self.name;
+        let Some(header) = self.next()? else {
+            return Err(Failure::usage(format!("{name} is empty; give a file that paxbank export wrote")));
+        };
+        header.check_format()?;
+        let first: GenesisLine = header.parse(FIRST_LINE)?;
+        let height = first.height;
+        Ok((first.genesis().map_err(|what| header.damage(&what))?, height))
+    }
+
     /// Returns the next line, or `None` at the end of the file.
     fn next(&mut self) -> Result<Option<FileLine<'_>>, Failure> {
         let name = self.name;
@@ -134,16 +128,21 @@ impl<R: BufRead> FileLines<'_, R> {
 }
 
 impl FileLine<'_> {
-    /// Fails if the first line is no header at all. Such a file never was an export, so it is not reported as damaged.
-    fn is_header(&self) -> Result<(), Failure> {
-        let line = self.text.bytes();
-        if line.starts_with(HEADER) || serde_json::from_slice::<FormatLine>(line).is_ok() {
-            return Ok(());
+    /// Fails if the first line is no header at all, or one of a later format. Such a file is not reported as damaged.
+    fn check_format(&self) -> Result<(), Failure> {
+        let (name, line) = (self.name, self.text.bytes());
+        if !line.starts_with(HEADER) && serde_json::from_slice::<FormatLine>(line).is_err() {
+            let message =
+                format!("{name} is no exported chain: its first line does not begin as one; was it exported?");
+            return Err(Failure::usage(message));
         }
-        let name = self.name;
-        Err(Failure::usage(format!(
-            "{name} is no exported chain: its first line does not begin as one; was it exported?"
-        )))
+        // The format number is parsed alone, because a later format may have other fields.
+        let FormatLine { format } = self.parse(FIRST_LINE)?;
+        if format > NEWEST {
+            let message = format!("{name} has format {format}, this program reads up to {NEWEST}; use a newer one");
+            return Err(Failure::usage(message));
+        }
+        Ok(())
     }
 
     /// Parses the line. Error messages call the expected content `what`.

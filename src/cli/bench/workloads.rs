@@ -104,42 +104,21 @@ impl RunBench {
 
 /// Measures many callers at the first home, or at each home.
 pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut BenchReport) -> Result<(), Failure> {
-    let (processes, wait) = match workload {
-        Workload::Settled => (3, Wait::Settled),
-        _ => (1, Wait::Local),
+    let (processes, wait, round_trips) = match workload {
+        Workload::Settled => (3, Wait::Settled, 2),
+        _ => (1, Wait::Local, 1),
     };
     for (batch, callers) in bench.sizes(workload) {
         let mut target = bench.target(processes).await?;
         let homes = target.homes.len();
         let bytes = batch * callers * homes * ENTRY_BYTES;
         let floors = Floors::measure(&target.directory(), bytes, bytes).await?;
-        let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::WarmUp)));
-        let ids = IdSequence::new(&mut entropy);
-        let mut call = |home: &TargetHome, wait, size| {
-            let (demand, address) = (home.demand(bench, wait, size), home.address.clone());
-            let (ids, phase) = (ids.clone(), phase.clone());
-            let mut entropy = entropy.split();
-            tokio::task::spawn_local(async move { load::run(&address, &demand, &ids, &mut entropy, &phase).await })
-        };
-        let calls: Vec<_> = target.homes.iter().map(|home| call(home, wait, (batch, callers))).collect();
-        let beside = bench.beside.then(|| call(&target.homes[0], Wait::Local, (1, 1)));
-        sleep(WARM_UP).await;
-        let processes = target.processes();
-        let before = Usage::of(&processes).with_writes(&target.client).await;
-        let (own, began) = (own_cpu(), Instant::now());
-        phase.set(LoadPhase::Measured);
-        sleep(bench.seconds()).await;
-        let (nodes, own, during) = (Usage::of(&processes), own_cpu() - own, began.elapsed());
-        let nodes = nodes.with_writes(&target.client).await.since(&before);
+        let running = Callers::start(bench, &target, wait, (batch, callers));
+        let (nodes, own_cpu, during) = running.measure(&target, bench.seconds()).await;
         if let Some(bank) = target.bank.as_mut().filter(|_| bench.kill) {
             (0..bank.len()).for_each(|index| bank.kill(index));
         }
-        phase.set(LoadPhase::Over);
-        let mut tally = Tally::new();
-        for calls in calls {
-            tally.add(ended(calls).await?);
-        }
-        let round_trips = if workload == Workload::Settled { 2 } else { 1 };
+        let (mut tally, beside) = running.stop().await?;
         report.load(&Measured {
             workload: workload.name(),
             store: if target.bank.is_some() { bench.store.name() } else { "theirs" },
@@ -151,13 +130,12 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
             during,
             calls: &tally.calls,
             nodes,
-            own_cpu: own,
+            own_cpu,
             pushed_back: tally.pushed_back,
             floors,
             floor: floors.round_trip * round_trips + floors.sync,
         });
         if let Some(beside) = beside {
-            let beside = ended(beside).await?;
             report.beside(workload.name(), &beside.calls, during);
             tally.add(beside);
         }
@@ -166,6 +144,56 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
         }
     }
     Ok(())
+}
+
+/// The running callers of a load.
+struct Callers {
+    phase: Rc<Cell<LoadPhase>>,
+    of_homes: Vec<JoinHandle<Result<Tally, Failure>>>,
+    /// The single caller of `--beside`.
+    beside: Option<JoinHandle<Result<Tally, Failure>>>,
+}
+
+impl Callers {
+    /// Starts the callers of each home. `size` is the number of transfers in a call, and the number of callers.
+    fn start(bench: &RunBench, target: &Target, wait: Wait, size: (usize, usize)) -> Self {
+        let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::WarmUp)));
+        let ids = IdSequence::new(&mut entropy);
+        let mut call = |home: &TargetHome, wait, size| {
+            let (demand, address) = (home.demand(bench, wait, size), home.address.clone());
+            let (ids, phase) = (ids.clone(), phase.clone());
+            let mut entropy = entropy.split();
+            tokio::task::spawn_local(async move { load::run(&address, &demand, &ids, &mut entropy, &phase).await })
+        };
+        let of_homes = target.homes.iter().map(|home| call(home, wait, size)).collect();
+        let beside = bench.beside.then(|| call(&target.homes[0], Wait::Local, (1, 1)));
+        Self { phase, of_homes, beside }
+    }
+
+    /// Warms up and measures. Returns the usage of the nodes, the CPU time of the callers, and the measured time.
+    async fn measure(&self, target: &Target, time: Duration) -> (Usage, Duration, Duration) {
+        sleep(WARM_UP).await;
+        let processes = target.processes();
+        let before = Usage::of(&processes).with_writes(&target.client).await;
+        let (own, began) = (own_cpu(), Instant::now());
+        self.phase.set(LoadPhase::Measured);
+        sleep(time).await;
+        let (nodes, own, during) = (Usage::of(&processes), own_cpu() - own, began.elapsed());
+        (nodes.with_writes(&target.client).await.since(&before), own, during)
+    }
+
+    /// Ends the calls. Returns the results of all homes, and those of the caller beside them.
+    async fn stop(self) -> Result<(Tally, Option<Tally>), Failure> {
+        self.phase.set(LoadPhase::Over);
+        let mut tally = Tally::new();
+        for calls in self.of_homes {
+            tally.add(ended(calls).await?);
+        }
+        match self.beside {
+            Some(beside) => Ok((tally, Some(ended(beside).await?))),
+            None => Ok((tally, None)),
+        }
+    }
 }
 
 /// Waits until callers have ended, and returns their results.

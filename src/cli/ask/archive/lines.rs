@@ -19,25 +19,25 @@ const WITH_EXTRAS: u32 = 2;
 ///
 /// The first line does not have the number of blocks, because the file grows with the chain. Older versions can read
 /// the file up to the block that raises the format level.
-pub(super) const GROWING: u32 = 3;
+const GROWING: u32 = 3;
 /// File format for chains of format level 3, which have a unit, new money, holds, groups and account states.
 const WITH_UNIT: u32 = 4;
 /// File format of `paxbank export --follow` for a bank that began with a unit.
-pub(super) const GROWING_WITH_UNIT: u32 = 5;
+const GROWING_WITH_UNIT: u32 = 5;
 pub(super) const NEWEST: u32 = GROWING_WITH_UNIT;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct GenesisLine {
-    pub(super) format: u32,
-    pub(super) cluster: Hash,
+    format: u32,
+    cluster: Hash,
     /// Number of blocks in the file, so that a cut file is not taken for a shorter chain. `None` if the file grows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) height: Option<Height>,
-    pub(super) nodes: Vec<NodeId>,
-    pub(super) opening: BTreeMap<AccountId, Amount>,
+    nodes: Vec<NodeId>,
+    opening: BTreeMap<AccountId, Amount>,
     #[serde(default, skip_serializing_if = "Unit::is_none")]
-    pub(super) unit: Unit,
+    unit: Unit,
 }
 
 /// A block as `paxbank chain` shows it, with the hash of the state, which is needed to compute the hash of the block.
@@ -196,6 +196,20 @@ pub(in crate::cli::ask) fn block_line(block: &Block) -> Result<String, Failure> 
 
 fn text(line: &impl Serialize) -> Result<String, Failure> {
     serde_json::to_string(line).map_err(|error| Failure::usage(format!("a line cannot be written as JSON: {error}")))
+}
+
+impl GenesisLine {
+    /// Converts the line to a genesis. Fails if its hash differs from the id in the line.
+    pub(super) fn genesis(self) -> Result<Genesis, String> {
+        if [GROWING, GROWING_WITH_UNIT].contains(&self.format) == self.height.is_some() {
+            return Err("it does not say how many blocks follow, or says so where it cannot know".to_owned());
+        }
+        let genesis = Genesis::new(self.nodes, self.opening).map_err(|error| error.to_string())?.in_unit(self.unit);
+        if genesis.id() != self.cluster {
+            return Err(format!("it names the bank {}, its nodes and balances make {}", self.cluster, genesis.id()));
+        }
+        Ok(genesis)
+    }
 }
 
 impl EntryLine {
