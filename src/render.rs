@@ -1,51 +1,24 @@
 //! Output of commands and examples: JSON for programs, and text for people.
 
+mod reasons;
+mod values;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value, json};
+pub(crate) use reasons::cause_text;
+#[cfg(feature = "node")]
+pub(crate) use reasons::{halt_text, link_refusal_text, store_error_text};
+pub use reasons::{reason_text, refusal_text};
+pub use values::{
+    balance_json, balances_json, block_json, entry_json, genesis_json, reason_json, refusal_json, replays_json,
+    set_amount, set_balances, settled_json,
+};
 
-#[cfg(feature = "node")]
-use crate::effect::HaltReason;
-#[cfg(feature = "node")]
-use crate::handshake::LinkRefusal;
 use crate::json::{self, HeldMoney, OutcomeCode};
-use crate::ledger::{AccountState, Action, Block, Cause, Change, Details, Entry, Genesis, Reason, Removal, Replay};
-#[cfg(feature = "node")]
-use crate::store::StoreError;
+use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay};
 use crate::text::printable;
 use crate::types::unit::in_unit;
 use crate::types::{AccountId, Amount, Height, NodeId};
-
-/// Sets the field `name` of a JSON object to an amount, and the field `NAME_text` to the same digits as a string.
-///
-/// The string is exact, while JavaScript and jq round numbers above 2^53. Both fields are `null` for an unknown amount.
-pub fn set_amount(json: &mut Value, name: &str, amount: impl Into<Option<Amount>>) {
-    let amount = amount.into();
-    json[name] = json!(amount);
-    json[text_name(name)] = json!(amount.map(|amount| amount.to_string()));
-}
-
-/// Sets the field `name` of a JSON object to balances by account, and the field `NAME_text` to the same balances as
-/// strings.
-pub fn set_balances<'a>(json: &mut Value, name: &str, balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>) {
-    let (numbers, texts): (serde_json::Map<_, _>, serde_json::Map<_, _>) = balances
-        .into_iter()
-        .map(|(account, amount)| {
-            ((account.to_string(), json!(amount)), (account.to_string(), json!(amount.to_string())))
-        })
-        .unzip();
-    json[name] = numbers.into();
-    json[text_name(name)] = texts.into();
-}
-
-fn text_name(name: &str) -> String {
-    format!("{name}_text")
-}
-
-/// Returns an entry of a log or a block as JSON.
-pub fn entry_json(entry: &Entry) -> Value {
-    json::value(&json::EntryJson::new(entry, None, None))
-}
 
 /// Returns the details of a payment as text that follows the payment: ` for R-1042 (thank you)`.
 ///
@@ -58,16 +31,6 @@ pub fn details_text(details: Option<&Details>) -> String {
     let until = details.until_ms.map(|until_ms| format!(" until {}", json::time(until_ms)));
     let hold = details.from_hold.map(|id| format!(" out of the hold {id}"));
     [reference, refund, until, hold, note].into_iter().flatten().collect()
-}
-
-/// Returns a block with all its entries as JSON.
-pub fn block_json(block: &Block) -> Value {
-    json::value(&json::BlockJson::from(block))
-}
-
-/// Returns the genesis as JSON, in the form of block 0.
-pub fn genesis_json(genesis: &Genesis) -> Value {
-    json::value(&json::BlockJson::from(genesis))
 }
 
 /// Returns the genesis as one line of text.
@@ -108,17 +71,6 @@ pub fn log_text(entry: &Entry) -> String {
     format!("{:<28}  id {}", entry_text(entry), entry.operation.id)
 }
 
-/// Returns the balance of an account as JSON. `node` reported it.
-pub fn balance_json(
-    account: AccountId,
-    spendable: Option<Amount>,
-    settled: Amount,
-    height: Height,
-    node: NodeId,
-) -> Value {
-    json::value(&json::BalanceJson::new(account, spendable, settled, height, node))
-}
-
 /// Returns the balance of an account as text. `spendable` is `None` unless the account's home reported the balance.
 pub fn balance_text(
     account: AccountId,
@@ -132,11 +84,6 @@ pub fn balance_text(
     format!("{account}  {spendable}settled {settled} at height {height}, says {node}")
 }
 
-/// Returns the result of a settlement as JSON. `node` reported it.
-pub fn settled_json(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) -> Value {
-    json::value(&json::SettledJson { height, not_heard: not_heard.clone(), node })
-}
-
 /// Returns the result of a settlement as text.
 pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) -> String {
     let mut text = format!("settled up to height {height}, says {node}");
@@ -144,23 +91,6 @@ pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) 
         text.push_str(&format!("; not heard: {}", nodes_text(not_heard)));
     }
     text
-}
-
-/// Returns balances by account as JSON.
-pub fn balances_json<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>) -> Value {
-    balances.into_iter().map(|(account, amount)| (account.to_string(), json!(amount))).collect()
-}
-
-/// Returns the results of replayed chains as JSON, by node.
-pub fn replays_json(replays: &BTreeMap<NodeId, Replay>) -> Value {
-    let json = |replay: &Replay| {
-        let mut json = json!({ "height": replay.height(), "tip": replay.tip() });
-        set_amount(&mut json, "total", replay.total());
-        json
-    };
-    let nodes = replays.iter().map(|(node, replay)| (node.to_string(), json(replay)));
-    let nodes: serde_json::Map<String, Value> = nodes.collect();
-    json!({ "nodes": nodes, "height": common_height(replays) })
 }
 
 /// Returns the results of replayed chains as text.
@@ -286,149 +216,5 @@ pub(crate) fn held_text(outcome: &json::OutcomeJson) -> String {
         (Some(_), Some(amount), Some(id)) => format!("; {} of it was paid, with the id {id}", in_unit(amount)),
         (Some(_), ..) => "; it has ended without a payment".to_owned(),
         (None, ..) => String::new(),
-    }
-}
-
-/// Returns the reason for a refusal as JSON.
-pub fn reason_json(reason: &Reason) -> Value {
-    json::value(&json::ReasonJson::from(reason))
-}
-
-/// Returns the reason for a refusal as JSON. If a cause is known, its code replaces that of the reason.
-pub fn refusal_json(reason: &Reason, cause: Option<&Cause>) -> Value {
-    json::value(&json::ReasonJson::because(reason, cause))
-}
-
-/// Returns the reason for a refusal as text, or the more specific cause if one is known.
-pub fn refusal_text(reason: &Reason, cause: Option<&Cause>) -> String {
-    cause.map_or_else(|| reason_text(reason), |cause| cause_text(cause, reason))
-}
-
-/// Returns the cause of a refusal as text.
-pub(crate) fn cause_text(cause: &Cause, reason: &Reason) -> String {
-    match cause {
-        Cause::TooLate => {
-            let could = match reason {
-                Reason::InsufficientFunds { spendable, .. } => {
-                    format!(" ({} could be spent then)", in_unit(*spendable))
-                }
-                _ => String::new(),
-            };
-            format!(
-                "it was not decided by its deadline{could}, and never will be executed; to try again, make a new payment"
-            )
-        }
-        Cause::Cancelled => "it was cancelled".to_owned(),
-        Cause::Expired => "its home has forgotten the id, and no block holds it".to_owned(),
-        Cause::UnknownPayment => {
-            "there is no settled payment with this id from the payee to the payer, which could be given back".to_owned()
-        }
-        Cause::RefundTooLarge => "with it, more would be given back than was paid".to_owned(),
-        Cause::PaidBefore(id) => format!("the payment {id} had this reference"),
-        Cause::NotHeld => "there is no such hold for this payee: it ended, was paid out, or is another's".to_owned(),
-        Cause::MoreThanHeld => "it is more than the hold keeps".to_owned(),
-        Cause::Frozen => "the payer's account is frozen".to_owned(),
-        Cause::Closed => "one of the two accounts is closed".to_owned(),
-        Cause::NotEmpty => "the account has money, or money is held out of it or for it; pay it out, and charge or release the holds first".to_owned(),
-        Cause::Together => "another one that was to be made together with it is refused".to_owned(),
-        Cause::NameOfShare => {
-            format!("{}, and this name is reserved for its shares; choose a name without two dots", reason_text(reason))
-        }
-        Cause::NameTaken => {
-            "there is an account named NAME..NODE that would become a share of this one; choose another name".to_owned()
-        }
-        Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
-        Cause::Other(code) => format!("{code}, which a later version of paxbank explains"),
-    }
-}
-
-/// Returns the reason for a refusal as text.
-pub fn reason_text(reason: &Reason) -> String {
-    match reason {
-        Reason::InsufficientFunds { height, spendable, not_heard } => {
-            let not_heard = match not_heard.is_empty() {
-                true => String::new(),
-                false => format!(", not heard: {}", nodes_text(not_heard)),
-            };
-            format!("{} can be spent after block {height}{not_heard}", in_unit(*spendable))
-        }
-        Reason::UnknownAccount { height, account } => format!("there is no account {account} after block {height}"),
-        Reason::AccountExists { height, account } => {
-            format!("the account {account} exists after block {height}, or will as soon as its opening is settled")
-        }
-        Reason::AmountZero => format!("a transfer moves at least {}", in_unit(Amount::new(1))),
-        Reason::SameAccount => "both accounts are the same".to_owned(),
-        Reason::NotHome { home } => format!("node {home} decides about this account"),
-    }
-}
-
-/// The command that lets the bank accept a node with a new store.
-#[cfg(feature = "node")]
-const LET_IN: &str = " (paxbank members replace)";
-
-/// Returns a store error as text, with the command that helps.
-#[cfg(feature = "node")]
-pub(crate) fn store_error_text(error: &StoreError) -> String {
-    use StoreError::{Corrupt, Gap, OtherArchive, Unsafe, WentBack};
-    match error {
-        Corrupt { .. } | Gap { archive: Some(_), .. } | OtherArchive { .. } | WentBack { .. } => {
-            format!("{error}{LET_IN}")
-        }
-        Unsafe { address, .. } => format!("{error}; `paxbank doctor --store {address}` says more"),
-        _ => error.to_string(),
-    }
-}
-
-/// Returns the reason why a node stops for good, with the commands that help.
-#[cfg(feature = "node")]
-pub(crate) fn halt_text(reason: &HaltReason) -> String {
-    use HaltReason::{ForeignOwnEntry, LostDisk, Overtaken, WentBack};
-    match reason {
-        ForeignOwnEntry(_) | WentBack { .. } | Overtaken { .. } => format!("{reason}{LET_IN}"),
-        LostDisk { nothing_settled: false, .. } => {
-            format!(
-                "{reason}. paxbank members replace lets it in; paxbank members lost tells what it had approved and \
-                 nobody else has"
-            )
-        }
-        _ => reason.to_string(),
-    }
-}
-
-/// Returns the reason why a link rejects its peer, with the command that lets the bank accept it.
-#[cfg(feature = "node")]
-pub(crate) fn link_refusal_text(refusal: &LinkRefusal) -> String {
-    match refusal {
-        LinkRefusal::Incarnation { peer, .. } => {
-            format!("{refusal}; for a new one, run paxbank members replace {peer}")
-        }
-        LinkRefusal::Outside { own } => format!("{refusal}: run paxbank members replace {own}"),
-        _ => refusal.to_string(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The smallest integer that a double cannot represent.
-    const ROUNDED: u64 = (1 << 53) + 1;
-
-    #[test]
-    fn an_amount_stands_beside_its_digits_as_a_text() {
-        let (account, node) = ("A".parse().unwrap(), "B".parse().unwrap());
-        let json = balance_json(account, None, Amount::new(ROUNDED), Height(3), node);
-        let expected = json!({
-            "account": "A", "height": 3, "node": "B", "spendable": null, "spendable_text": null,
-            "settled": ROUNDED, "settled_text": "9007199254740993",
-        });
-        assert_eq!(json, expected);
-        let reason =
-            Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(ROUNDED), not_heard: [].into() };
-        assert_eq!(reason_json(&reason)["spendable_text"], "9007199254740993");
-        let mut json = json!({});
-        set_balances(&mut json, "settled", [(&account, &Amount::new(ROUNDED))]);
-        let expected = json!({ "settled": { "A": ROUNDED }, "settled_text": { "A": "9007199254740993" } });
-        assert_eq!(json, expected);
     }
 }

@@ -1,4 +1,9 @@
 //! The `paxbank` command, one file per subcommand.
+//!
+//! - [`main`] reads the arguments, runs a command, and prints its result in the [`Output`] that was asked for
+//! - A command ends as [`Finished`], with a [`Report`] for people and programs, or as a [`Failure`] with an exit status
+//! - [`session`] runs prompts and scripts, and [`show_page`] the demo, also for the examples
+//! - [`say`] and [`LogWriter`] write to stdout and stderr; [`RedisLogin`] has the flags for a Redis
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
 mod ask;

@@ -1,5 +1,9 @@
 //! The HTTP server, for programs in any language and for monitors: JSON under `/v1`, described by `/openapi.json`.
 //!
+//! - [`Http::start`] serves on sockets, with the settings in a [`Front`]; [`Http::stop`] ends that
+//! - [`Watched`] gives it the node whose status and metrics it shows
+//! - [`routes`] lists the handlers, one file for each kind of request; `page` serves the page for people
+//!
 //! The server is a client of the bank, like `paxbank`. It passes each call on to the node that decides, over the client
 //! port and with the token of the caller. It runs on a thread of its own, so that it does not slow down payments.
 

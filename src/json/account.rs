@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::fields::DetailsJson;
 use super::{Digits, time};
 use crate::client::{self, Findings, Heard, PastBalance, ReadLevel, Referred};
 use crate::ledger::AccountState;
@@ -181,7 +182,7 @@ pub(crate) struct StatementEntryJson {
 
 impl From<&client::StatementEntry> for StatementEntryJson {
     fn from(entry: &client::StatementEntry) -> Self {
-        let details = entry.details.clone().unwrap_or_default();
+        let DetailsJson { reference, note, refund_of } = DetailsJson::of(entry.details.as_ref());
         Self {
             number: entry.number,
             height: entry.height,
@@ -195,9 +196,9 @@ impl From<&client::StatementEntry> for StatementEntryJson {
             debit_text: Digits(entry.debit),
             balance: entry.balance,
             balance_text: Digits(entry.balance),
-            reference: details.reference,
-            note: details.note,
-            refund_of: details.refund_of,
+            reference,
+            note,
+            refund_of,
         }
     }
 }
@@ -238,32 +239,14 @@ pub(crate) struct PaymentJson {
     pub(crate) time: String,
     /// Time of approval, in milliseconds since 1970.
     pub(crate) time_ms: u64,
-    /// The purpose, such as the number of an invoice.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reference: Option<Box<str>>,
-    /// A note of the payer.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) note: Option<Box<str>>,
-    /// The payment that this one refunds, wholly or in part.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) refund_of: Option<TransferId>,
+    #[serde(flatten)]
+    details: DetailsJson,
 }
 
 impl From<&Referred> for PaymentJson {
     fn from(referred: &Referred) -> Self {
-        let Referred { id, from, to, amount, height, time_ms, details, .. } = referred.clone();
-        Self {
-            id,
-            from,
-            to,
-            amount,
-            amount_text: Digits(amount),
-            height,
-            time: time(time_ms),
-            time_ms,
-            reference: details.reference,
-            note: details.note,
-            refund_of: details.refund_of,
-        }
+        let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
+        let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&referred.details)));
+        Self { id, from, to, amount, amount_text, height, time: time(time_ms), time_ms, details }
     }
 }

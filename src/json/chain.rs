@@ -3,7 +3,8 @@
 use serde::Serialize;
 
 use super::Digits;
-use crate::ledger::{self, AccountState, Action, Change, Details, Genesis};
+use super::fields::{ActionFields, DetailsJson, TermsJson};
+use crate::ledger::{self, Change, Details, Genesis, Operation};
 use crate::types::{self, AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
 
 /// An entry of a log or a block: a payment, a hold, the opening of an account, or a change of its state.
@@ -34,106 +35,19 @@ pub(crate) struct EntryJson {
     /// Time of approval, in milliseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
-    /// The purpose, such as the number of an invoice.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reference: Option<Box<str>>,
-    /// A note of the payer.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) note: Option<Box<str>>,
-    /// The payment that this one refunds, wholly or in part.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) refund_of: Option<TransferId>,
+    #[serde(flatten)]
+    details: DetailsJson,
     /// Fields of holds, of groups of payments, and of changes of an account's state.
     #[serde(flatten)]
-    pub(crate) terms: TermsJson,
-}
-
-/// Fields of holds, of groups of payments, and of changes of an account's state.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Terms))]
-pub(crate) struct TermsJson {
-    /// The amount that a hold reserves for the payee. Nothing is paid yet. 0 if the hold is released.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    hold: Option<Amount>,
-    /// `hold` as a text.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    hold_text: Option<Digits>,
-    /// End time of the hold, in milliseconds since 1970.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    until_ms: Option<u64>,
-    /// The hold that this entry ends, by a payment out of it or by its release.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    from_hold: Option<TransferId>,
-    /// Number of payments in the group that begins with this one. The group is approved as a whole.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    together: Option<u32>,
-    /// The account whose state changes.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    account: Option<AccountId>,
-    /// The new state of that account.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    state: Option<AccountState>,
-}
-
-impl TermsJson {
-    /// Returns true if the entry changes the state of an account.
-    pub(crate) fn is_of_account(&self) -> bool {
-        self.account.is_some()
-    }
-
-    pub(crate) fn of(action: &Action, details: Option<&Details>) -> Self {
-        let (mut hold, mut account, mut state) = Default::default();
-        match *action {
-            Action::Hold { amount, .. } => hold = Some(amount),
-            Action::Set { account: of, state: is } => (account, state) = (Some(of), Some(is)),
-            Action::Transfer { .. } | Action::Open { .. } => {}
-        }
-        let details = details.cloned().unwrap_or_default();
-        let (until_ms, from_hold) = (details.until_ms, details.from_hold);
-        let together = (details.together > 0).then_some(details.together);
-        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, account, state }
-    }
-
-    /// Returns the hold or the change of an account's state that these fields describe. `None` for a payment.
-    pub(super) fn action(&self, from: Option<AccountId>, to: Option<AccountId>) -> Option<Action> {
-        match (self.account.zip(self.state), from.zip(to).zip(self.hold)) {
-            (Some((account, state)), _) => Some(Action::Set { account, state }),
-            (None, Some(((from, to), amount))) => Some(Action::Hold { from, to, amount }),
-            (None, None) => None,
-        }
-    }
-
-    /// Adds the end time and the hold to the details of a payment.
-    pub(super) fn add_to(&self, details: Details) -> Details {
-        Details { until_ms: self.until_ms, from_hold: self.from_hold, ..details }
-    }
+    terms: TermsJson,
 }
 
 impl EntryJson {
     pub(crate) fn new(entry: &ledger::Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
-        let (from, to, amount, open) = match entry.operation.action {
-            Action::Transfer { from, to, amount } => (Some(from), Some(to), Some(amount), None),
-            Action::Open { account } => (None, None, None, Some(account)),
-            Action::Hold { from, to, .. } => (Some(from), Some(to), None, None),
-            Action::Set { .. } => (None, None, None, None),
-        };
-        let terms = TermsJson::of(&entry.operation.action, details);
-        let Details { reference, note, refund_of, .. } = details.cloned().unwrap_or_default();
-        Self {
-            origin: entry.origin,
-            seq: entry.seq,
-            id: entry.operation.id,
-            from,
-            to,
-            amount,
-            amount_text: amount.map(Digits),
-            open,
-            time_ms,
-            reference,
-            note,
-            refund_of,
-            terms,
-        }
+        let ledger::Entry { origin, seq, operation: Operation { id, action } } = *entry;
+        let ActionFields { from, to, amount, open, .. } = (&action).into();
+        let (amount_text, terms) = (amount.map(Digits), TermsJson::of(&action, details));
+        Self { origin, seq, id, from, to, amount, amount_text, open, time_ms, details: DetailsJson::of(details), terms }
     }
 }
 

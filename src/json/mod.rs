@@ -1,10 +1,19 @@
-//! JSON forms of all answers. The command line prints them, and the HTTP interface returns them.
+//! The form of each fact for programs: JSON that the command line prints, HTTP returns and exports contain.
+//!
+//! - [`OutcomeJson`] and [`ReasonJson`]: what became of a request, and why
+//! - [`BalanceJson`], [`StatementEntryJson`], [`HoldJson`], [`PaymentsJson`]: accounts and their payments
+//! - [`BlockJson`] and [`EntryJson`]: the chain; `export`: the same as lines of a file, and back
+//! - [`StatusJson`], [`MemberJson`], [`SettledJson`]: nodes
+//! - [`Digits`], `Units`, `sum` and [`time`] for single values; [`value`] for a form that gets further fields
 //!
 //! Each amount `NAME` has a copy `NAME_text`, which is a string, because JavaScript and jq round numbers above 2^53.
 //! Fields that most answers need are always present, and may be `null`. Rare fields are absent if they have no value.
 
 mod account;
 mod chain;
+#[cfg(feature = "cli")]
+pub(crate) mod export;
+mod fields;
 mod node;
 mod payment;
 mod reason;
@@ -18,7 +27,7 @@ use serde::{Serialize, Serializer};
 pub(crate) use account::{BalanceJson, HoldJson, PaymentsJson, StatementEntryJson};
 #[cfg(feature = "http")]
 pub(crate) use chain::UnitJson;
-pub(crate) use chain::{BlockJson, EntryJson, TermsJson};
+pub(crate) use chain::{BlockJson, EntryJson};
 pub(crate) use node::{MemberJson, SettledJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reason::ReasonJson;

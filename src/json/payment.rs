@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::{Digits, ReasonJson, TermsJson};
+use super::fields::{ActionFields, DetailsJson, TermsJson};
+use super::{Digits, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Outcome, Payer, Receipt};
 use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
 use crate::render::nodes_text;
@@ -81,15 +82,8 @@ pub(crate) struct OutcomeJson {
     /// Time of approval, in milliseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
-    /// The purpose, such as the number of an invoice.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) reference: Option<Box<str>>,
-    /// A note of the payer.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) note: Option<Box<str>>,
-    /// The payment that this one refunds, wholly or in part.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) refund_of: Option<TransferId>,
+    #[serde(flatten)]
+    pub(crate) details: DetailsJson,
     /// Sum of all refunds of the payment. Absent if there are none. With `paid_before`, the order was paid earlier, and
     /// refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -127,7 +121,7 @@ impl OutcomeJson {
     fn approved(id: TransferId) -> Self {
         let (origin, seq, height, reason, paid_before) = Default::default();
         let (from, to, open, amount, amount_text) = Default::default();
-        let (time_ms, reference, note, refund_of, refunded, refunded_text, terms, others) = Default::default();
+        let (time_ms, details, refunded, refunded_text, terms, others) = Default::default();
         let (hold_state, charged_by, charged, charged_text) = Default::default();
         Self {
             id,
@@ -143,9 +137,7 @@ impl OutcomeJson {
             amount,
             amount_text,
             time_ms,
-            reference,
-            note,
-            refund_of,
+            details,
             refunded,
             refunded_text,
             terms,
@@ -220,14 +212,10 @@ impl OutcomeJson {
     }
 
     /// Adds the content of the request.
-    pub(crate) fn asked(mut self, action: &Action, details: Option<&Details>) -> Self {
-        match *action {
-            Action::Open { account } => self.open = Some(account),
-            Action::Transfer { from, to, amount } => self = self.moving(from, to, amount),
-            Action::Hold { from, to, .. } => (self.from, self.to) = (Some(from), Some(to)),
-            Action::Set { .. } => {}
-        }
-        Self { terms: TermsJson::of(action, details), ..self }
+    pub(crate) fn asked(self, action: &Action, details: Option<&Details>) -> Self {
+        let ActionFields { from, to, amount, open, .. } = action.into();
+        let (amount_text, terms) = (amount.map(Digits), TermsJson::of(action, details));
+        Self { from, to, amount, amount_text, open, terms, ..self }
     }
 
     /// Adds the content of the request that used the id, and the refunds since.
@@ -236,26 +224,19 @@ impl OutcomeJson {
             action if found.was_never_seen() => self.from = Some(action.account()),
             action => self = self.asked(&action, found.details.as_ref()),
         }
-        if let Some(Details { reference, note, refund_of, .. }) = found.details.clone() {
-            (self.reference, self.note, self.refund_of) = (reference, note, refund_of);
-        }
-        Self { time_ms: found.time_ms, ..self }.refunded(found.refunded)
+        Self { time_ms: found.time_ms, details: DetailsJson::of(found.details.as_ref()), ..self }
+            .refunded(found.refunded)
     }
 
     /// Returns the content of the request. `None` if it is unknown because the id was cancelled before it was used.
     pub(crate) fn action(&self) -> Option<Action> {
-        let transfer = || {
-            let (from, to, amount) = (self.from?, self.to?, self.amount?);
-            Some(Action::Transfer { from, to, amount })
-        };
-        let open = self.open.map(|account| Action::Open { account });
-        open.or_else(transfer).or_else(|| self.terms.action(self.from, self.to))
+        let Self { from, to, amount, open, .. } = *self;
+        ActionFields { from, to, amount, open, ..self.terms.action_fields() }.action()
     }
 
     /// Returns the details of the request.
     pub(crate) fn details(&self) -> Details {
-        let (reference, note, refund_of) = (self.reference.clone(), self.note.clone(), self.refund_of);
-        self.terms.add_to(Details { reference, note, refund_of, ..Details::default() })
+        self.details.with(&self.terms)
     }
 
     /// Finds out the outcome of an id for this payer.
@@ -335,7 +316,7 @@ impl OutcomeJson {
 
     /// Returns true if this is the outcome of one request, and not a summary of several.
     pub(crate) fn is_of_one(&self) -> bool {
-        self.from.is_some() || self.open.is_some() || self.terms.is_of_account()
+        self.from.is_some() || self.open.is_some() || self.terms.action_fields().set.is_some()
     }
 
     /// Returns the outcome if no node that responded has approved the id. Only conclusive if all nodes have responded.

@@ -1,15 +1,12 @@
 //! Reads the file of an exported chain: a line of JSON for the genesis, then one for each block (docs/export.md).
 
-mod lines;
-
 use std::io::BufRead;
 use std::sync::Arc;
 
-use lines::{BlockLine, GenesisLine, NEWEST};
-pub(super) use lines::{block_line, genesis_line, growing_header, growing_line};
 use serde::Deserialize;
 
 use crate::cli::Failure;
+use crate::json::export::{BlockLine, GenesisLine, NEWEST};
 use crate::ledger::{Block, Genesis, Replay};
 use crate::text::brief;
 use crate::text_file::{TextError, TextFault, TextLine, TextReader};

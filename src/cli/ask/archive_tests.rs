@@ -1,4 +1,5 @@
 use super::*;
+use crate::json::export::{block_line, genesis_line};
 use crate::ledger::{Action, LEVEL_FIRST, Operation, Run};
 use crate::types::{Amount, Height, NodeId, Seq};
 
@@ -7,7 +8,7 @@ fn file() -> Vec<String> {
     let nodes: Vec<NodeId> = ["A", "B", "C"].map(|name| name.parse().unwrap()).into();
     let genesis = Genesis::with_equal_openings(nodes.clone(), Amount::new(100)).unwrap();
     let mut replay = Replay::new(&genesis);
-    let mut lines = vec![genesis_line(&genesis, Height(2), LEVEL_FIRST).unwrap()];
+    let mut lines = vec![genesis_line(&genesis, Height(2), LEVEL_FIRST)];
     let account = "alice@A".parse().unwrap();
     let pay = |from: &str, to: &str, amount| Action::Transfer {
         from: from.parse().unwrap(),
@@ -27,7 +28,7 @@ fn file() -> Vec<String> {
         let bank = replay.bank();
         let block = Block::new(bank.height().next(), bank.tip(), bank.state(), runs).unwrap().into();
         replay.apply(&block).unwrap();
-        lines.push(block_line(&block).unwrap());
+        lines.push(block_line(&block));
     }
     lines
 }

@@ -11,7 +11,6 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::archive::{block_line, genesis_line};
 use super::feed::{ChainFollower, FollowError};
 use super::unsettled::{ApprovalCounts, UnsettledCounts};
 use super::{DeadlineArgs, NodesArgs};
@@ -19,6 +18,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Output, Report, remark, say};
 use crate::client::{Client, State, Status, StatusReport};
 use crate::durable::sync_name;
+use crate::json::export::{block_line, genesis_line};
 use crate::ledger::{Genesis, LEVEL_FIRST, Replay};
 use crate::types::Height;
 use follow::Growing;
@@ -142,7 +142,7 @@ impl Export {
         let report = client.status().await?;
         let (last, level) = longest(&report);
         let mut approved = ApprovalCounts::new(genesis.nodes(), &report);
-        write(&genesis_line(&genesis, last, level)?)?;
+        write(&genesis_line(&genesis, last, level))?;
         let mut feed = ChainFollower::new(client.clone(), Height(1), Some(genesis.id()));
         let (mut replay, mut entries) = (Replay::new(&genesis), 0);
         approved.pass(replay.bank());
@@ -168,7 +168,7 @@ impl Export {
                 replay.apply(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
                 approved.pass(replay.bank());
                 entries += block.entry_count();
-                write(&block_line(block)?)?;
+                write(&block_line(block))?;
             }
         }
         let unsettled = approved.beyond(replay.bank());

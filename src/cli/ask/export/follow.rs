@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::super::archive::{Archive, block_line, growing_header, growing_line};
+use super::super::archive::Archive;
 use super::super::feed::{ChainFollower, FollowError};
 use super::cannot;
 use crate::cli::{Failure, remark};
 use crate::client::Client;
 use crate::durable::sync_name;
+use crate::json::export::{block_line, growing_header, growing_line};
 use crate::ledger::{Block, Replay};
 
 /// Pause before the next request if there was no new block.
@@ -52,7 +53,7 @@ impl<'a> Growing<'a> {
         }
         growing.cut_torn_line().map_err(|error| cannot(path, &error))?;
         if growing.file.metadata().map_err(|error| cannot(path, &error))?.len() == 0 {
-            growing.write(&growing_line(&genesis)?)?;
+            growing.write(&growing_line(&genesis))?;
             return Ok(growing);
         }
         let shown = path.display().to_string();
@@ -135,7 +136,7 @@ impl<'a> Growing<'a> {
             feed.step(block)?;
             self.replay.apply(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
             self.entries += block.entry_count();
-            lines.push(block_line(block)?);
+            lines.push(block_line(block));
         }
         self.write(&lines.join("\n"))
     }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cli::Failure;
+use super::fields::ActionFields;
 use crate::ledger::{
-    AccountState, Action, Addition, Block, BlockError, Change, Details, Entry, Extras, Genesis, LEVEL_FIRST,
-    LEVEL_WITH_EXTRAS, Operation, Removal, Replacement, Run, Supply,
+    AccountState, Addition, Block, BlockError, Change, Details, Entry, Extras, Genesis, LEVEL_FIRST, LEVEL_WITH_EXTRAS,
+    Operation, Removal, Replacement, Run, Supply,
 };
-use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, Unit};
+use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
 /// File format for chains of format level 2, whose entries have times and details.
 ///
@@ -24,16 +24,16 @@ const GROWING: u32 = 3;
 const WITH_UNIT: u32 = 4;
 /// File format of `paxbank export --follow` for a bank that began with a unit.
 const GROWING_WITH_UNIT: u32 = 5;
-pub(super) const NEWEST: u32 = GROWING_WITH_UNIT;
+pub(crate) const NEWEST: u32 = GROWING_WITH_UNIT;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct GenesisLine {
+pub(crate) struct GenesisLine {
     format: u32,
     cluster: Hash,
     /// Number of blocks in the file, so that a cut file is not taken for a shorter chain. `None` if the file grows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) height: Option<Height>,
+    pub(crate) height: Option<Height>,
     nodes: Vec<NodeId>,
     opening: BTreeMap<AccountId, Amount>,
     #[serde(default, skip_serializing_if = "Unit::is_none")]
@@ -43,7 +43,7 @@ pub(super) struct GenesisLine {
 /// A block as `paxbank chain` shows it, with the hash of the state, which is needed to compute the hash of the block.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct BlockLine {
+pub(crate) struct BlockLine {
     height: Height,
     hash: Hash,
     parent: Hash,
@@ -72,7 +72,7 @@ pub(super) struct BlockLine {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SupplyLine {
-    id: String,
+    id: TransferId,
     to: AccountId,
     before: Amount,
     after: Amount,
@@ -82,17 +82,17 @@ struct SupplyLine {
 #[serde(deny_unknown_fields)]
 struct ReplaceLine {
     node: NodeId,
-    store: String,
-    horizon: String,
-    known: BTreeMap<NodeId, String>,
+    store: StoreId,
+    horizon: TransferId,
+    known: BTreeMap<NodeId, StoreId>,
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct AddLine {
     node: NodeId,
-    store: String,
-    known: BTreeMap<NodeId, String>,
+    store: StoreId,
+    known: BTreeMap<NodeId, StoreId>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -100,8 +100,8 @@ struct AddLine {
 struct RemoveLine {
     node: NodeId,
     heir: NodeId,
-    horizon: String,
-    known: BTreeMap<NodeId, String>,
+    horizon: TransferId,
+    known: BTreeMap<NodeId, StoreId>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -109,7 +109,7 @@ struct RemoveLine {
 struct EntryLine {
     origin: NodeId,
     seq: Seq,
-    id: String,
+    id: TransferId,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     from: Option<AccountId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -125,14 +125,14 @@ struct EntryLine {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     note: Option<Box<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    refund_of: Option<String>,
+    refund_of: Option<TransferId>,
     /// Amount of a hold, which replaces `amount`. 0 if the entry ends a hold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hold: Option<Amount>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     until_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    from_hold: Option<String>,
+    from_hold: Option<TransferId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     together: Option<u32>,
     /// An account and its new state.
@@ -142,7 +142,7 @@ struct EntryLine {
 
 /// Returns the first line of a file with the chain up to `height`. `level` is the format level of the chain at that
 /// height.
-pub(in crate::cli::ask) fn genesis_line(genesis: &Genesis, height: Height, level: u8) -> Result<String, Failure> {
+pub(crate) fn genesis_line(genesis: &Genesis, height: Height, level: u8) -> String {
     let nodes = genesis.nodes().iter().copied().collect();
     let format = match level {
         0..=LEVEL_FIRST => 1,
@@ -164,43 +164,36 @@ fn growing(genesis: &Genesis) -> u32 {
 }
 
 /// Returns the first bytes of a file that grows with the chain.
-pub(in crate::cli::ask) fn growing_header(genesis: &Genesis) -> String {
+pub(crate) fn growing_header(genesis: &Genesis) -> String {
     format!("{{\"format\":{},", growing(genesis))
 }
 
 /// Returns the first line of a file that grows with the chain.
-pub(in crate::cli::ask) fn growing_line(genesis: &Genesis) -> Result<String, Failure> {
+pub(crate) fn growing_line(genesis: &Genesis) -> String {
     let (cluster, nodes) = (genesis.id(), genesis.nodes().iter().copied().collect());
     let (opening, unit) = (genesis.opening().clone(), genesis.unit());
     text(&GenesisLine { format: growing(genesis), cluster, height: None, nodes, opening, unit })
 }
 
 /// Returns the line of a block.
-pub(in crate::cli::ask) fn block_line(block: &Block) -> Result<String, Failure> {
+pub(crate) fn block_line(block: &Block) -> String {
     let entries = block.entries().map(|(entry, time_ms, details)| EntryLine::of(&entry, time_ms, details)).collect();
     let (height, hash, parent, state) = (block.height(), block.hash(), block.parent(), block.state());
-    let (mut level, mut replace, mut add, mut remove, mut unit, mut supply) = Default::default();
-    match block.change() {
-        Some(Change::Level(to)) => level = Some(*to),
-        Some(Change::Replace(replacement)) => replace = Some(ReplaceLine::of(replacement)),
-        Some(Change::Add(addition)) => add = Some(AddLine::of(addition)),
-        Some(Change::Remove(removal)) => remove = Some(RemoveLine::of(removal)),
-        Some(Change::Unit(named)) => unit = Some(*named),
-        Some(Change::Supply(Supply { id, to, before, after, .. })) => {
-            supply = Some(SupplyLine { id: id.to_string(), to: *to, before: *before, after: *after });
-        }
-        None => {}
+    let (level, replace, add, remove, unit, supply) = Default::default();
+    let mut line = BlockLine { height, hash, parent, state, level, replace, add, remove, unit, supply, entries };
+    if let Some(change) = block.change() {
+        line.set_change(change);
     }
-    text(&BlockLine { height, hash, parent, state, level, replace, add, remove, unit, supply, entries })
+    text(&line)
 }
 
-fn text(line: &impl Serialize) -> Result<String, Failure> {
-    serde_json::to_string(line).map_err(|error| Failure::usage(format!("a line cannot be written as JSON: {error}")))
+fn text(line: &impl Serialize) -> String {
+    serde_json::to_string(line).expect("these lines have texts for names, and no value that can fail")
 }
 
 impl GenesisLine {
     /// Converts the line to a genesis. Fails if its hash differs from the id in the line.
-    pub(super) fn genesis(self) -> Result<Genesis, String> {
+    pub(crate) fn genesis(self) -> Result<Genesis, String> {
         if [GROWING, GROWING_WITH_UNIT].contains(&self.format) == self.height.is_some() {
             return Err("it does not say how many blocks follow, or says so where it cannot know".to_owned());
         }
@@ -213,21 +206,12 @@ impl GenesisLine {
 }
 
 impl EntryLine {
-    fn of(Entry { origin, seq, operation }: &Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
-        let (mut from, mut to, mut amount, mut open, mut hold, mut set) = Default::default();
-        match operation.action {
-            Action::Transfer { from: by, to: whom, amount: sum } => {
-                (from, to, amount) = (Some(by), Some(whom), Some(sum))
-            }
-            Action::Open { account } => open = Some(account),
-            Action::Hold { from: by, to: whom, amount: sum } => (from, to, hold) = (Some(by), Some(whom), Some(sum)),
-            Action::Set { account, state } => set = Some((account, state)),
-        }
+    fn of(entry: &Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
+        let Entry { origin, seq, operation: Operation { id, action } } = *entry;
+        let ActionFields { from, to, amount, open, hold, set } = (&action).into();
         let Details { reference, note, refund_of, until_ms, from_hold, together } =
             details.cloned().unwrap_or_default();
-        let (from_hold, together) = (from_hold.map(|id| id.to_string()), (together > 0).then_some(together));
-        let (origin, seq, id) = (*origin, *seq, operation.id.to_string());
-        let refund_of = refund_of.map(|id| id.to_string());
+        let together = (together > 0).then_some(together);
         Self {
             origin,
             seq,
@@ -249,93 +233,88 @@ impl EntryLine {
     }
 
     fn details(&self) -> Result<Details, String> {
-        let id =
-            |text: &Option<String>| text.as_deref().map(str::parse).transpose().map_err(|error| format!("{error}"));
-        let (refund_of, from_hold) = (id(&self.refund_of)?, id(&self.from_hold)?);
         let [reference, note] = [&self.reference, &self.note].map(|text| text.as_deref().unwrap_or_default());
-        let details = Details::as_stored(reference, note, refund_of).map_err(|error| error.to_string())?;
+        let details = Details::as_stored(reference, note, self.refund_of).map_err(|error| error.to_string())?;
         let together = self.together.unwrap_or_default();
-        Ok(Details { until_ms: self.until_ms, from_hold, together, ..details })
+        Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, ..details })
     }
 
     fn operation(&self) -> Result<Operation, String> {
-        let action = match (self.from, self.to, self.amount, self.open, self.hold, self.set) {
-            (Some(from), Some(to), Some(amount), None, None, None) => Action::Transfer { from, to, amount },
-            (None, None, None, Some(account), None, None) => Action::Open { account },
-            (Some(from), Some(to), None, None, Some(amount), None) => Action::Hold { from, to, amount },
-            (None, None, None, None, None, Some((account, state))) => Action::Set { account, state },
-            _ => {
-                let Self { origin, seq, .. } = self;
-                return Err(format!(
-                    "entry {origin}:{seq} is none of these: a transfer (from, to, amount), a hold (from, to, hold), an opening (open), a state (set)"
-                ));
-            }
-        };
-        Ok(Operation { id: self.id.parse().map_err(|error| format!("{error}"))?, action })
+        let Self { origin, seq, id, from, to, amount, open, hold, set, .. } = *self;
+        let fields = ActionFields { from, to, amount, open, hold, set };
+        // No hash would cover a further field.
+        let action = fields.action().filter(|action| ActionFields::from(action) == fields);
+        action.map(|action| Operation { id, action }).ok_or_else(|| {
+            format!(
+                "entry {origin}:{seq} is none of these: a transfer (from, to, amount), a hold (from, to, hold), an \
+                 opening (open), a state (set)"
+            )
+        })
     }
 }
 
-impl ReplaceLine {
-    fn of(replacement: &Replacement) -> Self {
-        let Replacement { node, incarnation, horizon, known, .. } = replacement;
-        Self { node: *node, store: incarnation.to_string(), horizon: horizon.to_string(), known: names(known) }
-    }
+/// The id of a store, in hexadecimal digits.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+struct StoreId(Incarnation);
 
-    fn replacement(&self) -> Result<Replacement, String> {
-        let horizon = self.horizon.parse().map_err(|error| format!("{error}"))?;
-        Ok(Replacement::new(self.node, store(&self.store)?, horizon, stores(&self.known)?))
-    }
-}
-
-impl AddLine {
-    fn of(Addition { node, incarnation, known, .. }: &Addition) -> Self {
-        Self { node: *node, store: incarnation.to_string(), known: names(known) }
-    }
-
-    fn addition(&self) -> Result<Addition, String> {
-        Ok(Addition::new(self.node, store(&self.store)?, stores(&self.known)?))
+impl From<StoreId> for String {
+    fn from(store: StoreId) -> Self {
+        store.0.to_string()
     }
 }
 
-impl SupplyLine {
-    fn supply(&self) -> Result<Supply, String> {
-        let id = self.id.parse().map_err(|error| format!("{error}"))?;
-        Ok(Supply::new(id, self.to, [self.before, self.after]))
+impl TryFrom<String> for StoreId {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        u64::from_str_radix(&text, 16)
+            .map(|bits| Self(Incarnation(bits)))
+            .map_err(|_| format!("{text:?} names no store"))
     }
 }
 
-impl RemoveLine {
-    fn of(Removal { node, heir, horizon, known, .. }: &Removal) -> Self {
-        Self { node: *node, heir: *heir, horizon: horizon.to_string(), known: names(known) }
-    }
-
-    fn removal(&self) -> Result<Removal, String> {
-        let horizon = self.horizon.parse().map_err(|error| format!("{error}"))?;
-        Ok(Removal::new(self.node, self.heir, horizon, stores(&self.known)?))
-    }
+fn store_ids(stores: &BTreeMap<NodeId, Incarnation>) -> BTreeMap<NodeId, StoreId> {
+    stores.iter().map(|(node, store)| (*node, StoreId(*store))).collect()
 }
 
-fn names(stores: &BTreeMap<NodeId, Incarnation>) -> BTreeMap<NodeId, String> {
-    stores.iter().map(|(node, store)| (*node, store.to_string())).collect()
-}
-
-fn store(text: &str) -> Result<Incarnation, String> {
-    u64::from_str_radix(text, 16).map(Incarnation).map_err(|_| format!("{text:?} names no store"))
-}
-
-fn stores(names: &BTreeMap<NodeId, String>) -> Result<BTreeMap<NodeId, Incarnation>, String> {
-    names.iter().map(|(node, text)| Ok((*node, store(text)?))).collect()
+fn stores(ids: &BTreeMap<NodeId, StoreId>) -> BTreeMap<NodeId, Incarnation> {
+    ids.iter().map(|(node, id)| (*node, id.0)).collect()
 }
 
 impl BlockLine {
+    fn set_change(&mut self, change: &Change) {
+        match *change {
+            Change::Level(level) => self.level = Some(level),
+            Change::Replace(Replacement { node, incarnation, horizon, ref known }) => {
+                self.replace =
+                    Some(ReplaceLine { node, store: StoreId(incarnation), horizon, known: store_ids(known) });
+            }
+            Change::Add(Addition { node, incarnation, ref known }) => {
+                self.add = Some(AddLine { node, store: StoreId(incarnation), known: store_ids(known) });
+            }
+            Change::Remove(Removal { node, heir, horizon, ref known }) => {
+                self.remove = Some(RemoveLine { node, heir, horizon, known: store_ids(known) });
+            }
+            Change::Unit(unit) => self.unit = Some(unit),
+            Change::Supply(Supply { id, to, before, after }) => {
+                self.supply = Some(SupplyLine { id, to, before, after })
+            }
+        }
+    }
+
     fn change(&self) -> Result<Option<Change>, String> {
+        let replace = |line: &ReplaceLine| Replacement::new(line.node, line.store.0, line.horizon, stores(&line.known));
+        let add = |line: &AddLine| Addition::new(line.node, line.store.0, stores(&line.known));
+        let remove = |line: &RemoveLine| Removal::new(line.node, line.heir, line.horizon, stores(&line.known));
+        let supply = |line: &SupplyLine| Supply::new(line.id, line.to, [line.before, line.after]);
         let changes = [
             self.level.map(Change::Level),
-            self.replace.as_ref().map(ReplaceLine::replacement).transpose()?.map(Change::Replace),
-            self.add.as_ref().map(AddLine::addition).transpose()?.map(Change::Add),
-            self.remove.as_ref().map(RemoveLine::removal).transpose()?.map(Change::Remove),
+            self.replace.as_ref().map(replace).map(Change::Replace),
+            self.add.as_ref().map(add).map(Change::Add),
+            self.remove.as_ref().map(remove).map(Change::Remove),
             self.unit.map(Change::Unit),
-            self.supply.as_ref().map(SupplyLine::supply).transpose()?.map(Change::Supply),
+            self.supply.as_ref().map(supply).map(Change::Supply),
         ];
         let mut changes = changes.into_iter().flatten();
         let Some(change) = changes.next() else { return Ok(None) };
@@ -349,7 +328,7 @@ impl BlockLine {
     }
 
     /// Converts the line to a block. Fails if the computed hash differs from the hash in the line.
-    pub(super) fn block(self) -> Result<Block, String> {
+    pub(crate) fn block(self) -> Result<Block, String> {
         if let Some(change) = self.change()? {
             return self.checked(Block::of_change(self.height, self.parent, self.state, change));
         }

@@ -1,0 +1,140 @@
+//! The fields that stand for an action and for its details. Answers and exports take them from here, so a new action
+//! or detail is converted in one place.
+
+use serde::Serialize;
+
+use super::Digits;
+use crate::ledger::{AccountState, Action, Details};
+use crate::types::{AccountId, Amount, TransferId};
+
+/// An action as optional fields. Each kind of action has its own combination of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct ActionFields {
+    pub(super) from: Option<AccountId>,
+    pub(super) to: Option<AccountId>,
+    pub(super) amount: Option<Amount>,
+    pub(super) open: Option<AccountId>,
+    /// The amount of a hold, which replaces `amount`.
+    pub(super) hold: Option<Amount>,
+    /// An account and its new state.
+    pub(super) set: Option<(AccountId, AccountState)>,
+}
+
+impl From<&Action> for ActionFields {
+    fn from(action: &Action) -> Self {
+        let none = Self::default();
+        match *action {
+            Action::Transfer { from, to, amount } => {
+                Self { from: Some(from), to: Some(to), amount: Some(amount), ..none }
+            }
+            Action::Open { account } => Self { open: Some(account), ..none },
+            Action::Hold { from, to, amount } => Self { from: Some(from), to: Some(to), hold: Some(amount), ..none },
+            Action::Set { account, state } => Self { set: Some((account, state)), ..none },
+        }
+    }
+}
+
+impl ActionFields {
+    /// Returns the first action whose fields are all there. Further fields are ignored.
+    pub(super) fn action(self) -> Option<Action> {
+        match self {
+            Self { open: Some(account), .. } => Some(Action::Open { account }),
+            Self { from: Some(from), to: Some(to), amount: Some(amount), .. } => {
+                Some(Action::Transfer { from, to, amount })
+            }
+            Self { set: Some((account, state)), .. } => Some(Action::Set { account, state }),
+            Self { from: Some(from), to: Some(to), hold: Some(amount), .. } => Some(Action::Hold { from, to, amount }),
+            _ => None,
+        }
+    }
+}
+
+/// The details that a payer gives a payment.
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Details))]
+pub(crate) struct DetailsJson {
+    /// The purpose, such as the number of an invoice.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) reference: Option<Box<str>>,
+    /// A note of the payer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) note: Option<Box<str>>,
+    /// The payment that this one refunds, wholly or in part.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) refund_of: Option<TransferId>,
+}
+
+impl DetailsJson {
+    pub(super) fn of(details: Option<&Details>) -> Self {
+        let Details { reference, note, refund_of, .. } = details.cloned().unwrap_or_default();
+        Self { reference, note, refund_of }
+    }
+
+    /// Returns these details together with the terms of a hold.
+    pub(super) fn with(&self, terms: &TermsJson) -> Details {
+        let Self { reference, note, refund_of } = self.clone();
+        Details { reference, note, refund_of, until_ms: terms.until_ms, from_hold: terms.from_hold, together: 0 }
+    }
+}
+
+/// Fields of holds, of groups of payments, and of changes of an account's state.
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Terms))]
+pub(crate) struct TermsJson {
+    /// The amount that a hold reserves for the payee. Nothing is paid yet. 0 if the hold is released.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hold: Option<Amount>,
+    /// `hold` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hold_text: Option<Digits>,
+    /// End time of the hold, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    until_ms: Option<u64>,
+    /// The hold that this entry ends, by a payment out of it or by its release.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from_hold: Option<TransferId>,
+    /// Number of payments in the group that begins with this one. The group is approved as a whole.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    together: Option<u32>,
+    /// The account whose state changes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    account: Option<AccountId>,
+    /// The new state of that account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    state: Option<AccountState>,
+}
+
+impl TermsJson {
+    pub(super) fn of(action: &Action, details: Option<&Details>) -> Self {
+        let ActionFields { hold, set, .. } = action.into();
+        let (account, state) = set.unzip();
+        let (until_ms, from_hold) = details.map_or((None, None), |details| (details.until_ms, details.from_hold));
+        let together = details.map(|details| details.together).filter(|together| *together > 0);
+        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, account, state }
+    }
+
+    /// Returns the fields of an action that are among the terms.
+    pub(super) fn action_fields(&self) -> ActionFields {
+        ActionFields { hold: self.hold, set: self.account.zip(self.state), ..ActionFields::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_action_is_read_back_from_its_fields() {
+        let ([from, to], amount) = (["A", "B"].map(|name| name.parse().unwrap()), Amount::new(2));
+        for action in [
+            Action::Transfer { from, to, amount },
+            Action::Transfer { from, to: from, amount },
+            Action::Hold { from, to, amount: Amount::ZERO },
+            Action::Open { account: from },
+            Action::Set { account: from, state: AccountState::Frozen },
+        ] {
+            assert_eq!(ActionFields::from(&action).action(), Some(action));
+        }
+        assert_eq!(ActionFields { from: Some(from), ..ActionFields::default() }.action(), None);
+    }
+}
