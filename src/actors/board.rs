@@ -455,7 +455,7 @@ impl Handler<Serve> for Board {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::actors::probe::{chain, genesis, node};
+    use crate::testing::{chain, genesis, node};
     use crate::types::Incarnation;
 
     fn board() -> actix::Addr<Board> {
@@ -520,16 +520,16 @@ mod tests {
     async fn a_store_with_which_a_peer_is_not_let_in_is_told_until_it_is() {
         let board = board();
         let (peer, old, new) = (node("B"), Incarnation(1), Incarnation(2));
-        let seen = async || board.send(ReadStatus).await.unwrap().peers[&peer];
+        let sent = async || board.send(ReadStatus).await.unwrap().peers[&peer];
         board.do_send(StoreShown { peer, incarnation: old, let_in: true, secured: false });
         tell(&board, Happened::Link(LinkChanged { peer, up: true, votes: true }));
-        assert_eq!((seen().await.store, seen().await.newcomer, seen().await.away_ms), (Some(old), None, None));
+        assert_eq!((sent().await.store, sent().await.newcomer, sent().await.away_ms), (Some(old), None, None));
         tell(&board, Happened::Link(LinkChanged { peer, up: false, votes: false }));
         board.do_send(StoreShown { peer, incarnation: new, let_in: false, secured: false });
-        let away = seen().await;
+        let away = sent().await;
         assert_eq!((away.store, away.newcomer, away.away_ms.is_some()), (Some(old), Some(new), true));
         board.do_send(StoreShown { peer, incarnation: new, let_in: true, secured: false });
-        assert_eq!((seen().await.store, seen().await.newcomer), (Some(new), None));
+        assert_eq!((sent().await.store, sent().await.newcomer), (Some(new), None));
     }
 
     #[actix_rt::test]

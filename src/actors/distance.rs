@@ -8,17 +8,8 @@ use actix::Message as ActixMessage;
 use tokio::time::Instant;
 
 use crate::paxos::{Accepted, Message, Nack, Prepare, Promise};
+pub use crate::roles::Distance;
 use crate::types::{Ballot, Height, NodeId};
-
-/// Tells the roles that wait for answers within which time this peer answers, including the way back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ActixMessage)]
-#[rtype(result = "()")]
-pub struct Distance {
-    /// The peer.
-    pub peer: NodeId,
-    /// Zero for a near peer. `None` if nothing was measured on this connection yet.
-    pub answers_within: Option<Duration>,
-}
 
 /// Tells the PeerLink, and through it the ReconcileActor, that a long message of this peer is arriving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ActixMessage)]
@@ -241,7 +232,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_block_is_on_its_way_to_a_far_peer_once() {
-        let block = crate::actors::probe::chain(1).remove(0);
+        let block = crate::testing::chain(1).remove(0);
         let accept = Message::Accept(crate::paxos::Accept { ballot: prepare(1).ballot, block });
         for (way, may_repeat) in [(MS, true), (80 * MS, false)] {
             let mut pace = Pace::default();

@@ -1,11 +1,15 @@
 //! The actors of a node, one for each role.
 //!
+//! - [`AcceptorActor`], [`LearnerActor`], [`ProposerActor`]: Paxos. [`LedgerActor`]: decides requests, applies blocks.
+//! - [`PersistenceActor`]: writes to the store. [`ReconcileActor`]: fetches missing blocks. [`PeerLinkActor`]: one peer.
+//! - [`TcpNetwork`], [`ListenerActor`], [`Board`]: the sockets of peers and of clients, and the node's status.
+//! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::testing`] a single role.
+//!
 //! Each actor passes its messages to the role's core, writes the records that the core returns, and then performs its
 //! actions. An action waits in the [`outbox`] until Persistence has confirmed the writes before it.
 //!
-//! Actors know each other only as [`actix::Recipient`]s of typed messages ([`message`]), so a test can replace each of
-//! them by a probe. They share no state, with one exception: the Listener sees when the connections of its clients were
-//! last active.
+//! A role does not know who receives its messages: `src/roles/route.rs` says so. Actors share no state, with one
+//! exception: the Listener sees when the connections of its clients were last active.
 
 pub(crate) mod accept;
 pub mod acceptor;
@@ -21,13 +25,12 @@ pub mod ledger;
 pub mod links;
 pub mod listener;
 pub mod message;
+pub(crate) mod neighbours;
 pub mod network;
 #[doc(hidden)]
 pub mod outbox;
 pub mod peer_link;
 pub mod persistence;
-#[cfg(test)]
-pub(crate) mod probe;
 pub mod proposer;
 pub mod reconcile;
 #[doc(hidden)]

@@ -498,7 +498,7 @@ mod tests {
 
     #[test]
     fn a_commit_brings_no_block_that_the_peer_was_shown_before() {
-        let blocks = crate::actors::probe::chain(4);
+        let blocks = crate::testing::chain(4);
         let commit = |of: usize, with: bool| {
             let block = with.then(|| blocks[of].clone());
             Message::Commit(Commit { height: blocks[of].height(), hash: blocks[of].hash(), block })

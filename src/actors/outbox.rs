@@ -3,23 +3,25 @@
 //! An outbox is a [`ReleaseQueue`] that sends its records to Persistence at once. Persistence writes everything that
 //! waits as one batch.
 
+use std::sync::Arc;
+
 use actix::Recipient;
 
-use super::message::{Durable, Halt, Persist};
+use super::message::{Durable, Persist, RoleMessage};
+use super::neighbours::Neighbours;
 use crate::effect::{Effect, ReleaseQueue, Released, Urgency, Write};
 
 /// The queue of one role. Its core returns actions of type `A`.
 pub struct Outbox<A> {
-    persistence: Recipient<Persist>,
-    node: Recipient<Halt>,
+    neighbours: Arc<dyn Neighbours>,
     reply_to: Recipient<Durable>,
     queue: ReleaseQueue<A>,
 }
 
 impl<A> Outbox<A> {
-    /// Creates an empty queue. `node` is informed of a halt, and `reply_to` is the role itself.
-    pub fn new(persistence: Recipient<Persist>, node: Recipient<Halt>, reply_to: Recipient<Durable>) -> Self {
-        Self { persistence, node, reply_to, queue: ReleaseQueue::default() }
+    /// Creates an empty queue. `reply_to` is the role itself.
+    pub(crate) fn new(neighbours: Arc<dyn Neighbours>, reply_to: Recipient<Durable>) -> Self {
+        Self { neighbours, reply_to, queue: ReleaseQueue::default() }
     }
 
     /// See [`ReleaseQueue::len`].
@@ -74,9 +76,9 @@ impl<A> Outbox<A> {
 
     fn pass_on(&self, Released { writes, actions, halt }: Released<A>) -> Vec<A> {
         for Write { ticket, records, urgency } in writes {
-            self.persistence.do_send(Persist { records, ticket, urgency, reply_to: self.reply_to.clone() });
+            self.neighbours.persist(Persist { records, ticket, urgency, reply_to: self.reply_to.clone() });
         }
-        halt.into_iter().for_each(|reason| self.node.do_send(Halt(reason)));
+        halt.into_iter().for_each(|reason| self.neighbours.send(RoleMessage::Halt(reason)));
         actions
     }
 }

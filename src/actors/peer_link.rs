@@ -1,6 +1,7 @@
 //! The link to one peer. A HELLO opens it, and then it carries messages both ways. It follows R3, R11 and R13 through
 //! [`crate::handshake::Link`], and waits on Persistence.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as ActixMessage, Recipient};
@@ -9,37 +10,19 @@ use tracing::{info, warn};
 
 use super::accept::Seldom;
 use super::distance::{Arriving, Distance, Pace, WITHIN_MAX};
-use super::links::Inboxes;
 use super::message::{
-    Admitted, Applied, Connected, Durable, Halt, HelloHeard, Incoming, Introduce, Introduced, Introduction,
-    LinkChanged, Mention, Outgoing, Persist, ROLE_MAILBOX, Stop, Transmit, Witness,
+    Connected, Durable, HelloHeard, Incoming, Introduce, Introduced, Introduction, LinkChanged, Outgoing, ROLE_MAILBOX,
+    RoleMessage, Stop,
 };
+use super::neighbours::Neighbours;
 use super::outbox::Outbox;
 use crate::effect::Effect;
 use crate::handshake::{Link, LinkAction, LinkRefusal};
-use crate::ledger::Change;
+use crate::ledger::{Block, Change};
 use crate::paxos::{Hello, Message, ReconcileRequest};
 use crate::render::link_refusal_text;
+use crate::roles::ToLink;
 use crate::types::{Epoch, NodeId};
-
-/// The neighbours of a [`PeerLinkActor`].
-#[derive(Clone)]
-pub struct PeerLinkPorts {
-    /// Persistence.
-    pub persistence: Recipient<Persist>,
-    /// The roles, for what the peer sends.
-    pub inboxes: Inboxes,
-    /// The ReconcileActor and the node, which get the content of each HELLO.
-    pub hello: Vec<Recipient<HelloHeard>>,
-    /// The Ledger and the Acceptor, which compare what the peer has seen of this node (R13).
-    pub witness: Vec<Recipient<Witness>>,
-    /// The Proposer, the ReconcileActor and the node, which are informed when the link is established or lost.
-    pub changed: Vec<Recipient<LinkChanged>>,
-    /// The network.
-    pub network: Recipient<Outgoing>,
-    /// The node.
-    pub node: Recipient<Halt>,
-}
 
 /// The number of messages that wait for a store that does not answer. Further ones are dropped, and the peer repeats
 /// what matters.
@@ -51,7 +34,8 @@ pub struct PeerLinkActor {
     epoch: Epoch,
     peer: NodeId,
     core: Link,
-    ports: PeerLinkPorts,
+    neighbours: Arc<dyn Neighbours>,
+    network: Recipient<Outgoing>,
     outbox: Outbox<LinkAction>,
     heartbeat: Duration,
     /// Limits the log lines about refused messages.
@@ -59,33 +43,23 @@ pub struct PeerLinkActor {
     pace: Pace,
     /// The time of a request that only measures the peer. No role gets the response.
     measures: Option<Instant>,
-    /// The roles that wait for answers of the peer, and so need its answer time.
-    waiting: Vec<Recipient<Distance>>,
-    /// The ReconcileActor, which waits for blocks.
-    fetching: Option<Recipient<Arriving>>,
     /// The node, if it waits to be let in.
     outside: Option<Recipient<LetIn>>,
 }
 
 impl PeerLinkActor {
     /// Returns the link of process `epoch` of node `me` to `peer`. It repeats its HELLO at each `heartbeat`.
-    pub fn new(
+    pub(crate) fn new(
         (me, epoch, peer): (NodeId, Epoch, NodeId),
         core: Link,
-        ports: PeerLinkPorts,
+        neighbours: Arc<dyn Neighbours>,
+        network: Recipient<Outgoing>,
         own: Recipient<Durable>,
         heartbeat: Duration,
     ) -> Self {
-        let outbox = Outbox::new(ports.persistence.clone(), ports.node.clone(), own);
-        let (lines, pace, measures, waiting, fetching, outside) = Default::default();
-        Self { me, epoch, peer, core, ports, outbox, heartbeat, lines, pace, measures, waiting, fetching, outside }
-    }
-
-    /// Sets the roles that need the peer's answer time, and the one that is informed when blocks are arriving.
-    #[must_use]
-    pub fn measuring(mut self, waiting: Vec<Recipient<Distance>>, fetching: Recipient<Arriving>) -> Self {
-        (self.waiting, self.fetching) = (waiting, Some(fetching));
-        self
+        let outbox = Outbox::new(neighbours.clone(), own);
+        let (lines, pace, measures, outside) = Default::default();
+        Self { me, epoch, peer, core, neighbours, network, outbox, heartbeat, lines, pace, measures, outside }
     }
 
     fn run(&mut self, effects: Vec<Effect<LinkAction>>) {
@@ -107,7 +81,7 @@ impl PeerLinkActor {
                         continue;
                     }
                     let outgoing = Outgoing { from: self.me, epoch: self.epoch, to: peer, message };
-                    drop(self.ports.network.try_send(outgoing));
+                    drop(self.network.try_send(outgoing));
                 }
                 LinkAction::Deliver(message) => {
                     if let Some(answers_within) = self.pace.hears(&message) {
@@ -115,23 +89,21 @@ impl PeerLinkActor {
                     }
                     let is_own = matches!(message, Message::ReconcileAck(_)) && self.measures.take().is_some();
                     if !is_own {
-                        self.ports.inboxes.deliver(peer, message);
+                        self.neighbours.send(RoleMessage::Delivered(peer, message));
                     }
                 }
                 LinkAction::Heard { knows, height, client_address, newest, members } => {
                     let heard = HelloHeard { peer, knows, height, client_address, newest, members };
-                    self.ports.hello.iter().for_each(|who| who.do_send(heard.clone()));
+                    self.neighbours.send(heard.into());
                 }
-                LinkAction::Witness(known) => {
-                    self.ports.witness.iter().for_each(|role| role.do_send(Witness(peer, known.clone())));
-                }
+                LinkAction::Witness(known) => self.neighbours.send(RoleMessage::Witness(peer, known)),
                 LinkAction::Up { votes } => {
                     info!(%peer, votes, "link up");
-                    self.changed(LinkChanged { peer, up: true, votes });
+                    self.neighbours.send(LinkChanged { peer, up: true, votes }.into());
                 }
                 LinkAction::Down => {
                     info!(%peer, "link down");
-                    self.changed(LinkChanged { peer, up: false, votes: false });
+                    self.neighbours.send(LinkChanged { peer, up: false, votes: false }.into());
                 }
                 LinkAction::Refused(refusal) => {
                     if let Some(unsaid) = self.lines.admit() {
@@ -154,8 +126,7 @@ impl PeerLinkActor {
     }
 
     fn measured(&self, answers_within: Option<Duration>) {
-        let distance = Distance { peer: self.peer, answers_within };
-        self.waiting.iter().for_each(|role| role.do_send(distance));
+        self.neighbours.send(Distance { peer: self.peer, answers_within }.into());
     }
 
     /// Returns the HELLO for a new connection. It leaves at once, while later HELLOs wait for earlier writes. So it
@@ -169,8 +140,16 @@ impl PeerLinkActor {
         hello
     }
 
-    fn changed(&self, changed: LinkChanged) {
-        self.ports.changed.iter().for_each(|role| role.do_send(changed));
+    /// Tells the core of a durable block, whose height and changes go into the next HELLOs.
+    fn on_applied(&mut self, block: &Block) -> Vec<Effect<LinkAction>> {
+        self.core.set_height(block.height());
+        match block.change() {
+            Some(Change::Level(level)) => self.core.set_level(*level),
+            Some(Change::Replace(replacement)) => self.core.on_replaced(replacement, block.height()),
+            // All nodes restart after such a change.
+            Some(Change::Add(_) | Change::Remove(_)) => Vec::new(),
+            Some(Change::Unit(_) | Change::Supply(_)) | None => Vec::new(),
+        }
     }
 }
 
@@ -259,59 +238,24 @@ impl Handler<Incoming> for PeerLinkActor {
 impl Handler<Arriving> for PeerLinkActor {
     type Result = ();
 
-    fn handle(&mut self, arriving: Arriving, _: &mut Context<Self>) {
+    fn handle(&mut self, Arriving(peer): Arriving, _: &mut Context<Self>) {
         let effects = self.core.on_bytes();
         self.run(effects);
-        if let Some(fetching) = &self.fetching {
-            fetching.do_send(arriving);
-        }
+        self.neighbours.send(RoleMessage::Arriving(peer));
     }
 }
 
-impl Handler<Transmit> for PeerLinkActor {
+impl Handler<ToLink> for PeerLinkActor {
     type Result = ();
 
-    fn handle(&mut self, Transmit(message): Transmit, _: &mut Context<Self>) {
-        let effects = self.core.send(message);
-        self.run(effects);
-    }
-}
-
-impl Handler<Applied> for PeerLinkActor {
-    type Result = ();
-
-    fn handle(&mut self, Applied(block): Applied, _: &mut Context<Self>) {
-        self.core.set_height(block.height());
-        let effects = match block.change() {
-            Some(Change::Level(level)) => self.core.set_level(*level),
-            Some(Change::Replace(replacement)) => self.core.on_replaced(replacement, block.height()),
-            // All nodes restart after such a change.
-            Some(Change::Add(_) | Change::Remove(_)) => return,
-            Some(Change::Unit(_) | Change::Supply(_)) | None => return,
+    fn handle(&mut self, message: ToLink, _: &mut Context<Self>) {
+        let effects = match message {
+            ToLink::Transmit(message) => self.core.send(message),
+            ToLink::Applied(block) => self.on_applied(&block),
+            ToLink::Admitted => self.core.admit(),
+            ToLink::Lacks(lacks) => self.core.pull(lacks),
+            ToLink::Clocks(clocks) => return self.core.set_clocks(clocks),
         };
-        self.run(effects);
-    }
-}
-
-impl Handler<Mention> for PeerLinkActor {
-    type Result = ();
-
-    fn handle(&mut self, mention: Mention, _: &mut Context<Self>) {
-        match mention {
-            Mention::Clocks(clocks) => self.core.set_clocks(clocks),
-            Mention::Lacks(lacks) => {
-                let effects = self.core.pull(lacks);
-                self.run(effects);
-            }
-        }
-    }
-}
-
-impl Handler<Admitted> for PeerLinkActor {
-    type Result = ();
-
-    fn handle(&mut self, _: Admitted, _: &mut Context<Self>) {
-        let effects = self.core.admit();
         self.run(effects);
     }
 }

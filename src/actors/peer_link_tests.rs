@@ -1,11 +1,9 @@
-use actix::Addr;
-
-use super::super::probe::{Probes, Seen, ballot, chain, genesis, node, prepare};
 use super::*;
 use crate::effect::Record;
-use crate::handshake::Identity;
 use crate::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
 use crate::paxos::{Accepted, KnownOfYou, Message, ReconcileAck, ReconcileRequest};
+use crate::roles::RoleMessage::{Applied, Delivered, Transmit, Witness};
+use crate::testing::{Recorder, Role, Sent, TestNode, ballot, chain, genesis, node, prepare};
 use crate::types::{Hash, Height, Incarnation};
 
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -13,27 +11,10 @@ const EPOCH: Epoch = Epoch { number: 3, token: 30 };
 const THEIR_EPOCH: Epoch = Epoch { number: 5, token: 50 };
 
 /// Starts A's link to B. A knows nothing of B yet.
-fn link(probes: &Probes) -> Addr<PeerLinkActor> {
-    let ports = PeerLinkPorts {
-        persistence: probes.role(),
-        inboxes: probes.inboxes(),
-        hello: vec![probes.role()],
-        witness: vec![probes.role()],
-        changed: vec![probes.role()],
-        network: probes.role(),
-        node: probes.role(),
-    };
-    let own = Identity {
-        node: node("A"),
-        cluster: genesis().id(),
-        nodes: genesis().nodes().clone(),
-        incarnation: Incarnation(1),
-        epoch: EPOCH,
-        client_address: None,
-    };
-    let core = Link::new(own, node("B"), true, Height(0), None);
-    let who = (node("A"), EPOCH, node("B"));
-    PeerLinkActor::create(|ctx| PeerLinkActor::new(who, core, ports, ctx.address().recipient(), HEARTBEAT))
+fn link(recorder: &Recorder) -> Role<PeerLinkActor> {
+    let mut node = TestNode::zombie();
+    (node.config.timing.heartbeat, node.epoch) = (HEARTBEAT, EPOCH);
+    node.peer_link("B", recorder)
 }
 
 /// Returns A's HELLO to B if A has this knowledge of B.
@@ -73,7 +54,7 @@ fn known_of_b() -> KnownOfYou {
     KnownOfYou { incarnation, epoch, height: Height(4), ..KnownOfYou::default() }
 }
 
-fn outgoing(message: Message) -> Seen {
+fn outgoing(message: Message) -> Sent {
     Outgoing { from: node("A"), epoch: EPOCH, to: node("B"), message }.into()
 }
 
@@ -81,7 +62,7 @@ fn hello(hello: Hello) -> Incoming {
     Incoming(Message::from(hello))
 }
 
-fn heard() -> [Seen; 3] {
+fn heard() -> [Sent; 3] {
     [
         HelloHeard {
             peer: node("B"),
@@ -102,206 +83,206 @@ fn request() -> Message {
 }
 
 /// Establishes the link.
-async fn up(probes: &Probes, link: &Addr<PeerLinkActor>) {
+async fn up(recorder: &Recorder, link: &Role<PeerLinkActor>) {
     link.do_send(Connected(true));
     link.do_send(hello(their_hello()));
-    probes.seen().await;
-    probes.durable();
-    probes.see(heard()).await;
+    recorder.take().await;
+    recorder.confirm_write();
+    recorder.expect(heard()).await;
 }
 
 #[actix_rt::test]
 async fn hello_is_the_first_message_on_a_link() {
-    let probes = Probes::start();
-    let link = link(&probes);
-    link.do_send(Transmit(request()));
-    probes.see_nothing().await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
+    link.tell(Transmit(node("B"), request()));
+    recorder.expect_nothing().await;
     link.do_send(Connected(true));
-    link.do_send(Transmit(request()));
-    probes.see([outgoing(Message::from(own_hello(KnownOfYou::default())))]).await;
+    link.tell(Transmit(node("B"), request()));
+    recorder.expect([outgoing(Message::from(own_hello(KnownOfYou::default())))]).await;
 }
 
 #[actix_rt::test]
 async fn r11_the_peers_incarnation_is_durable_before_anything_of_its_is_let_in() {
-    let probes = Probes::start();
-    let link = link(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
     link.do_send(Connected(true));
-    probes.seen().await;
+    recorder.take().await;
     link.do_send(hello(their_hello()));
     link.do_send(Incoming(request()));
-    link.do_send(Transmit(request()));
+    link.tell(Transmit(node("B"), request()));
     let peer = Record::Peer { node: node("B"), incarnation: Incarnation(2), newest: PROTOCOL_NEWEST };
-    probes.see([Seen::Persist(vec![peer])]).await;
-    probes.pass(3 * HEARTBEAT).await;
-    probes.see_nothing().await;
-    probes.durable();
-    let seen = probes.seen().await;
-    let (first, then) = seen.split_at(3);
+    recorder.expect([Sent::Persist(vec![peer])]).await;
+    recorder.advance(3 * HEARTBEAT).await;
+    recorder.expect_nothing().await;
+    recorder.confirm_write();
+    let sent = recorder.take().await;
+    let (first, then) = sent.split_at(3);
     assert_eq!(first, heard());
-    assert_eq!(then[..2], [Seen::Delivered(node("B"), request()), outgoing(request())]);
+    assert_eq!(then[..2], [Delivered(node("B"), request()).into(), outgoing(request())]);
     // The link's own HELLOs had to wait as well, because they contain that incarnation.
     let greetings = outgoing(Message::from(own_hello(known_of_b())));
-    assert!(then[2..].iter().all(|seen| [&greetings, &outgoing(request())].contains(&seen)));
+    assert!(then[2..].iter().all(|sent| [&greetings, &outgoing(request())].contains(&sent)));
 }
 
 #[actix_rt::test]
 async fn r11_a_new_connection_is_told_no_incarnation_that_is_not_durable() {
-    let probes = Probes::start();
-    let link = link(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
     link.do_send(Connected(true));
     link.do_send(hello(their_hello()));
-    probes.seen().await;
+    recorder.take().await;
     let not_durable = own_hello(KnownOfYou { incarnation: None, ..known_of_b() });
     assert_eq!(link.send(Introduce).await.unwrap().hello, not_durable);
     assert_eq!(link.send(Introduced(their_hello())).await.unwrap().hello, not_durable);
-    probes.durable();
-    probes.see(heard()).await;
+    recorder.confirm_write();
+    recorder.expect(heard()).await;
     assert_eq!(link.send(Introduce).await.unwrap().hello, own_hello(known_of_b()));
     assert_eq!(link.send(Introduced(their_hello())).await.unwrap().hello, own_hello(known_of_b()));
 }
 
 #[actix_rt::test]
 async fn a_peer_that_has_not_heard_this_process_is_greeted_back() {
-    let probes = Probes::start();
-    let link = link(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
     link.do_send(Connected(true));
-    probes.seen().await;
+    recorder.take().await;
     link.do_send(hello(Hello { known: KnownOfYou::default(), ..their_hello() }));
-    probes.seen().await;
-    probes.durable();
-    let seen = probes.seen().await;
-    assert_eq!(seen.last(), Some(&outgoing(Message::from(own_hello(known_of_b())))));
+    recorder.take().await;
+    recorder.confirm_write();
+    let sent = recorder.take().await;
+    assert_eq!(sent.last(), Some(&outgoing(Message::from(own_hello(known_of_b())))));
 }
 
 #[actix_rt::test]
 async fn a_link_that_is_up_carries_messages_both_ways() {
-    let probes = Probes::start();
-    let link = link(&probes);
-    up(&probes, &link).await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
+    up(&recorder, &link).await;
     link.do_send(Incoming(request()));
-    link.do_send(Transmit(request()));
-    probes.see([Seen::Delivered(node("B"), request()), outgoing(request())]).await;
+    link.tell(Transmit(node("B"), request()));
+    recorder.expect([Delivered(node("B"), request()).into(), outgoing(request())]).await;
 }
 
 #[actix_rt::test]
 async fn what_comes_before_hello_is_dropped() {
-    let probes = Probes::start();
-    let link = link(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
     link.do_send(Connected(true));
-    probes.seen().await;
+    recorder.take().await;
     link.do_send(Incoming(request()));
-    probes.see_nothing().await;
+    recorder.expect_nothing().await;
     link.do_send(hello(their_hello()));
-    probes.seen().await;
-    probes.durable();
-    probes.see(heard()).await;
+    recorder.take().await;
+    recorder.confirm_write();
+    recorder.expect(heard()).await;
 }
 
 #[actix_rt::test]
 async fn a_node_of_another_cluster_is_refused() {
-    let probes = Probes::start();
-    let link = link(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
     link.do_send(Connected(true));
-    probes.seen().await;
+    recorder.take().await;
     link.do_send(hello(Hello { cluster: Hash::ZERO, known: KnownOfYou::default(), ..their_hello() }));
     link.do_send(Incoming(request()));
-    link.do_send(Transmit(request()));
-    probes.see_nothing().await;
+    link.tell(Transmit(node("B"), request()));
+    recorder.expect_nothing().await;
 }
 
 #[actix_rt::test]
 async fn r11_a_peer_with_another_store_is_refused() {
-    let probes = Probes::start();
-    let link = link(&probes);
-    up(&probes, &link).await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
+    up(&recorder, &link).await;
     link.do_send(Connected(false));
     link.do_send(Connected(true));
     let down = LinkChanged { peer: node("B"), up: false, votes: false };
-    probes.see([down.into(), outgoing(Message::from(own_hello(known_of_b())))]).await;
+    recorder.expect([down.into(), outgoing(Message::from(own_hello(known_of_b())))]).await;
     link.do_send(hello(Hello { incarnation: Incarnation(9), ..their_hello() }));
     link.do_send(Incoming(request()));
-    probes.see_nothing().await;
+    recorder.expect_nothing().await;
 }
 
 #[actix_rt::test]
 async fn a_link_that_went_down_carries_nothing_until_the_next_hello() {
-    let probes = Probes::start();
-    let link = link(&probes);
-    up(&probes, &link).await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
+    up(&recorder, &link).await;
     link.do_send(Connected(false));
-    link.do_send(Transmit(request()));
+    link.tell(Transmit(node("B"), request()));
     link.do_send(Incoming(request()));
-    probes.see([LinkChanged { peer: node("B"), up: false, votes: false }.into()]).await;
+    recorder.expect([LinkChanged { peer: node("B"), up: false, votes: false }.into()]).await;
     link.do_send(Connected(true));
     link.do_send(hello(their_hello()));
-    let seen = probes.seen().await;
+    let sent = recorder.take().await;
     // The incarnation is already known, so nothing has to be written.
-    assert_eq!(seen[1..], heard());
+    assert_eq!(sent[1..], heard());
 }
 
 #[actix_rt::test]
 async fn each_heartbeat_says_hello_again_with_the_durable_height() {
-    let probes = Probes::start();
-    let link = link(&probes);
-    up(&probes, &link).await;
-    link.do_send(Applied(chain(1).remove(0)));
-    probes.see_nothing().await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
+    up(&recorder, &link).await;
+    link.tell(Applied(chain(1).remove(0)));
+    recorder.expect_nothing().await;
     let hello = outgoing(Message::from(Hello { height: Height(1), ..own_hello(known_of_b()) }));
     let answer = Message::ReconcileAck(ReconcileAck { held: Vec::new(), tip: Hash::ZERO });
     // The link also sends a request with each HELLO, until the peer turns out to be near. No role gets the answers.
     let slow = Duration::from_millis(300);
-    probes.pass(HEARTBEAT).await;
-    probes.see([hello.clone(), outgoing(request())]).await;
-    probes.pass(slow).await;
+    recorder.advance(HEARTBEAT).await;
+    recorder.expect([hello.clone(), outgoing(request())]).await;
+    recorder.advance(slow).await;
     link.do_send(Incoming(answer.clone()));
-    probes.see_nothing().await;
-    probes.pass(HEARTBEAT - slow).await;
-    probes.see([hello.clone(), outgoing(request())]).await;
+    recorder.expect_nothing().await;
+    recorder.advance(HEARTBEAT - slow).await;
+    recorder.expect([hello.clone(), outgoing(request())]).await;
     link.do_send(Incoming(answer.clone()));
-    probes.see_nothing().await;
+    recorder.expect_nothing().await;
     link.do_send(Incoming(answer.clone()));
-    probes.see([Seen::Delivered(node("B"), answer)]).await;
+    recorder.expect([Delivered(node("B"), answer).into()]).await;
     for _ in 0..2 {
-        probes.pass(HEARTBEAT).await;
-        probes.see([hello.clone()]).await;
+        recorder.advance(HEARTBEAT).await;
+        recorder.expect([hello.clone()]).await;
     }
 }
 
 #[actix_rt::test]
 async fn votes_for_other_proposers_go_to_far_homes_alone() {
-    let probes = Probes::start();
-    let link = link(&probes);
-    up(&probes, &link).await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
+    up(&recorder, &link).await;
     let vote = |by| Message::Accepted(Accepted { ballot: ballot(1, by), height: Height(1), hash: Hash::ZERO });
     for (answers_after, is_told) in [(Duration::from_millis(5), false), (Duration::from_millis(80), true)] {
         link.do_send(Connected(true));
         link.do_send(hello(their_hello()));
-        link.do_send(Transmit(request()));
-        probes.pass(answers_after).await;
+        link.tell(Transmit(node("B"), request()));
+        recorder.advance(answers_after).await;
         link.do_send(Incoming(Message::ReconcileAck(ReconcileAck { held: Vec::new(), tip: Hash::ZERO })));
-        probes.seen().await;
-        link.do_send(Transmit(vote("B")));
-        probes.see([outgoing(vote("B"))]).await;
-        link.do_send(Transmit(vote("C")));
+        recorder.take().await;
+        link.tell(Transmit(node("B"), vote("B")));
+        recorder.expect([outgoing(vote("B"))]).await;
+        link.tell(Transmit(node("B"), vote("C")));
         let told = [outgoing(vote("C"))];
-        probes.see(told.into_iter().filter(|_| is_told)).await;
+        recorder.expect(told.into_iter().filter(|_| is_told)).await;
     }
 }
 
 #[actix_rt::test]
 async fn without_a_connection_no_heartbeat_is_sent() {
-    let probes = Probes::start();
-    let _link = link(&probes);
-    probes.pass(HEARTBEAT * 3).await;
-    probes.see_nothing().await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let _link = link(&recorder);
+    recorder.advance(HEARTBEAT * 3).await;
+    recorder.expect_nothing().await;
 }
 
 #[actix_rt::test]
 async fn a_message_that_no_honest_peer_sends_reaches_no_role() {
-    let probes = Probes::start();
-    let link = link(&probes);
-    up(&probes, &link).await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let link = link(&recorder);
+    up(&recorder, &link).await;
     let of_another = Message::Prepare(prepare(ballot(1, "C"), 1));
     link.do_send(Incoming(of_another));
-    probes.see_nothing().await;
+    recorder.expect_nothing().await;
 }

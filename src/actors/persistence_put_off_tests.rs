@@ -1,12 +1,12 @@
 //! Tests that writes of [`Urgency::Later`] are combined with urgent ones.
 
 use super::*;
-use crate::actors::probe::transfer;
+use crate::testing::transfer;
 
 impl Fixture {
     /// Requests a write of [`Urgency::Later`] for B.
     fn put_off(&self, ticket: u64, record: Record) {
-        let (records, reply_to) = (vec![record], self.probes.peer("B"));
+        let (records, reply_to) = (vec![record], self.recorder.recipient_named("B"));
         self.persistence.do_send(Persist { records, ticket, urgency: Urgency::Later, reply_to });
     }
 }
@@ -16,21 +16,21 @@ async fn what_can_wait_goes_along_with_what_cannot_in_the_order_in_which_both_ca
     let fixture = Fixture::start();
     let entry = |seq: u64| Record::Log { first: Seq(seq), operations: vec![transfer(seq.into(), "A", "B", 1)] };
     fixture.put_off(1, entry(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 0);
     fixture.persist("C", 1, entry(2));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 1);
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into(), Durable(1).into()]).await;
-    fixture.disk.open().write(&fixture.script.writes()[0]).unwrap();
+    fixture.recorder.expect([Durable(1).into(), Durable(1).into()]).await;
+    fixture.node.disk.open().write(&fixture.script.writes()[0]).unwrap();
     fixture.put_off(2, promise(1));
-    fixture.probes.pass(PUT_OFF).await;
-    fixture.probes.see_nothing().await;
+    fixture.recorder.advance(PUT_OFF).await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 2);
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(2).into()]).await;
-    fixture.probes.pass(HOURS).await;
+    fixture.recorder.expect([Durable(2).into()]).await;
+    fixture.recorder.advance(HOURS).await;
     assert_eq!(fixture.script.writes().len(), 2);
 }
 
@@ -38,13 +38,13 @@ async fn what_can_wait_goes_along_with_what_cannot_in_the_order_in_which_both_ca
 async fn on_a_slow_store_what_can_wait_does_so_for_some_writes_and_is_not_in_the_way_of_the_next() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
-    fixture.probes.pass(PUT_OFF).await;
+    fixture.recorder.advance(PUT_OFF).await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     fixture.put_off(2, promise(2));
-    fixture.probes.pass(2 * PUT_OFF).await;
+    fixture.recorder.advance(2 * PUT_OFF).await;
     assert_eq!(fixture.script.writes().len(), 1);
-    fixture.probes.pass(3 * PUT_OFF).await;
+    fixture.recorder.advance(3 * PUT_OFF).await;
     assert_eq!(fixture.script.writes().len(), 2);
 }
 
@@ -62,16 +62,16 @@ async fn an_orderly_end_writes_what_could_wait() {
 async fn who_only_wants_to_hear_of_what_it_handed_in_before_costs_no_write() {
     let fixture = Fixture::start();
     let hurry = |ticket| {
-        let (records, reply_to) = (Vec::new(), fixture.probes.peer("B"));
+        let (records, reply_to) = (Vec::new(), fixture.recorder.recipient_named("B"));
         fixture.persistence.do_send(Persist { records, ticket, urgency: Urgency::Now, reply_to });
     };
     hurry(1);
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     fixture.persist("B", 2, promise(1));
     hurry(3);
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(2).into(), Durable(3).into()]).await;
+    fixture.recorder.expect([Durable(2).into(), Durable(3).into()]).await;
     assert_eq!(fixture.script.writes().len(), 1);
 }
 
@@ -79,11 +79,11 @@ async fn who_only_wants_to_hear_of_what_it_handed_in_before_costs_no_write() {
 async fn the_next_part_of_a_checkpoint_takes_along_what_can_wait() {
     let fixture = Fixture::start();
     fixture.persist("C", 1, checkpoint(2));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.put_off(1, promise(1));
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     assert_eq!(fixture.script.writes().len(), 2);
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
 }

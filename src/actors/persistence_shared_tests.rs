@@ -1,15 +1,15 @@
 //! Tests that requests share a write on a busy node, and that a single client does not wait for others.
 
 use super::*;
-use crate::actors::probe::transfer;
 use crate::ledger::{Action, Reason, Refusal};
+use crate::testing::transfer;
 use crate::types::Amount;
 
 impl Fixture {
     /// Requests a write for B, and one for C a moment later, as from a socket that is readable.
     fn both_ask(&self, ticket: u64) {
         self.persist("B", ticket, promise(ticket));
-        let (persistence, reply_to) = (self.persistence.clone(), self.probes.peer("C"));
+        let (persistence, reply_to) = (self.persistence.clone(), self.recorder.recipient_named("C"));
         let asked = Persist { records: vec![promise(ticket + 1)], ticket: ticket + 1, urgency: Urgency::Now, reply_to };
         actix_rt::spawn(async move { persistence.do_send(asked) });
     }
@@ -17,14 +17,14 @@ impl Fixture {
     /// Asserts that the requests of B and C share a write, or that each has its own.
     async fn see_whether_both_share(&self, ticket: u64, shared: bool) {
         self.both_ask(ticket);
-        self.probes.see_nothing().await;
+        self.recorder.expect_nothing().await;
         self.script.end_write(Ok(()));
         if shared {
-            return self.probes.see([Durable(ticket).into(), Durable(ticket + 1).into()]).await;
+            return self.recorder.expect([Durable(ticket).into(), Durable(ticket + 1).into()]).await;
         }
-        self.probes.see([Durable(ticket).into()]).await;
+        self.recorder.expect([Durable(ticket).into()]).await;
         self.script.end_write(Ok(()));
-        self.probes.see([Durable(ticket + 1).into()]).await;
+        self.recorder.expect([Durable(ticket + 1).into()]).await;
     }
 }
 
@@ -34,34 +34,34 @@ async fn a_write_is_shared_where_the_last_one_was_asked_for_by_two() {
     fixture.see_whether_both_share(1, false).await;
     fixture.persist("B", 3, promise(3));
     fixture.persist("C", 4, promise(4));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(3).into()]).await;
+    fixture.recorder.expect([Durable(3).into()]).await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(4).into()]).await;
+    fixture.recorder.expect([Durable(4).into()]).await;
     fixture.see_whether_both_share(5, false).await;
     // Two requests arrive during a write.
     fixture.persist("B", 7, promise(7));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.persist("B", 8, promise(8));
     fixture.persist("C", 9, promise(9));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(7).into()]).await;
+    fixture.recorder.expect([Durable(7).into()]).await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(8).into(), Durable(9).into()]).await;
+    fixture.recorder.expect([Durable(8).into(), Durable(9).into()]).await;
     fixture.see_whether_both_share(10, true).await;
 }
 
 #[actix_rt::test]
 async fn an_entry_and_the_vote_that_follows_it_are_one_write() {
     let fixture = Fixture::start();
-    let (records, reply_to) = (vec![promise(1)], fixture.probes.peer("B"));
+    let (records, reply_to) = (vec![promise(1)], fixture.recorder.recipient_named("B"));
     fixture.persistence.do_send(Persist { records, ticket: 1, urgency: Urgency::Soon, reply_to });
     fixture.persist("C", 2, promise(2));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into(), Durable(2).into()]).await;
+    fixture.recorder.expect([Durable(1).into(), Durable(2).into()]).await;
 }
 
 #[actix_rt::test]
@@ -80,9 +80,9 @@ async fn one_request_for_what_many_asked_for_counts_as_theirs() {
     let records = [(log(1..=1), false), (log(2..=3), true), (refused(1, 1), false), (refused(2, 2), true)];
     for (ticket, (record, shared)) in (1..).step_by(3).zip(records) {
         fixture.persist("B", ticket, record);
-        fixture.probes.see_nothing().await;
+        fixture.recorder.expect_nothing().await;
         fixture.script.end_write(Ok(()));
-        fixture.probes.see([Durable(ticket).into()]).await;
+        fixture.recorder.expect([Durable(ticket).into()]).await;
         fixture.see_whether_both_share(ticket + 1, shared).await;
     }
 }

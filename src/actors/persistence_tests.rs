@@ -5,12 +5,13 @@ use actix::Addr;
 use tokio::sync::oneshot;
 
 use super::super::message::BlocksRead;
-use super::super::probe::{Probes, Seen, ballot, bank, chain, node, recovered};
 use super::*;
 use crate::effect::{Record, Urgency};
 use crate::ledger::{Block, Checkpoint, Memory, SettledAt};
 use crate::paxos::{BlocksRequest, SentBlock};
-use crate::store::{Disk, RecoverOptions, Recovered, Store, Stream, Write};
+use crate::roles::RoleMessage::Halt;
+use crate::store::{RecoverOptions, Recovered, Store, Stream, Write};
+use crate::testing::{Recorder, Sent, TestNode, ballot, bank, chain, node};
 use crate::types::{Epoch, Height, Incarnation, Seq};
 
 const RETRY: Duration = Duration::from_secs(10);
@@ -90,9 +91,9 @@ impl StoreHost for Script {
 }
 
 struct Fixture {
-    probes: Probes,
+    recorder: Recorder,
     script: Script,
-    disk: Disk,
+    node: TestNode,
     persistence: Addr<PersistenceActor>,
 }
 
@@ -102,10 +103,10 @@ impl Fixture {
     }
 
     fn over(script: Script) -> Self {
-        let (probes, disk) = (Probes::start(), Disk::new());
-        let Recovered { journal, .. } = recovered(&disk);
-        let persistence = PersistenceActor::new(Box::new(script.clone()), journal, probes.role(), TIMING).start();
-        Self { probes, script, disk, persistence }
+        let (recorder, mut node) = (Recorder::new(tokio::time::pause), TestNode::baby());
+        node.config.timing.persistence = TIMING;
+        let persistence = node.persistence_on(Box::new(script.clone()), &recorder);
+        Self { recorder, script, node, persistence }
     }
 
     /// Requests an urgent write for a role with its own mailbox.
@@ -114,7 +115,7 @@ impl Fixture {
             records: vec![record],
             ticket,
             urgency: Urgency::Now,
-            reply_to: self.probes.peer(role),
+            reply_to: self.recorder.recipient_named(role),
         });
     }
 
@@ -156,32 +157,32 @@ fn unknown() -> Result<(), StoreError> {
 async fn r3_nothing_is_acknowledged_before_the_store_has_written() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
-    fixture.probes.pass(HOURS).await;
-    fixture.probes.see_nothing().await;
+    fixture.recorder.advance(HOURS).await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
 }
 
 #[actix_rt::test]
 async fn what_arrives_while_a_write_is_under_way_goes_out_as_one_write() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.persist("C", 8, Record::Admitted);
     fixture.persist("B", 2, promise(2));
     fixture.persist("C", 9, peer());
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 1, "one write at a time");
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     assert_eq!(fixture.script.writes().len(), 2);
     fixture.script.end_write(Ok(()));
     // Each role gets the confirmations of its own writes, in order: B of 2, C of 8 and 9.
-    fixture.probes.see([2, 8, 9].map(|ticket| Durable(ticket).into())).await;
+    fixture.recorder.expect([2, 8, 9].map(|ticket| Durable(ticket).into())).await;
     for write in fixture.script.writes() {
-        fixture.disk.open().write(&write).unwrap();
+        fixture.node.disk.open().write(&write).unwrap();
     }
-    let Recovered { promise, admitted, peers, .. } = recovered(&fixture.disk);
+    let Recovered { promise, admitted, peers, .. } = fixture.node.recover();
     assert_eq!((promise, admitted, peers.len()), (Some(ballot(2, "B")), true, 1), "all of it is in the two writes");
 }
 
@@ -189,22 +190,22 @@ async fn what_arrives_while_a_write_is_under_way_goes_out_as_one_write() {
 async fn r13_a_write_of_unknown_fate_is_repeated_identical_and_acknowledged_once_it_is_done() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(unknown());
     // Later records must not be added to the repeated write.
     fixture.persist("C", 8, Record::Admitted);
-    fixture.probes.pass(RETRY - SLACK).await;
-    fixture.probes.see_nothing().await;
+    fixture.recorder.advance(RETRY - SLACK).await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 1, "it waits before it repeats");
-    fixture.probes.pass(SLACK).await;
-    fixture.probes.see_nothing().await;
+    fixture.recorder.advance(SLACK).await;
+    fixture.recorder.expect_nothing().await;
     let writes = fixture.script.writes();
     assert_eq!(writes.len(), 2);
     assert_eq!(writes[0], writes[1]);
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(8).into()]).await;
+    fixture.recorder.expect([Durable(8).into()]).await;
     assert_eq!(fixture.script.writes()[2].number, writes[1].number + 1);
 }
 
@@ -212,72 +213,72 @@ async fn r13_a_write_of_unknown_fate_is_repeated_identical_and_acknowledged_once
 async fn r13_repetitions_back_off_up_to_the_bound_and_each_is_the_same_write() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     for (attempts, delay) in (1..).zip([RETRY, RETRY * 2, RETRY * 4, RETRY * 4]) {
         fixture.script.end_write(Err(StoreError::NotWritten("no space is left".to_owned())));
-        fixture.probes.pass(delay - SLACK).await;
+        fixture.recorder.advance(delay - SLACK).await;
         assert_eq!(fixture.script.writes().len(), attempts);
-        fixture.probes.pass(SLACK).await;
-        fixture.probes.see_nothing().await;
+        fixture.recorder.advance(SLACK).await;
+        fixture.recorder.expect_nothing().await;
         assert_eq!(fixture.script.writes().len(), attempts + 1);
     }
     let writes = fixture.script.writes();
     assert!(writes.iter().all(|write| *write == writes[0]), "{writes:?}");
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
 }
 
 #[actix_rt::test]
 async fn r13_a_failure_that_repeating_does_not_mend_halts_and_nothing_is_ever_acknowledged() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.persist("C", 8, Record::Admitted);
     fixture.script.end_write(Err(StoreError::Fenced));
     let reason = HaltReason::Store(StoreError::Fenced.to_string());
-    fixture.probes.see([Halt(reason).into()]).await;
+    fixture.recorder.expect([Halt(reason).into()]).await;
     fixture.persist("B", 2, promise(2));
-    fixture.probes.pass(HOURS).await;
-    fixture.probes.see_nothing().await;
+    fixture.recorder.advance(HOURS).await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 1, "the store is left alone");
 }
 
 #[actix_rt::test]
 async fn r13_a_process_that_was_replaced_stops_though_it_has_nothing_to_write() {
     let fixture = Fixture::start();
-    fixture.probes.pass(HOURS).await;
-    fixture.probes.see_nothing().await;
+    fixture.recorder.advance(HOURS).await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.0.borrow_mut().look = Some(StoreError::Fenced);
-    fixture.probes.pass(HOURS).await;
-    fixture.probes.see([Halt(HaltReason::Store(StoreError::Fenced.to_string())).into()]).await;
+    fixture.recorder.advance(HOURS).await;
+    fixture.recorder.expect([Halt(HaltReason::Store(StoreError::Fenced.to_string())).into()]).await;
     assert_eq!(fixture.script.writes().len(), 0);
 }
 
 #[actix_rt::test]
 async fn a_store_that_does_not_answer_a_look_is_told_of_until_it_does() {
     let fixture = Fixture::start();
-    fixture.probes.pass(LOOK).await;
+    fixture.recorder.advance(LOOK).await;
     assert_eq!(fixture.trouble().await, None);
     fixture.script.0.borrow_mut().look = Some(StoreError::NotWritten("redis://x: Connection refused".to_owned()));
-    fixture.probes.pass(LOOK).await;
+    fixture.recorder.advance(LOOK).await;
     let told = fixture.trouble().await.unwrap();
     assert!(told.starts_with("this node cannot write to its store (redis://x: Connection refused): "), "{told}");
     fixture.script.0.borrow_mut().look = None;
     // The error of a failed write stays, whatever the check of the store returns.
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Err(StoreError::NotWritten("no space is left".to_owned())));
-    fixture.probes.pass(LOOK * 2).await;
+    fixture.recorder.advance(LOOK * 2).await;
     assert!(fixture.trouble().await.unwrap().contains("(no space is left)"));
-    fixture.probes.pass(RETRY).await;
+    fixture.recorder.advance(RETRY).await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     assert_eq!(fixture.trouble().await, None);
     fixture.script.0.borrow_mut().look = Some(StoreError::Unread("gone".to_owned()));
-    fixture.probes.pass(LOOK).await;
+    fixture.recorder.advance(LOOK).await;
     assert!(fixture.trouble().await.is_some());
     fixture.script.0.borrow_mut().look = None;
-    fixture.probes.pass(LOOK).await;
+    fixture.recorder.advance(LOOK).await;
     assert_eq!(fixture.trouble().await, None, "a look is enough to see that it is back");
 }
 
@@ -285,29 +286,29 @@ async fn a_store_that_does_not_answer_a_look_is_told_of_until_it_does() {
 async fn a_read_waits_for_the_write_under_way_and_for_those_that_wait() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     let mut reply = fixture.read(2);
     fixture.persist("B", 2, promise(2));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.reads(), []);
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     assert_eq!((fixture.script.writes().len(), fixture.script.reads().len()), (2, 0));
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(2).into()]).await;
+    fixture.recorder.expect([Durable(2).into()]).await;
     let nothing = BlocksRequest { from: Height(1), to: Height(0) };
     assert_eq!(fixture.script.reads(), [nothing], "beyond the durable chain there is nothing to find missing");
     assert!(reply.try_recv().is_err(), "not before the store has answered");
     fixture.script.end_read(Ok(chain(2)));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(reply.try_recv().unwrap(), Ok(chain(2)));
     // A reader that sends the blocks on gets the same ones, after the first reader.
     let (reader, mut stored) = oneshot::channel();
     let request = BlocksRequest { from: Height(1), to: Height(2) };
     fixture.persistence.do_send(ReadBlocks { request, bytes_max: 1_000, reader: BlocksReader::Stored(reader) });
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_read(Ok(chain(2)));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     let sent = chain(2).into_iter().map(SentBlock::Known).collect();
     assert_eq!(stored.try_recv().unwrap(), Ok(sent));
 }
@@ -316,20 +317,20 @@ async fn a_read_waits_for_the_write_under_way_and_for_those_that_wait() {
 async fn writes_that_never_cease_do_not_starve_a_reader() {
     let fixture = Fixture::start();
     fixture.persist("B", 0, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     let _reply = fixture.read(1);
     let mut tickets = 0;
     while fixture.script.reads().is_empty() {
         tickets += 1;
         fixture.persist("B", tickets, promise(tickets + 1));
         fixture.script.end_write(Ok(()));
-        fixture.probes.see([Durable(tickets - 1).into()]).await;
+        fixture.recorder.expect([Durable(tickets - 1).into()]).await;
         assert!(tickets < 50, "the reader is never served");
     }
     fixture.script.end_read(Ok(chain(1)));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(tickets).into()]).await;
+    fixture.recorder.expect([Durable(tickets).into()]).await;
 }
 
 #[actix_rt::test]
@@ -337,29 +338,29 @@ async fn a_write_waits_for_the_read_under_way() {
     let fixture = Fixture::start();
     let _reply = fixture.read(1);
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 0);
     fixture.script.end_read(Ok(chain(1)));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 1);
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
 }
 
 #[actix_rt::test]
 async fn r13_a_damaged_block_halts_and_its_reader_hears_why() {
     let fixture = Fixture::start();
     let mut reply = fixture.read(1);
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     let damaged = StoreError::Corrupt { key: "chain/1".to_owned(), what: "its checksum does not fit".to_owned() };
     fixture.script.end_read(Err(damaged.clone()));
-    let seen = fixture.probes.seen().await;
-    let [Seen::Halt(Halt(reason))] = &seen[..] else { panic!("{seen:?}") };
+    let sent = fixture.recorder.take().await;
+    let [Sent::Message(Halt(reason))] = &sent[..] else { panic!("{sent:?}") };
     assert!(reason.to_string().contains("chain/1"), "{reason}");
     assert_eq!(reply.try_recv().unwrap(), Err(damaged));
     // A store that is known to be damaged gets no more writes.
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(fixture.script.writes().len(), 0);
 }
 
@@ -369,12 +370,12 @@ async fn a_damaged_block_that_its_store_goes_on_without_is_told_of_and_halts_not
     script.0.borrow_mut().damaged = DamagedBlocks::apart();
     let fixture = Fixture::over(script);
     let mut reply = fixture.read(1);
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     let damaged = StoreError::corrupt("chain/1", "its checksum does not fit");
     fixture.script.damaged_blocks().note(1, &damaged);
     fixture.script.end_read(Err(damaged.clone()));
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert_eq!(reply.try_recv().unwrap(), Err(damaged));
     assert_eq!(fixture.script.writes().len(), 1);
     let told = fixture.trouble().await.unwrap();
@@ -385,10 +386,10 @@ async fn a_damaged_block_that_its_store_goes_on_without_is_told_of_and_halts_not
 async fn a_read_that_failed_for_now_tells_its_reader_and_halts_nothing() {
     let fixture = Fixture::start();
     let mut reply = fixture.read(1);
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_read(Err(StoreError::Unread("busy".to_owned())));
     fixture.persist("B", 1, promise(1));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     assert!(reply.try_recv().unwrap().is_err());
     assert_eq!(fixture.script.writes().len(), 1);
 }
@@ -397,7 +398,7 @@ async fn a_read_that_failed_for_now_tells_its_reader_and_halts_nothing() {
 async fn readers_beyond_the_bound_are_turned_away() {
     let fixture = Fixture::start();
     let mut replies: Vec<_> = (0..READS_MAX + 2).map(|_| fixture.read(1)).collect();
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     let turned_away = |reply: &mut oneshot::Receiver<_>| reply.try_recv() == Err(oneshot::error::TryRecvError::Closed);
     let turned_away: Vec<_> = replies.iter_mut().map(turned_away).collect();
     // One read is in progress, and as many wait as the limit allows.
@@ -409,19 +410,19 @@ async fn readers_beyond_the_bound_are_turned_away() {
 async fn the_parts_of_a_checkpoint_are_written_though_nobody_writes_anything_else_and_readers_go_first() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, checkpoint(3));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     let _reply = fixture.read(1);
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see([Durable(1).into()]).await;
+    fixture.recorder.expect([Durable(1).into()]).await;
     assert_eq!((fixture.script.writes().len(), fixture.script.reads().len()), (1, 1), "a reader waits");
     fixture.script.end_read(Ok(Vec::new()));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.see_nothing().await;
+    fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Ok(()));
-    fixture.probes.pass(HOURS).await;
-    fixture.probes.see_nothing().await;
+    fixture.recorder.advance(HOURS).await;
+    fixture.recorder.expect_nothing().await;
     let streams = |write: &Arc<Write>| write.appends.iter().map(|append| append.stream).collect::<Vec<_>>();
     assert_eq!(fixture.script.writes().iter().map(streams).collect::<Vec<_>>(), vec![vec![Stream::State]; 3]);
 }

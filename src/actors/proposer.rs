@@ -9,38 +9,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Recipient, SpawnHandle};
+use actix::{Actor, ActorContext, AsyncContext, Context, Handler, SpawnHandle};
 use tracing::{debug, info, info_span};
 
 use super::counts::{CountWith, Counts};
-use super::distance::{Distance, Distances};
-use super::links::Links;
-use super::message::{
-    Chosen, CollectionDone, Compose, Composed, Delivered, EntriesDurable, Gap, Halt, LinkChanged, Overtaken, Proposed,
-    ROLE_MAILBOX, Settle, Stop,
-};
+use super::distance::Distances;
+use super::message::{ROLE_MAILBOX, Stop};
+use super::neighbours::Neighbours;
 use crate::entropy::Entropy;
-use crate::ledger::Value;
-use crate::paxos::{Idle, Message, Nack, Promise, Proposer, ProposerAction, ProposerTimer};
-use crate::types::Ballot;
+use crate::ledger::{Composition, Value};
+use crate::paxos::{Message, Proposer, ProposerAction, ProposerTimer};
+use crate::roles::{Step, ToProposer};
+use crate::types::{Ballot, CollectionNumber};
 use patience::Patience;
-
-/// The neighbours of a [`ProposerActor`].
-#[derive(Clone)]
-pub struct ProposerPorts {
-    /// The Ledger, which composes blocks.
-    pub compose: Recipient<Compose>,
-    /// The Ledger, which gets the outcome of each collection.
-    pub done: Recipient<CollectionDone>,
-    /// The Learner, which counts the votes.
-    pub learner: Recipient<Proposed>,
-    /// The ReconcileActor.
-    pub reconcile: Recipient<Gap>,
-    /// The node.
-    pub node: Recipient<Halt>,
-    /// The connections to the acceptors, including this node's own.
-    pub links: Links,
-}
 
 /// Timeouts of a proposer. They are longer if peers are measured to be far away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,7 +58,7 @@ const WAIT: u8 = 2;
 /// The actor of the Proposer role.
 pub struct ProposerActor {
     core: Proposer,
-    ports: ProposerPorts,
+    neighbours: Arc<dyn Neighbours>,
     timing: ProposerTiming,
     entropy: Entropy,
     timers: BTreeMap<u8, SpawnHandle>,
@@ -90,9 +71,14 @@ pub struct ProposerActor {
 
 impl ProposerActor {
     /// Creates the actor around `core`. `entropy` randomizes the delays of competing proposers.
-    pub fn new(core: Proposer, ports: ProposerPorts, timing: ProposerTiming, entropy: Entropy) -> Self {
+    pub(crate) fn new(
+        core: Proposer,
+        neighbours: Arc<dyn Neighbours>,
+        timing: ProposerTiming,
+        entropy: Entropy,
+    ) -> Self {
         let (timers, distances, patience) = Default::default();
-        Self { core, ports, timing, entropy, timers, distances, patience, repeated: 0, counts: None }
+        Self { core, neighbours, timing, entropy, timers, distances, patience, repeated: 0, counts: None }
     }
 
     fn act(&mut self, actions: Vec<ProposerAction>, ctx: &mut Context<Self>) {
@@ -100,40 +86,39 @@ impl ProposerActor {
             let height = self.core.height().next();
             info_span!("round", %ballot, %height).entered()
         });
-        for action in actions {
-            match action {
+        for mut action in actions {
+            match &mut action {
                 ProposerAction::Send(to, Message::Prepare(prepare)) => {
-                    if self.patience.begins(prepare.collection) {
-                        if let Some(counts) = &self.counts {
-                            counts.round();
-                        }
-                        // The grace period belongs to the previous collection.
-                        self.timers.remove(&GRACE).map(|timer| ctx.cancel_future(timer));
-                    }
+                    self.note_collection(prepare.collection, ctx);
                     debug!(%to, collection = prepare.collection.0, "PREPARE");
-                    self.ports.links.send(to, Message::Prepare(prepare));
                 }
-                ProposerAction::Send(to, message) => self.ports.links.send(to, message),
-                ProposerAction::Compose(collection, logs) => self.ports.compose.do_send(Compose { collection, logs }),
                 ProposerAction::Offer(prepare) => {
                     debug!(to = %prepare.ballot.node, height = %prepare.height, "offering the log");
-                    self.ports.links.inboxes.deliver(prepare.ballot.node, Message::Prepare(prepare));
                 }
-                ProposerAction::Proposed(ballot, block) => {
+                ProposerAction::Proposed(_, block) => {
                     debug!(hash = block.hash().short(), entries = block.entry_count(), "proposing a block");
-                    self.ports.learner.do_send(Proposed(ballot, block));
                 }
-                ProposerAction::Done(outcome) => {
-                    self.ports.done.do_send(CollectionDone(self.patience.judge(outcome)));
-                }
-                ProposerAction::Gap(height) => self.ports.reconcile.do_send(Gap(height)),
-                ProposerAction::Start(timer) => self.start(timer, ctx),
-                ProposerAction::Halt(reason) => {
-                    self.ports.node.do_send(Halt(reason));
-                    ctx.stop();
-                }
+                ProposerAction::Done(outcome) => *outcome = self.patience.judge(outcome.clone()),
+                ProposerAction::Halt(_) => ctx.stop(),
+                _ => {}
+            }
+            match action.into_step() {
+                Step::Send(message) => self.neighbours.send(message),
+                Step::Own(timer) => self.start(timer, ctx),
             }
         }
+    }
+
+    /// Records that a PREPARE of this collection leaves. If it is the first one, a round begins.
+    fn note_collection(&mut self, collection: CollectionNumber, ctx: &mut Context<Self>) {
+        if !self.patience.begins(collection) {
+            return;
+        }
+        if let Some(counts) = &self.counts {
+            counts.round();
+        }
+        // The grace period belongs to the previous collection.
+        self.timers.remove(&GRACE).map(|timer| ctx.cancel_future(timer));
     }
 
     /// Counts a lost ballot if another node's ballot has replaced `before`.
@@ -201,101 +186,26 @@ impl Actor for ProposerActor {
     }
 }
 
-impl Handler<Settle> for ProposerActor {
+impl Handler<ToProposer> for ProposerActor {
     type Result = ();
 
-    fn handle(&mut self, Settle(mark): Settle, ctx: &mut Context<Self>) {
-        self.patience.wishes(mark.unwrap_or_default());
-        let actions = self.core.on_settle(mark);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<Delivered<Promise>> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, Delivered { from, message }: Delivered<Promise>, ctx: &mut Context<Self>) {
-        let actions = self.core.on_promise(from, message);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<Composed> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, Composed { collection, composition }: Composed, ctx: &mut Context<Self>) {
-        if let Value::Adopted(block) = &composition.value {
-            info!(height = %block.height(), "finishing a block that another proposer left");
+    fn handle(&mut self, message: ToProposer, ctx: &mut Context<Self>) {
+        match &message {
+            ToProposer::Distance(distance) => return self.distances.learn(*distance),
+            ToProposer::Settle(last) => self.patience.wishes(last.unwrap_or_default()),
+            ToProposer::Composed(_, Composition { value: Value::Adopted(block), .. }) => {
+                info!(height = %block.height(), "finishing a block that another proposer left");
+            }
+            ToProposer::Nack(from, nack) => debug!(%from, kind = ?nack.kind, "NACK"),
+            _ => {}
         }
-        let actions = self.core.on_composed(collection, composition);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<EntriesDurable> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, EntriesDurable(collection): EntriesDurable, ctx: &mut Context<Self>) {
-        let actions = self.core.on_entries_durable(collection);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<Delivered<Nack>> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, Delivered { from, message }: Delivered<Nack>, ctx: &mut Context<Self>) {
-        debug!(%from, kind = ?message.kind, "NACK");
+        let may_be_outbid = matches!(message, ToProposer::Nack(..) | ToProposer::Overtaken(..));
         let before = self.core.ballot();
-        let actions = self.core.on_nack(from, message);
-        self.count_lost(before);
+        let actions = self.core.handle(message);
+        if may_be_outbid {
+            self.count_lost(before);
+        }
         self.act(actions, ctx);
-    }
-}
-
-impl Handler<Delivered<Idle>> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, idle: Delivered<Idle>, ctx: &mut Context<Self>) {
-        let actions = self.core.on_idle(idle.message);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<Overtaken> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, Overtaken(ballot, promised_at): Overtaken, ctx: &mut Context<Self>) {
-        let before = self.core.ballot();
-        let actions = self.core.on_overtaken(ballot, promised_at);
-        self.count_lost(before);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<Chosen> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, Chosen(height, hash): Chosen, ctx: &mut Context<Self>) {
-        let actions = self.core.on_chosen(height, hash);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<LinkChanged> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, LinkChanged { peer, up, votes }: LinkChanged, ctx: &mut Context<Self>) {
-        let actions = self.core.on_link(peer, up, votes);
-        self.act(actions, ctx);
-    }
-}
-
-impl Handler<Distance> for ProposerActor {
-    type Result = ();
-
-    fn handle(&mut self, distance: Distance, _: &mut Context<Self>) {
-        self.distances.learn(distance);
     }
 }
 

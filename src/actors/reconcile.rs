@@ -8,6 +8,7 @@ mod mending;
 mod portion;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Recipient, SpawnHandle, WrapFuture};
@@ -16,41 +17,17 @@ use tracing::{info, warn};
 
 use self::mending::{ASK, Mending};
 use self::portion::Portion;
-use super::distance::{Arriving, Distance, Distances};
-use super::links::Links;
-use super::message::{
-    Admitted, Applied, BlocksReader, CompareTip, Delivered, Durable, Fetched, Gap, Halt, HelloHeard, LinkChanged,
-    Persist, ROLE_MAILBOX, ReadBlocks, Ready, Stop, StoredRead,
-};
+use super::distance::Distances;
+use super::message::{BlocksReader, Durable, LinkChanged, ROLE_MAILBOX, ReadBlocks, RoleMessage, Stop, StoredRead};
+use super::neighbours::Neighbours;
 use super::outbox::Outbox;
 use crate::effect::Effect;
-use crate::ledger::Change;
-use crate::paxos::{BlocksRequest, BlocksResponse, Message, ReconcileAck, ReconcileRequest, SentBlock};
+use crate::paxos::{BlocksRequest, BlocksResponse, Message, SentBlock};
 use crate::reconcile::{Reconcile, ReconcileAction, ReconcileTimer, Standing};
 use crate::render::store_error_text;
+use crate::roles::{ReconcileTask, Step, ToReconcile};
 use crate::store::DamagedBlocks;
 use crate::types::{Height, NodeId};
-
-/// The neighbours of a [`ReconcileActor`].
-#[derive(Clone)]
-pub struct ReconcilePorts {
-    /// Persistence, which writes the mark `admitted`.
-    pub persistence: Recipient<Persist>,
-    /// Persistence, which reads the blocks that peers ask for.
-    pub blocks: Recipient<ReadBlocks>,
-    /// The Learner, which gets the fetched blocks.
-    pub fetched: Recipient<Fetched>,
-    /// The Learner, which compares a peer's last block with its own chain.
-    pub compare: Recipient<CompareTip>,
-    /// Roles that are informed when the node votes: Acceptor, links and the node.
-    pub admitted: Vec<Recipient<Admitted>>,
-    /// Roles that are informed when the node serves clients: the Ledger and the node.
-    pub ready: Vec<Recipient<Ready>>,
-    /// The node.
-    pub node: Recipient<Halt>,
-    /// The connections to the peers.
-    pub links: Links,
-}
 
 /// Timeouts of a reconciliation, and the size of its responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +47,7 @@ const HELD_MAX: usize = 256;
 /// The ReconcileActor.
 pub struct ReconcileActor {
     core: Reconcile,
-    ports: ReconcilePorts,
+    neighbours: Arc<dyn Neighbours>,
     outbox: Outbox<ReconcileAction>,
     timing: ReconcileTiming,
     timers: BTreeMap<ReconcileTimer, SpawnHandle>,
@@ -90,12 +67,17 @@ struct Ahead {
 
 impl ReconcileActor {
     /// Creates the actor around `core`.
-    pub fn new(core: Reconcile, ports: ReconcilePorts, own: Recipient<Durable>, timing: ReconcileTiming) -> Self {
-        let outbox = Outbox::new(ports.persistence.clone(), ports.node.clone(), own);
+    pub(crate) fn new(
+        core: Reconcile,
+        neighbours: Arc<dyn Neighbours>,
+        own: Recipient<Durable>,
+        timing: ReconcileTiming,
+    ) -> Self {
+        let outbox = Outbox::new(neighbours.clone(), own);
         let (timers, mending, distances, portion) = Default::default();
         Self {
             core,
-            ports,
+            neighbours,
             outbox,
             timing,
             timers,
@@ -122,7 +104,7 @@ impl ReconcileActor {
 
     fn mend(&mut self, _: &mut Context<Self>) {
         if let Some((peer, request)) = self.mending.ask(&self.core.at_leisure()) {
-            self.ports.links.send(peer, Message::BlocksRequest(request));
+            self.transmit(peer, request);
         }
     }
 
@@ -132,29 +114,23 @@ impl ReconcileActor {
     }
 
     fn act(&mut self, actions: Vec<ReconcileAction>, ctx: &mut Context<Self>) {
-        for action in actions {
-            match action {
-                ReconcileAction::Send(to, Message::BlocksRequest(request)) => {
-                    let request = self.portion.of(request);
-                    self.ports.links.send(to, Message::BlocksRequest(request));
-                }
-                ReconcileAction::Send(to, message) => self.ports.links.send(to, message),
-                ReconcileAction::Serve(to, request) => self.serve(to, request, ctx),
-                ReconcileAction::Deliver(blocks) => self.ports.fetched.do_send(Fetched(blocks)),
-                ReconcileAction::Compare(peer, height, tip) => {
-                    self.ports.compare.do_send(CompareTip(peer, height, tip));
-                }
-                ReconcileAction::Admitted => {
-                    info!("admitted: this node votes from now on");
-                    self.ports.admitted.iter().for_each(|role| role.do_send(Admitted));
-                }
-                ReconcileAction::Ready => {
-                    info!("ready");
-                    self.ports.ready.iter().for_each(|role| role.do_send(Ready));
-                }
-                ReconcileAction::Start(timer) => self.start_timer(timer, ctx),
+        for mut action in actions {
+            match &mut action {
+                ReconcileAction::Send(_, Message::BlocksRequest(request)) => *request = self.portion.of(*request),
+                ReconcileAction::Admitted => info!("admitted: this node votes from now on"),
+                ReconcileAction::Ready => info!("ready"),
+                _ => {}
+            }
+            match action.into_step() {
+                Step::Send(message) => self.neighbours.send(message),
+                Step::Own(ReconcileTask::Serve(to, request)) => self.serve(to, request, ctx),
+                Step::Own(ReconcileTask::Start(timer)) => self.start_timer(timer, ctx),
             }
         }
+    }
+
+    fn transmit(&self, to: NodeId, message: impl Into<Message>) {
+        self.neighbours.send(RoleMessage::Transmit(to, message.into()));
     }
 
     fn serve(&mut self, to: NodeId, request: BlocksRequest, ctx: &mut Context<Self>) {
@@ -165,13 +141,13 @@ impl ReconcileActor {
             Ok(Ok(mut blocks)) => {
                 blocks.retain(|block| block.height() <= request.to);
                 actor.read_ahead(to, request, &blocks);
-                actor.ports.links.send(to, Message::BlocksResponse(BlocksResponse { blocks }));
+                actor.transmit(to, BlocksResponse { blocks });
             }
             Ok(Err(error)) => {
                 warn!(%to, error = %store_error_text(&error), "cannot serve blocks");
                 if !error.may_be_retried() {
                     // An empty response makes the peer use other nodes, and not ask this one again.
-                    actor.ports.links.send(to, Message::BlocksResponse(BlocksResponse { blocks: Vec::new() }));
+                    actor.transmit(to, BlocksResponse { blocks: Vec::new() });
                 }
             }
             Err(_) => {}
@@ -183,7 +159,7 @@ impl ReconcileActor {
         let (reply_to, blocks) = oneshot::channel();
         let reader = BlocksReader::Stored(reply_to);
         let read = ReadBlocks { request, bytes_max: self.timing.frame_bytes_max, reader };
-        self.ports.blocks.try_send(read).ok().map(|()| blocks)
+        self.neighbours.read_blocks(read).then_some(blocks)
     }
 
     /// Reads the next blocks that the peer has asked for, after `served` was sent.
@@ -236,91 +212,27 @@ impl Actor for ReconcileActor {
     }
 }
 
-impl Handler<HelloHeard> for ReconcileActor {
+impl Handler<ToReconcile> for ReconcileActor {
     type Result = ();
 
-    fn handle(&mut self, HelloHeard { peer, knows, height, members, .. }: HelloHeard, ctx: &mut Context<Self>) {
-        let effects = self.core.on_hello_after(peer, knows, height, members);
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<LinkChanged> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, LinkChanged { peer, up, .. }: LinkChanged, ctx: &mut Context<Self>) {
-        if !up {
-            self.ahead.take_if(|ahead| ahead.peer == peer);
+    fn handle(&mut self, message: ToReconcile, ctx: &mut Context<Self>) {
+        match &message {
+            ToReconcile::Distance(distance) => return self.distances.learn(*distance),
+            ToReconcile::ReconcileRequest(_) | ToReconcile::BlocksRequest(..) if self.outbox.len() >= HELD_MAX => {
+                return;
+            }
+            ToReconcile::BlocksResponse(_, response) => {
+                if self.mending.take(response) {
+                    return;
+                }
+                self.portion.came(response.blocks.len(), self.distances.all_answer_within());
+            }
+            ToReconcile::LinkChanged(LinkChanged { peer, up: false, .. }) => {
+                self.ahead.take_if(|ahead| ahead.peer == *peer);
+            }
+            _ => {}
         }
-        let effects = self.core.on_link(peer, up);
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<Gap> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, Gap(height): Gap, ctx: &mut Context<Self>) {
-        let effects = self.core.on_gap(height);
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<Delivered<ReconcileRequest>> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, request: Delivered<ReconcileRequest>, ctx: &mut Context<Self>) {
-        if self.outbox.len() >= HELD_MAX {
-            return;
-        }
-        let effects = self.core.on_request(request.from);
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<Delivered<ReconcileAck>> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, Delivered { from, message }: Delivered<ReconcileAck>, ctx: &mut Context<Self>) {
-        let effects = self.core.on_ack(from, &message);
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<Delivered<BlocksRequest>> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, Delivered { from, message }: Delivered<BlocksRequest>, ctx: &mut Context<Self>) {
-        if self.outbox.len() >= HELD_MAX {
-            return;
-        }
-        let effects = self.core.on_blocks_request(from, message);
-        self.run(effects, ctx);
-    }
-}
-
-impl Handler<Delivered<BlocksResponse>> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, Delivered { from, message }: Delivered<BlocksResponse>, ctx: &mut Context<Self>) {
-        if !self.mending.take(&message) {
-            self.portion.came(message.blocks.len(), self.distances.all_answer_within());
-            let effects = self.core.on_blocks(from, message);
-            self.run(effects, ctx);
-        }
-    }
-}
-
-impl Handler<Applied> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, Applied(block): Applied, ctx: &mut Context<Self>) {
-        let mut effects = self.core.on_applied(block.height(), block.hash());
-        if let Some(Change::Replace(replacement)) = block.change()
-            && replacement.incarnation == self.core.incarnation()
-        {
-            effects.extend(self.core.on_named(block.height()));
-        }
+        let effects = self.core.handle(message);
         self.run(effects, ctx);
     }
 }
@@ -331,22 +243,6 @@ impl Handler<Durable> for ReconcileActor {
     fn handle(&mut self, durable: Durable, ctx: &mut Context<Self>) {
         let released = self.outbox.on_durable(durable);
         self.act(released, ctx);
-    }
-}
-
-impl Handler<Distance> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, distance: Distance, _: &mut Context<Self>) {
-        self.distances.learn(distance);
-    }
-}
-
-impl Handler<Arriving> for ReconcileActor {
-    type Result = ();
-
-    fn handle(&mut self, Arriving(peer): Arriving, _: &mut Context<Self>) {
-        self.core.on_bytes(peer);
     }
 }
 

@@ -1,11 +1,15 @@
 //! Assembles a node from its roles. The command, the example and the tests all start nodes here.
 //!
-//! This file has the configuration and the interface of a node. `wiring.rs` connects its roles, `root.rs` stops them
-//! together, and [`server`] adds sockets.
+//! - [`Node::start`] recovers a node from its store, with a [`NodeConfig`] and the [`Seams`] to the world.
+//! - [`Node::transfer`], [`Node::open`] and [`Node::collect`] change the bank; [`Node::bank`] and [`Node::blocks`] read.
+//! - [`server::Server`] is a node with sockets, and [`monitor::Monitor`] has its figures.
+//!
+//! `start.rs` creates the roles, `wiring.rs` connects them, and `root.rs` stops them together.
 
 pub mod monitor;
 mod root;
 pub mod server;
+pub(crate) mod start;
 mod wiring;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,16 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as ActixMessage, Recipient};
+use actix::{Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, Recipient};
 use tokio::sync::oneshot;
 use tracing::error;
 
-use crate::actors::message::{Admitted, Applied, Halt, Happened, HelloHeard, LinkChanged, NodeEvent, Ready, Stop};
+use crate::actors::PeerLinkActor;
+use crate::actors::message::{Halt, Happened, LinkChanged, NodeEvent, Stop};
 use crate::actors::network::Acquainted;
 use crate::actors::peer_link::{LetIn, WaitOutside};
 use crate::effect::HaltReason;
 use crate::ledger::Change;
 use crate::render::halt_text;
+use crate::roles::ToRoot;
 use crate::types::NodeId;
 
 /// Time for a second, more serious reason to stop.
@@ -26,7 +28,7 @@ pub(super) struct Root {
     id: NodeId,
     voters: BTreeSet<NodeId>,
     roles: Vec<Recipient<Stop>>,
-    link_controls: Vec<LinkControl>,
+    links: Vec<Addr<PeerLinkActor>>,
     events: Recipient<NodeEvent>,
     /// Peers to which this process has had a connection.
     linked: BTreeSet<NodeId>,
@@ -41,12 +43,6 @@ pub(super) struct Root {
     asks_strangers: bool,
 }
 
-/// The root's connection to the link of a peer.
-pub(super) struct LinkControl {
-    pub(super) stop: Recipient<Stop>,
-    pub(super) wait: Recipient<WaitOutside>,
-}
-
 /// A request to be informed when the node has to be started again.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
@@ -56,11 +52,11 @@ impl Root {
     pub(super) fn new(
         id: NodeId,
         roles: Vec<Recipient<Stop>>,
-        link_controls: Vec<LinkControl>,
+        links: Vec<Addr<PeerLinkActor>>,
         events: Recipient<NodeEvent>,
     ) -> Self {
         let (voters, linked, halting, outdated, waiting, met, asks_strangers) = Default::default();
-        Self { id, voters, roles, link_controls, events, linked, halting, outdated, waiting, met, asks_strangers }
+        Self { id, voters, roles, links, events, linked, halting, outdated, waiting, met, asks_strangers }
     }
 
     /// Sets whether the new store also waits for nodes outside its chain.
@@ -88,7 +84,19 @@ impl Root {
 
     fn stop_roles(&mut self) {
         self.roles.drain(..).for_each(|role| role.do_send(Stop));
-        self.link_controls.drain(..).for_each(|link| link.stop.do_send(Stop));
+        self.links.drain(..).for_each(|link| link.do_send(Stop));
+    }
+
+    fn note_link(&mut self, link: LinkChanged) {
+        let LinkChanged { peer, up, votes } = link;
+        self.tell(Happened::Link(link));
+        if up {
+            self.linked.insert(peer);
+        }
+        let changed = if up && votes { self.voters.insert(peer) } else { self.voters.remove(&peer) };
+        if changed {
+            self.tell(Happened::Voters(self.voters.clone()));
+        }
     }
 
     fn tell(&self, what: Happened) {
@@ -112,7 +120,7 @@ impl Handler<Halt> for Root {
     fn handle(&mut self, Halt(reason): Halt, ctx: &mut Context<Self>) {
         if matches!(reason, HaltReason::LostDisk { .. }) {
             let own: Recipient<LetIn> = ctx.address().recipient();
-            self.link_controls.iter().for_each(|link| link.wait.do_send(WaitOutside(own.clone())));
+            self.links.iter().for_each(|link| link.do_send(WaitOutside(own.clone())));
             self.roles.drain(..).for_each(|role| role.do_send(Stop));
         } else {
             self.stop_roles();
@@ -171,58 +179,29 @@ impl Handler<WhenLetIn> for Root {
     }
 }
 
-impl Handler<Admitted> for Root {
+impl Handler<ToRoot> for Root {
     type Result = ();
 
-    fn handle(&mut self, _: Admitted, _: &mut Context<Self>) {
-        self.tell(Happened::Admitted);
-        if self.asks_strangers {
-            // The restarted node has no links to nodes outside the bank.
-            self.start_again();
-        }
-    }
-}
-
-impl Handler<HelloHeard> for Root {
-    type Result = ();
-
-    fn handle(&mut self, heard: HelloHeard, _: &mut Context<Self>) {
-        self.tell(Happened::Heard(heard));
-    }
-}
-
-impl Handler<Ready> for Root {
-    type Result = ();
-
-    fn handle(&mut self, _: Ready, _: &mut Context<Self>) {
-        self.tell(Happened::Ready);
-    }
-}
-
-impl Handler<LinkChanged> for Root {
-    type Result = ();
-
-    fn handle(&mut self, changed: LinkChanged, _: &mut Context<Self>) {
-        let LinkChanged { peer, up, votes } = changed;
-        self.tell(Happened::Link(changed));
-        if up {
-            self.linked.insert(peer);
-        }
-        let changed = if up && votes { self.voters.insert(peer) } else { self.voters.remove(&peer) };
-        if changed {
-            self.tell(Happened::Voters(self.voters.clone()));
-        }
-    }
-}
-
-impl Handler<Applied> for Root {
-    type Result = ();
-
-    fn handle(&mut self, Applied(block): Applied, _: &mut Context<Self>) {
-        let has_other_nodes = block.change().is_some_and(Change::has_other_nodes);
-        self.tell(Happened::Applied(block));
-        if has_other_nodes {
-            self.start_again();
+    fn handle(&mut self, message: ToRoot, ctx: &mut Context<Self>) {
+        match message {
+            ToRoot::Halt(reason) => self.handle(Halt(reason), ctx),
+            ToRoot::Admitted => {
+                self.tell(Happened::Admitted);
+                if self.asks_strangers {
+                    // The restarted node has no links to nodes outside the bank.
+                    self.start_again();
+                }
+            }
+            ToRoot::Ready => self.tell(Happened::Ready),
+            ToRoot::LinkChanged(link) => self.note_link(link),
+            ToRoot::HelloHeard(hello) => self.tell(Happened::Heard(hello)),
+            ToRoot::Applied(block) => {
+                let has_other_nodes = block.change().is_some_and(Change::has_other_nodes);
+                self.tell(Happened::Applied(block));
+                if has_other_nodes {
+                    self.start_again();
+                }
+            }
         }
     }
 }

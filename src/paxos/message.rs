@@ -324,31 +324,15 @@ pub struct Refused {
     pub reason: String,
 }
 
-/// Passes all messages for roles to the macro `$then`: the struct and variant, the name on the wire, and the inbox.
-macro_rules! for_roles {
-    ($then:ident) => {
-        $then! {
-            Prepare "PREPARE" prepare, Promise "PROMISE" promise, Accept "ACCEPT" accept, Accepted "ACCEPTED" accepted,
-            Commit "COMMIT" commit, Nack "NACK" nack, EntryFailed "ENTRY_FAILED" entry_failed,
-            ReconcileRequest "RECONCILE_REQUEST" reconcile_request, ReconcileAck "R_ACK" reconcile_ack,
-            BlocksRequest "R_BLOCKS_REQ" blocks_request, BlocksResponse "R_BLOCKS_RESP" blocks_response
-        }
-    };
-}
-pub(crate) use for_roles;
-
+/// Defines [`Message`] from the struct and the wire name of each message.
 macro_rules! messages {
-    ($($message:ident $name:literal $inbox:ident),*) => {
+    ($($message:ident $name:literal,)*) => {
         /// A message between nodes.
         #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[expect(missing_docs, reason = "each variant is the message of that name")]
         pub enum Message {
             #[serde(rename = "HELLO")]
             Hello(Box<Hello>),
-            #[serde(rename = "REFUSED")]
-            Refused(Refused),
-            #[serde(rename = "IDLE")]
-            Idle(Idle),
             $(#[serde(rename = $name)] $message($message),)*
         }
 
@@ -357,16 +341,34 @@ macro_rules! messages {
             pub fn name(&self) -> &'static str {
                 match self {
                     Self::Hello(_) => "HELLO",
-                    Self::Refused(_) => "REFUSED",
-                    Self::Idle(_) => "IDLE",
                     $(Self::$message(_) => $name,)*
                 }
             }
         }
+
+        $(impl From<$message> for Message {
+            fn from(message: $message) -> Self {
+                Self::$message(message)
+            }
+        })*
     };
 }
 
-for_roles!(messages);
+messages! {
+    Refused "REFUSED",
+    Idle "IDLE",
+    Prepare "PREPARE",
+    Promise "PROMISE",
+    Accept "ACCEPT",
+    Accepted "ACCEPTED",
+    Commit "COMMIT",
+    Nack "NACK",
+    EntryFailed "ENTRY_FAILED",
+    ReconcileRequest "RECONCILE_REQUEST",
+    ReconcileAck "R_ACK",
+    BlocksRequest "R_BLOCKS_REQ",
+    BlocksResponse "R_BLOCKS_RESP",
+}
 
 impl From<Hello> for Message {
     fn from(hello: Hello) -> Self {

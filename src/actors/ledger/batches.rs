@@ -64,12 +64,12 @@ impl Batches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::actors::probe::Probes;
+    use crate::testing::Recorder;
 
     #[actix_rt::test]
     async fn a_batch_is_found_by_its_first_tag_and_who_asked_until_it_is_answered() {
-        let (mut batches, probes) = (Batches::default(), Probes::start());
-        let (one, other) = (probes.role::<Answers>(), probes.peer::<Answers>("B"));
+        let (mut batches, recorder) = (Batches::default(), Recorder::new(tokio::time::pause));
+        let (one, other) = (recorder.recipient::<Answers>(), recorder.recipient_named::<Answers>("B"));
         let numbers = [(&one, 10), (&other, 10), (&one, 20), (&one, 10)].map(|(reply_to, tag)| {
             batches.open(UnansweredBatch { tag, ids: Vec::new(), open: 2, reply_to: reply_to.clone() })
         });

@@ -1,7 +1,7 @@
 use super::super::tests::{approved, ledger, log, submit};
 use super::*;
-use crate::actors::probe::{Probes, transfer};
 use crate::ledger::{Answer, Answers};
+use crate::testing::{Recorder, transfer};
 use crate::types::TransferId;
 
 const NOW_MS: u64 = 1_800_000_000_000;
@@ -12,15 +12,15 @@ fn id(ahead_ms: u64) -> u128 {
 
 #[actix_rt::test]
 async fn an_id_that_is_ahead_of_the_clock_is_not_taken_and_the_status_says_why() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    let ask = |id: u128| submit(&probes, &[(id, "B", 1)]);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    let ask = |id: u128| submit(&recorder, &[(id, "B", 1)]);
     assert_eq!(ledger.send(ReadClock).await.unwrap(), ClockView::default());
     ledger.do_send(UseClock(|| NOW_MS));
     let far = ask(id(3_600_000));
     let tag = far.tag;
     ledger.do_send(far);
-    probes.see([Answers::from([(tag, Answer::NotReady)]).into()]).await;
+    recorder.expect([Answers::from([(tag, Answer::NotReady)]).into()]).await;
     let view = ledger.send(ReadClock).await.unwrap();
     assert_eq!(view.now_ms, Some(NOW_MS));
     let trouble = view.trouble.unwrap();
@@ -28,9 +28,9 @@ async fn an_id_that_is_ahead_of_the_clock_is_not_taken_and_the_status_says_why()
     let near = ask(id(60_000));
     let tag = near.tag;
     ledger.do_send(near);
-    probes.see([log(1, vec![transfer(id(60_000), "A", "B", 1)])]).await;
-    probes.durable();
-    probes.see([Answers::from([(tag, approved(1))]).into()]).await;
+    recorder.expect([log(1, vec![transfer(id(60_000), "A", "B", 1)])]).await;
+    recorder.confirm_write();
+    recorder.expect([Answers::from([(tag, approved(1))]).into()]).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,7 +1,5 @@
 //! Answers to the acceptor: the height, the log, and whether a proposed block is valid.
 
-use actix::{Context, Handler};
-
 use super::{HeldAction, LedgerActor, VIEWS_MAX};
 use crate::actors::message::{Examine, Examined};
 use crate::effect::WaitsFor;
@@ -10,12 +8,8 @@ use crate::types::Height;
 
 impl LedgerActor {
     fn tell_acceptor(&mut self, examined: Examined) {
-        let waits_for = match &examined {
-            Examined::Prepare(_, prepare, view) => view.waits_for(prepare),
-            Examined::Accept(.., verdict) => verdict.waits_for(),
-        };
-        match waits_for {
-            WaitsFor::Nothing if self.outbox.speaks() => self.ports.acceptor.do_send(examined),
+        match examined.waits_for() {
+            WaitsFor::Nothing if self.outbox.speaks() => self.neighbours.send(examined.into()),
             WaitsFor::Nothing => {}
             WaitsFor::Log => {
                 self.views_held += 1;
@@ -25,12 +19,9 @@ impl LedgerActor {
             WaitsFor::All => self.tell(HeldAction::Examined(examined)),
         }
     }
-}
 
-impl Handler<Examine> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, examine: Examine, _: &mut Context<Self>) {
+    /// Adds this node's view to a PREPARE or ACCEPT, and returns it to the acceptor.
+    pub(super) fn examine(&mut self, examine: Examine) {
         if self.views_held >= VIEWS_MAX {
             return;
         }

@@ -2,40 +2,43 @@ use std::collections::BTreeSet;
 
 use tokio::sync::oneshot;
 
-use super::super::tests::{HOURS, approved, chosen, done, everybody_hears_of, ledger, log, submit};
+use super::super::tests::{HOURS, applied, approved, chosen, collection_done, ledger, log, submit};
 use super::*;
-use crate::actors::message::{Apply, Collect, Settle, SettleNow};
-use crate::actors::probe::{Probes, Seen, ballot, bank, block, chain, genesis, node, prepare, transfer};
+use crate::actors::message::{Collect, RoleMessage, SettleNow};
 use crate::effect::{Record, Urgency};
 use crate::ledger::{Answers, LogOffer, Wait};
 use crate::paxos::Accept;
+use crate::roles::RoleMessage::{Apply, Chosen, Settle};
+use crate::testing::{Recorder, Sent, ballot, bank, block, chain, genesis, node, prepare, transfer};
 use crate::types::Seq;
 
 #[actix_rt::test]
 async fn a_prepare_for_another_height_is_shown_no_log() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.do_send(submit(&probes, &[(1, "B", 60)]));
-    probes.seen().await;
-    probes.durable();
-    probes.seen().await;
-    ledger.do_send(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 2)));
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.do_send(submit(&recorder, &[(1, "B", 60)]));
+    recorder.take().await;
+    recorder.confirm_write();
+    recorder.take().await;
+    ledger.tell(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 2)));
     let view = PrepareView { height: Height(0), state: genesis().state_hash(), log: LogOffer::default() };
-    probes.see([Examined::Prepare(node("B"), prepare(ballot(1, "B"), 2), view).into()]).await;
+    recorder.expect([Examined::Prepare(node("B"), prepare(ballot(1, "B"), 2), view).into()]).await;
 }
 
 #[actix_rt::test]
 async fn r5_a_proposed_block_is_tried_on_the_own_state() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let good = chain(1).remove(0);
     let overdraft = block(&bank(&[]), "B", vec![transfer(1, "B", "A", 101)]);
     for block in [&good, &overdraft] {
-        ledger.do_send(Examine::Accept(node("B"), Accept { ballot: ballot(1, "B"), block: block.clone() }));
+        ledger.tell(Examine::Accept(node("B"), Accept { ballot: ballot(1, "B"), block: block.clone() }));
     }
-    let seen = probes.seen().await;
-    let faults = seen.iter().map(|seen| match seen {
-        Seen::Examined(Examined::Accept(_, accept, verdict)) => (accept.block.hash(), verdict.fault.is_some()),
+    let sent = recorder.take().await;
+    let faults = sent.iter().map(|sent| match sent {
+        Sent::Message(RoleMessage::Examined(Examined::Accept(_, accept, verdict))) => {
+            (accept.block.hash(), verdict.fault.is_some())
+        }
         other => panic!("{other:?}"),
     });
     assert_eq!(faults.collect::<Vec<_>>(), [(good.hash(), false), (overdraft.hash(), true)]);
@@ -43,102 +46,107 @@ async fn r5_a_proposed_block_is_tried_on_the_own_state() {
 
 #[actix_rt::test]
 async fn r3_a_block_that_nobody_waits_for_is_put_off_and_only_what_is_asked_for_the_next_height_overtakes_it() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let blocks = chain(2);
-    ledger.do_send(Apply(blocks[0].clone(), Urgency::Later));
-    probes.see([chosen(&blocks[0]), Seen::PutOff(vec![Record::Block(blocks[0].clone())])]).await;
+    ledger.tell(Apply(blocks[0].clone(), Urgency::Later));
+    recorder.expect([chosen(&blocks[0]), Sent::PersistLater(vec![Record::Block(blocks[0].clone())])]).await;
     let (height, state) = (Height(1), bank(&blocks[..1]).state());
     let (ask, accept) = (prepare(ballot(1, "B"), 2), Accept { ballot: ballot(1, "B"), block: blocks[1].clone() });
-    ledger.do_send(Examine::Prepare(node("B"), ask));
-    ledger.do_send(Examine::Accept(node("B"), accept.clone()));
+    ledger.tell(Examine::Prepare(node("B"), ask));
+    ledger.tell(Examine::Accept(node("B"), accept.clone()));
     let view = PrepareView { height, state, log: LogOffer { first: Seq(1), ..LogOffer::default() } };
     let verdict = Verdict { height, state, fault: None };
     let examined = [Examined::Prepare(node("B"), ask, view), Examined::Accept(node("B"), accept, verdict)];
-    probes.see(examined.map(Seen::from)).await;
+    recorder.expect(examined.map(Sent::from)).await;
     // A proposer of a lower height gets this node's height, so its answer waits until the block is durable.
-    ledger.do_send(Examine::Prepare(node("C"), prepare(ballot(2, "C"), 1)));
-    probes.see([Seen::Persist(vec![])]).await;
-    [0, 1].iter().for_each(|_| probes.durable());
+    ledger.tell(Examine::Prepare(node("C"), prepare(ballot(2, "C"), 1)));
+    recorder.expect([Sent::Persist(vec![])]).await;
+    [0, 1].iter().for_each(|_| recorder.confirm_write());
     let view = PrepareView { height, state, log: LogOffer::default() };
-    let [first, second] = everybody_hears_of(&blocks[0]);
-    probes.see([Examined::Prepare(node("C"), prepare(ballot(2, "C"), 1), view).into(), first, second]).await;
+    recorder.expect([applied(&blocks[0]), Examined::Prepare(node("C"), prepare(ballot(2, "C"), 1), view).into()]).await;
 }
 
 #[actix_rt::test]
 async fn a_block_without_which_a_proposer_gets_no_answer_is_not_put_off() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let blocks = chain(2);
-    ledger.do_send(Examine::Prepare(node("C"), prepare(ballot(1, "C"), 2)));
-    ledger.do_send(Apply(blocks[0].clone(), Urgency::Later));
-    let seen = probes.seen().await;
-    assert!(matches!(&seen[..], [Seen::Examined(_), Seen::Chosen(_), Seen::Persist(_)]), "{seen:?}");
+    ledger.tell(Examine::Prepare(node("C"), prepare(ballot(1, "C"), 2)));
+    ledger.tell(Apply(blocks[0].clone(), Urgency::Later));
+    let sent = recorder.take().await;
+    assert!(
+        matches!(&sent[..], [Sent::Message(RoleMessage::Examined(_)), Sent::Message(Chosen(..)), Sent::Persist(_)]),
+        "{sent:?}"
+    );
     // No acceptor waits for a height above the next one.
-    ledger.do_send(Apply(blocks[1].clone(), Urgency::Later));
-    probes.see([chosen(&blocks[1]), Seen::PutOff(vec![Record::Block(blocks[1].clone())])]).await;
+    ledger.tell(Apply(blocks[1].clone(), Urgency::Later));
+    recorder.expect([chosen(&blocks[1]), Sent::PersistLater(vec![Record::Block(blocks[1].clone())])]).await;
 }
 
 #[actix_rt::test]
 async fn a_block_whose_height_a_reader_is_told_is_not_put_off() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let block = chain(1).remove(0);
     let (reply_to, mut collected) = oneshot::channel();
     ledger.do_send(Collect(reply_to));
-    probes.see([Settle(Some(1)).into()]).await;
-    ledger.do_send(Apply(block.clone(), Urgency::Later));
-    ledger.do_send(done(1, Some(BTreeSet::new())));
-    let write = Seen::PutOff(vec![Record::Block(block.clone())]);
-    probes.see([chosen(&block), write, Seen::Persist(vec![])]).await;
+    recorder.expect([Settle(Some(1)).into()]).await;
+    ledger.tell(Apply(block.clone(), Urgency::Later));
+    ledger.tell(collection_done(1, Some(BTreeSet::new())));
+    let write = Sent::PersistLater(vec![Record::Block(block.clone())]);
+    recorder.expect([chosen(&block), write, Sent::Persist(vec![])]).await;
     assert!(collected.try_recv().is_err());
-    [0, 1].iter().for_each(|_| probes.durable());
-    probes.see(everybody_hears_of(&block)).await;
+    [0, 1].iter().for_each(|_| recorder.confirm_write());
+    recorder.expect([applied(&block)]).await;
     assert_eq!(collected.try_recv().unwrap().height, Height(1));
 }
 
 #[actix_rt::test]
 async fn r3_a_vote_tells_nothing_of_the_log_and_does_not_wait_for_it() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.send(submit(&probes, &[(1, "B", 60)])).await.unwrap();
-    ledger.do_send(Examine::Accept(node("B"), Accept { ballot: ballot(1, "B"), block: chain(1).remove(0) }));
-    let seen = probes.seen().await;
-    assert!(matches!(&seen[..], [Seen::Persist(_), Seen::Examined(Examined::Accept(..))]), "{seen:?}");
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.send(submit(&recorder, &[(1, "B", 60)])).await.unwrap();
+    ledger.tell(Examine::Accept(node("B"), Accept { ballot: ballot(1, "B"), block: chain(1).remove(0) }));
+    let sent = recorder.take().await;
+    assert!(
+        matches!(&sent[..], [Sent::Persist(_), Sent::Message(RoleMessage::Examined(Examined::Accept(..)))]),
+        "{sent:?}"
+    );
 }
 
 #[actix_rt::test]
 async fn r7_a_log_is_offered_only_once_it_is_durable() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let operations = vec![transfer(1, "A", "B", 60)];
-    ledger.send(submit(&probes, &[(1, "B", 60)])).await.unwrap();
-    ledger.do_send(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 1)));
-    probes.see([log(1, operations.clone())]).await;
-    probes.durable();
+    ledger.send(submit(&recorder, &[(1, "B", 60)])).await.unwrap();
+    ledger.tell(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 1)));
+    recorder.expect([log(1, operations.clone())]).await;
+    recorder.confirm_write();
     let log = LogOffer { first: Seq(1), operations, ..LogOffer::default() };
     let view = PrepareView { height: Height(0), state: genesis().state_hash(), log };
     let examined = Examined::Prepare(node("B"), prepare(ballot(1, "B"), 1), view);
-    probes.see([Answers::from([(10, approved(1))]).into(), examined.into()]).await;
+    recorder.expect([Answers::from([(10, approved(1))]).into(), examined.into()]).await;
 }
 
 #[actix_rt::test]
 async fn r7_an_entry_that_nobody_is_told_of_yet_is_not_offered_before_it_is_durable_either() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     ledger.do_send(SettleNow);
-    probes.see([Settle(Some(0)).into()]).await;
+    recorder.expect([Settle(Some(0)).into()]).await;
     // A settlement is already in progress, so no other action waits for this write.
-    let mut settled = submit(&probes, &[(1, "B", 60)]);
+    let mut settled = submit(&recorder, &[(1, "B", 60)]);
     settled.requests[0].wait = Wait::Settled;
     ledger.do_send(settled);
     let operations = vec![transfer(1, "A", "B", 60)];
-    probes.see([log(1, operations.clone())]).await;
-    ledger.do_send(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 1)));
-    probes.pass(HOURS).await;
-    probes.see_nothing().await;
-    probes.durable();
+    recorder.expect([log(1, operations.clone())]).await;
+    ledger.tell(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 1)));
+    recorder.advance(HOURS).await;
+    recorder.expect_nothing().await;
+    recorder.confirm_write();
     let log = LogOffer { first: Seq(1), operations, ..LogOffer::default() };
     let view = PrepareView { height: Height(0), state: genesis().state_hash(), log };
-    probes.see([Examined::Prepare(node("B"), prepare(ballot(1, "B"), 1), view).into()]).await;
+    recorder.expect([Examined::Prepare(node("B"), prepare(ballot(1, "B"), 1), view).into()]).await;
 }

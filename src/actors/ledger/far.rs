@@ -7,12 +7,12 @@
 
 use std::time::Duration;
 
-use actix::{AsyncContext as _, Context, Handler};
+use actix::{AsyncContext as _, Context};
 use tokio::time::Instant;
 
 use super::LedgerActor;
-use crate::actors::distance::{Distance, Distances};
-use crate::actors::message::Settle;
+use crate::actors::distance::Distances;
+use crate::actors::message::RoleMessage;
 use crate::ledger::BLOCKS_AHEAD_MAX;
 
 /// The next block waits for clients for this fraction of a round trip.
@@ -20,7 +20,7 @@ const WAITS_FOR_CLIENTS: u32 = 8;
 
 #[derive(Default)]
 pub(super) struct Far {
-    distances: Distances,
+    pub(super) distances: Distances,
     /// Clients that were answered, and may send another request.
     expected: Option<Expected>,
     /// A request for a settlement waits for these clients.
@@ -71,7 +71,7 @@ impl LedgerActor {
         let left = self.far.hold(self.core.waiting_len());
         match left {
             Some(left) => self.wait_for_clients(left, ctx),
-            None => self.ports.settle.do_send(Settle(None)),
+            None => self.neighbours.send(RoleMessage::Settle(None)),
         }
         left.is_none()
     }
@@ -94,17 +94,9 @@ impl LedgerActor {
         }
         self.far.holds = false;
         if self.blocks_held <= BLOCKS_AHEAD_MAX {
-            self.ports.settle.do_send(Settle(None));
+            self.neighbours.send(RoleMessage::Settle(None));
         } else {
             self.late_wish.get_or_insert(None);
         }
-    }
-}
-
-impl Handler<Distance> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, distance: Distance, _: &mut Context<Self>) {
-        self.far.distances.learn(distance);
     }
 }

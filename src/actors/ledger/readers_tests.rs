@@ -2,30 +2,31 @@ use std::collections::BTreeSet;
 
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::super::tests::{SLACK, approved, done, ledger, ledger_of, log, stop_waiting, submit};
+use super::super::tests::{SLACK, approved, collection_done, ledger, ledger_of, log, stop_waiting, submit};
 use super::*;
-use crate::actors::message::{Settle, Submit};
-use crate::actors::probe::{Probes, Seen, node, transfer};
+use crate::actors::message::Submit;
 use crate::ledger::{AccountState, Answer, Answers, Genesis, Request, Verdict, Wait};
+use crate::roles::RoleMessage::Settle;
+use crate::testing::{Recorder, Sent, node, transfer};
 use crate::types::{AccountId, Amount, Height, Seq};
 
 #[actix_rt::test]
 async fn r3_readers_hear_of_nothing_that_is_not_durable() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.send(submit(&probes, &[(1, "B", 60)])).await.unwrap();
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.send(submit(&recorder, &[(1, "B", 60)])).await.unwrap();
     let (account, mut view) = oneshot::channel();
     ledger.do_send(ReadAccount { account: "A".parse().unwrap(), reply_to: account });
     let (entries, mut log_page) = oneshot::channel();
     ledger.do_send(ReadLog { from: Seq(0), count: 10, reply_to: entries });
     let (traces, mut trace) = oneshot::channel();
     ledger.do_send(ReadTrace { id: 1.into(), reply_to: traces });
-    probes.see([log(1, vec![transfer(1, "A", "B", 60)])]).await;
+    recorder.expect([log(1, vec![transfer(1, "A", "B", 60)])]).await;
     assert_eq!(view.try_recv(), Err(TryRecvError::Empty));
     assert_eq!(log_page.try_recv(), Err(TryRecvError::Empty));
     assert_eq!(trace.try_recv(), Err(TryRecvError::Empty));
-    probes.durable();
-    probes.see([Answers::from([(10, approved(1))]).into()]).await;
+    recorder.confirm_write();
+    recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
     let (settled, spendable) = (Some(Amount::new(100)), Some(Amount::new(40)));
     let state = AccountState::Open;
     assert_eq!(view.try_recv(), Ok(AccountView { height: Height(0), settled, spendable, state }));
@@ -35,10 +36,10 @@ async fn r3_readers_hear_of_nothing_that_is_not_durable() {
 
 #[actix_rt::test]
 async fn pages_of_a_log_that_wait_for_a_write_count_as_several_readers() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let requests: Vec<_> = (1..=ENTRIES as u128).map(|id| (id, "B", 1)).collect();
-    ledger.send(submit(&probes, &requests)).await.unwrap();
+    ledger.send(submit(&recorder, &requests)).await.unwrap();
     let mut pages = Vec::new();
     for _ in 0..=HELD_MAX / 2 {
         let (reply_to, page) = oneshot::channel();
@@ -47,55 +48,55 @@ async fn pages_of_a_log_that_wait_for_a_write_count_as_several_readers() {
     }
     assert_eq!(pages.pop().unwrap().try_recv(), Err(TryRecvError::Closed), "turned away");
     assert!(pages.iter_mut().all(|page| page.try_recv() == Err(TryRecvError::Empty)), "each of these waits");
-    probes.all_durable();
-    probes.pass(SLACK).await;
+    recorder.confirm_all_writes();
+    recorder.advance(SLACK).await;
     assert!(pages.iter_mut().all(|page| page.try_recv().is_ok_and(|(page, _)| page.len() == ENTRIES)));
 }
 
 #[actix_rt::test]
 async fn r9_a_collection_is_told_to_those_who_asked_before_it_began() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let (first, mut early) = oneshot::channel();
     ledger.do_send(Collect(first));
-    probes.see([Settle(Some(1)).into()]).await;
+    recorder.expect([Settle(Some(1)).into()]).await;
     let (second, mut late) = oneshot::channel();
     ledger.do_send(Collect(second));
     let not_heard = BTreeSet::from([node("C")]);
-    ledger.do_send(done(1, Some(not_heard.clone())));
-    probes.see([Settle(Some(2)).into()]).await;
+    ledger.tell(collection_done(1, Some(not_heard.clone())));
+    recorder.expect([Settle(Some(2)).into()]).await;
     assert_eq!(early.try_recv(), Ok(Collected { height: Height(0), not_heard }));
     assert_eq!(late.try_recv(), Err(TryRecvError::Empty));
     // The second client goes away, so no collection starts for it.
     drop(late);
     let (third, _waiting) = oneshot::channel();
     ledger.do_send(Collect(third));
-    ledger.do_send(done(2, Some(BTreeSet::new())));
-    probes.see([Settle(Some(3)).into()]).await;
+    ledger.tell(collection_done(2, Some(BTreeSet::new())));
+    recorder.expect([Settle(Some(3)).into()]).await;
 }
 
 #[actix_rt::test]
 async fn a_client_that_waits_no_longer_is_answered_and_its_request_is_decided_all_the_same() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.do_send(submit(&probes, &[(1, "B", 500)]));
-    probes.see([Settle(Some(1)).into()]).await;
-    ledger.do_send(stop_waiting(&probes, 10));
-    probes.see([Answers::from([(10, Answer::Pending)]).into()]).await;
-    ledger.do_send(stop_waiting(&probes, 10));
-    probes.see_nothing().await;
-    ledger.do_send(done(1, Some(BTreeSet::new())));
-    let seen = probes.seen().await;
-    assert_eq!(seen.len(), 1, "the refusal is written, and told to nobody: {seen:?}");
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.do_send(submit(&recorder, &[(1, "B", 500)]));
+    recorder.expect([Settle(Some(1)).into()]).await;
+    ledger.do_send(stop_waiting(&recorder, 10));
+    recorder.expect([Answers::from([(10, Answer::Pending)]).into()]).await;
+    ledger.do_send(stop_waiting(&recorder, 10));
+    recorder.expect_nothing().await;
+    ledger.tell(collection_done(1, Some(BTreeSet::new())));
+    let sent = recorder.take().await;
+    assert_eq!(sent.len(), 1, "the refusal is written, and told to nobody: {sent:?}");
 }
 
 #[actix_rt::test]
 async fn others_are_heard_while_an_id_is_looked_for_among_many_accounts() {
     const COUNT: u64 = 10_000;
-    let probes = Probes::start();
+    let recorder = Recorder::new(tokio::time::pause);
     let customer = |number: u64| -> AccountId { format!("c{number}@A").parse().unwrap() };
     let opening = (0..COUNT).map(|number| (customer(number), Amount::new(9)));
-    let ledger = ledger_of(&probes, &Genesis::new([node("A")], opening).unwrap(), None);
+    let ledger = ledger_of(&recorder, &Genesis::new([node("A")], opening).unwrap(), None);
     for first in (0..COUNT).step_by(100) {
         let id = |number| if number == COUNT - 1 { 1.into() } else { 2.into() };
         let request = |number| {
@@ -103,12 +104,12 @@ async fn others_are_heard_while_an_id_is_looked_for_among_many_accounts() {
             Request { id: id(number), from, to, amount, wait: Wait::Local }
         };
         let requests = (first..first + 100).map(request).collect();
-        ledger.do_send(Submit { tag: first, requests, reply_to: probes.role() });
+        ledger.do_send(Submit { tag: first, requests, reply_to: recorder.recipient() });
     }
     loop {
-        let seen = probes.seen().await;
-        let writes = seen.iter().filter(|seen| matches!(seen, Seen::Persist(_)));
-        if writes.map(|_| probes.durable()).count() == 0 {
+        let sent = recorder.take().await;
+        let writes = sent.iter().filter(|sent| matches!(sent, Sent::Persist(_)));
+        if writes.map(|_| recorder.confirm_write()).count() == 0 {
             break;
         }
     }

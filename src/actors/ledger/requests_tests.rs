@@ -4,13 +4,14 @@ use std::time::Duration;
 use super::super::tests::{approved, ledger, log, stop_waiting, submit};
 use super::*;
 use crate::actors::ledger::turns::{LEAD, LONG_TURN, TURN, UNDECIDED_MAX};
-use crate::actors::message::{Apply, Examine, Examined, ReadBank};
-use crate::actors::probe::{Probes, Seen, ballot, genesis, node, prepare, transfer};
+use crate::actors::message::{Examine, Examined, ReadBank, RoleMessage};
 use crate::effect::{Record, Urgency};
 use crate::ledger::{
     Action, Answers, Bank, Block, Change, Described, Details, LEVEL_NEWEST, LOOKED_FOR_AT_ONCE, Opening, Operation,
     Past, Reason, Refusal, Wait,
 };
+use crate::roles::RoleMessage::Apply;
+use crate::testing::{Recorder, Sent, ballot, genesis, node, prepare, transfer};
 use crate::types::{AccountId, Height};
 
 const HOURS: Duration = Duration::from_secs(10_000);
@@ -19,9 +20,9 @@ fn account() -> AccountId {
     "new@A".parse().unwrap()
 }
 
-fn open(probes: &Probes, id: u128, wait: Wait) -> SubmitOrder {
+fn open(recorder: &Recorder, id: u128, wait: Wait) -> SubmitOrder {
     let opening = Opening { id: id.into(), account: account(), wait };
-    SubmitOrder { tag: id as u64 * 10, order: Order::Open(opening), reply_to: probes.role() }
+    SubmitOrder { tag: id as u64 * 10, order: Order::Open(opening), reply_to: recorder.recipient() }
 }
 
 fn operation(id: u128) -> Operation {
@@ -30,97 +31,97 @@ fn operation(id: u128) -> Operation {
 
 #[actix_rt::test]
 async fn r7_no_approval_of_an_opening_leaves_before_its_entry_is_durable() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.do_send(open(&probes, 1, Wait::Local));
-    probes.see([log(1, vec![operation(1)])]).await;
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.do_send(open(&recorder, 1, Wait::Local));
+    recorder.expect([log(1, vec![operation(1)])]).await;
     let (reply_to, mut view) = tokio::sync::oneshot::channel();
     ledger.do_send(ReadBank(reply_to));
-    ledger.do_send(open(&probes, 1, Wait::Local));
-    probes.pass(HOURS).await;
-    probes.see_nothing().await;
+    ledger.do_send(open(&recorder, 1, Wait::Local));
+    recorder.advance(HOURS).await;
+    recorder.expect_nothing().await;
     assert!(view.try_recv().is_err(), "nor does anybody see the entry");
-    probes.durable();
+    recorder.confirm_write();
     let told = || Answers::from([(10, approved(1))]).into();
-    probes.see([told(), told()]).await;
+    recorder.expect([told(), told()]).await;
     assert_eq!(view.try_recv().unwrap().log[0].operation, operation(1));
 }
 
 #[actix_rt::test]
 async fn r10_the_refusal_of_an_opening_is_durable_before_it_is_answered() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.do_send(open(&probes, 1, Wait::Local));
-    probes.see([log(1, vec![operation(1)])]).await;
-    probes.durable();
-    probes.see([Answers::from([(10, approved(1))]).into()]).await;
-    ledger.do_send(open(&probes, 2, Wait::Local));
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.do_send(open(&recorder, 1, Wait::Local));
+    recorder.expect([log(1, vec![operation(1)])]).await;
+    recorder.confirm_write();
+    recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
+    ledger.do_send(open(&recorder, 2, Wait::Local));
     let reason = Reason::AccountExists { height: Height(0), account: account() };
     let action = Action::Open { account: account() };
     let refusal = Refusal { id: 2.into(), action, from_hold: None, grounds: reason.clone().into() };
     let written = Record::Refused { number: 1, refusals: vec![refusal] };
-    probes.see([Seen::Persist(vec![written])]).await;
-    probes.pass(HOURS).await;
-    probes.see_nothing().await;
-    probes.durable();
-    probes.see([Answers::from([(20, Answer::Refused(reason))]).into()]).await;
+    recorder.expect([Sent::Persist(vec![written])]).await;
+    recorder.advance(HOURS).await;
+    recorder.expect_nothing().await;
+    recorder.confirm_write();
+    recorder.expect([Answers::from([(20, Answer::Refused(reason))]).into()]).await;
 }
 
 #[actix_rt::test]
 async fn who_opens_an_account_may_wait_for_its_settlement_and_stop_waiting() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.do_send(open(&probes, 1, Wait::Settled));
-    ledger.do_send(submit(&probes, &[(2, "B", 5)]));
-    probes.seen().await;
-    probes.durable();
-    probes.durable();
-    let seen = probes.seen().await;
-    assert!(!seen.contains(&Answers::from([(10, approved(1))]).into()), "{seen:?}");
-    let of_another = StopWaiting { reply_to: probes.peer("C"), ..stop_waiting(&probes, 10) };
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.do_send(open(&recorder, 1, Wait::Settled));
+    ledger.do_send(submit(&recorder, &[(2, "B", 5)]));
+    recorder.take().await;
+    recorder.confirm_write();
+    recorder.confirm_write();
+    let sent = recorder.take().await;
+    assert!(!sent.contains(&Answers::from([(10, approved(1))]).into()), "{sent:?}");
+    let of_another = StopWaiting { reply_to: recorder.recipient_named("C"), ..stop_waiting(&recorder, 10) };
     ledger.do_send(of_another);
-    probes.see_nothing().await;
-    ledger.do_send(stop_waiting(&probes, 10));
-    probes.see([Answers::from([(10, approved(1))]).into()]).await;
+    recorder.expect_nothing().await;
+    ledger.do_send(stop_waiting(&recorder, 10));
+    recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
 }
 
 #[actix_rt::test]
 async fn a_store_that_does_not_answer_makes_everybody_busy_in_the_end() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let many: Vec<_> = (1..=HELD_MAX as u128).map(|id| (id, "nobody@A", 1)).collect();
-    ledger.do_send(submit(&probes, &many));
-    probes.seen().await;
-    ledger.do_send(open(&probes, 200_000, Wait::Local));
-    probes.see([Answers::from([(2_000_000, Answer::Busy)]).into()]).await;
+    ledger.do_send(submit(&recorder, &many));
+    recorder.take().await;
+    ledger.do_send(open(&recorder, 200_000, Wait::Local));
+    recorder.expect([Answers::from([(2_000_000, Answer::Busy)]).into()]).await;
     // Transfers get the same answer, in one message for each call.
-    ledger.do_send(submit(&probes, &[(200_001, "B", 1), (200_002, "B", 1)]));
-    ledger.do_send(submit(&probes, &[(200_003, "B", 1)]));
+    ledger.do_send(submit(&recorder, &[(200_001, "B", 1), (200_002, "B", 1)]));
+    ledger.do_send(submit(&recorder, &[(200_003, "B", 1)]));
     let busy = |tags: &[u64]| tags.iter().map(|tag| (*tag, Answer::Busy)).collect::<Answers>().into();
-    probes.see([busy(&[2_000_010, 2_000_011]), busy(&[2_000_030])]).await;
+    recorder.expect([busy(&[2_000_010, 2_000_011]), busy(&[2_000_030])]).await;
 }
 
 /// Returns transfers from an account without money to one that does not exist. All are refused.
-fn many(probes: &Probes, ids: std::ops::Range<u128>) -> Submit {
-    submit(probes, &ids.map(|id| (id, "nobody@A", 1)).collect::<Vec<_>>())
+fn many(recorder: &Recorder, ids: std::ops::Range<u128>) -> Submit {
+    submit(recorder, &ids.map(|id| (id, "nobody@A", 1)).collect::<Vec<_>>())
 }
 
 /// Returns the number of refusals in each write.
-fn writes(seen: &[Seen]) -> Vec<usize> {
-    let refusals = |seen: &Seen| match seen {
-        Seen::Persist(records) => match &records[..] {
+fn writes(sent: &[Sent]) -> Vec<usize> {
+    let refusals = |sent: &Sent| match sent {
+        Sent::Persist(records) => match &records[..] {
             [Record::Refused { refusals, .. }] => refusals.len(),
             other => panic!("{other:?}"),
         },
         other => panic!("{other:?}"),
     };
-    seen.iter().map(refusals).collect()
+    sent.iter().map(refusals).collect()
 }
 
 /// Returns the number of answers in each message, with the first tag. Ignores other messages.
-fn answers(seen: &[Seen]) -> Vec<(usize, u64)> {
-    let answers = seen.iter().filter_map(|seen| match seen {
-        Seen::Answers(answers) => Some((answers.len(), answers.iter().next()?.0)),
+fn answers(sent: &[Sent]) -> Vec<(usize, u64)> {
+    let answers = sent.iter().filter_map(|sent| match sent {
+        Sent::Answers(answers) => Some((answers.len(), answers.iter().next()?.0)),
         _ => None,
     });
     answers.collect()
@@ -128,38 +129,41 @@ fn answers(seen: &[Seen]) -> Vec<(usize, u64)> {
 
 #[actix_rt::test]
 async fn a_peer_is_heard_between_two_turns_of_a_large_batch() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let batch = (TURN + LONG_TURN) as u128 + 10;
-    ledger.do_send(many(&probes, 1..batch + 1));
-    ledger.do_send(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 1)));
-    assert_eq!(writes(&probes.seen().await), [TURN, LONG_TURN, 10]);
-    probes.durable();
-    let seen = probes.seen().await;
-    assert!(matches!(seen[..], [_, Seen::Examined(Examined::Prepare(..))]), "it waited for one turn only: {seen:?}");
-    assert_eq!(answers(&seen), [(TURN, 10)]);
-    probes.durable();
-    probes.durable();
-    assert_eq!(answers(&probes.seen().await), [(LONG_TURN, 10 + TURN as u64), (10, 10 + (TURN + LONG_TURN) as u64)]);
+    ledger.do_send(many(&recorder, 1..batch + 1));
+    ledger.tell(Examine::Prepare(node("B"), prepare(ballot(1, "B"), 1)));
+    assert_eq!(writes(&recorder.take().await), [TURN, LONG_TURN, 10]);
+    recorder.confirm_write();
+    let sent = recorder.take().await;
+    assert!(
+        matches!(sent[..], [_, Sent::Message(RoleMessage::Examined(Examined::Prepare(..)))]),
+        "it waited for one turn only: {sent:?}"
+    );
+    assert_eq!(answers(&sent), [(TURN, 10)]);
+    recorder.confirm_write();
+    recorder.confirm_write();
+    assert_eq!(answers(&recorder.take().await), [(LONG_TURN, 10 + TURN as u64), (10, 10 + (TURN + LONG_TURN) as u64)]);
 }
 
 #[actix_rt::test]
 async fn who_asks_for_little_is_not_behind_those_who_ask_for_much_and_each_ones_calls_stay_in_order() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    let of_c = |ids| Submit { reply_to: probes.peer("C"), ..many(&probes, ids) };
-    ledger.do_send(many(&probes, 1..2_001));
-    ledger.do_send(many(&probes, 2_001..2_004));
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    let of_c = |ids| Submit { reply_to: recorder.recipient_named("C"), ..many(&recorder, ids) };
+    ledger.do_send(many(&recorder, 1..2_001));
+    ledger.do_send(many(&recorder, 2_001..2_004));
     ledger.do_send(of_c(5_001..5_004));
     ledger.do_send(of_c(5_004..6_001));
-    let mut written = probes.seen().await;
+    let mut written = recorder.take().await;
     assert_eq!(writes(&written).iter().sum::<usize>(), LEAD, "no more while the store has this");
     for _ in 0..6 {
-        probes.durable();
-        written.extend(probes.seen().await.into_iter().filter(|seen| matches!(seen, Seen::Persist(_))));
+        recorder.confirm_write();
+        written.extend(recorder.take().await.into_iter().filter(|sent| matches!(sent, Sent::Persist(_))));
     }
-    let ids = written.iter().flat_map(|seen| match seen {
-        Seen::Persist(records) => match &records[..] {
+    let ids = written.iter().flat_map(|sent| match sent {
+        Sent::Persist(records) => match &records[..] {
             [Record::Refused { refusals, .. }] => refusals.iter().map(|refusal| refusal.id),
             other => panic!("{other:?}"),
         },
@@ -173,105 +177,105 @@ async fn who_asks_for_little_is_not_behind_those_who_ask_for_much_and_each_ones_
 
 #[actix_rt::test]
 async fn who_waits_no_longer_is_told_of_all_that_was_asked_for() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.do_send(many(&probes, 1..TURN as u128 + 1));
-    ledger.do_send(many(&probes, 1_000..1_100));
-    ledger.do_send(stop_waiting(&probes, 10_000));
-    assert_eq!(writes(&probes.seen().await), [TURN, 100]);
-    probes.durable();
-    probes.durable();
-    assert_eq!(answers(&probes.seen().await), [(TURN, 10), (100, 10_000)]);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.do_send(many(&recorder, 1..TURN as u128 + 1));
+    ledger.do_send(many(&recorder, 1_000..1_100));
+    ledger.do_send(stop_waiting(&recorder, 10_000));
+    assert_eq!(writes(&recorder.take().await), [TURN, 100]);
+    recorder.confirm_write();
+    recorder.confirm_write();
+    assert_eq!(answers(&recorder.take().await), [(TURN, 10), (100, 10_000)]);
 }
 
 #[actix_rt::test]
 async fn more_than_may_wait_take_longer_turns() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
-    ledger.do_send(many(&probes, 1..UNDECIDED_MAX as u128 + 1_001));
-    let writes = writes(&probes.seen().await);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.do_send(many(&recorder, 1..UNDECIDED_MAX as u128 + 1_001));
+    let writes = writes(&recorder.take().await);
     assert_eq!((writes[0], writes.iter().sum::<usize>()), (1_000, UNDECIDED_MAX + 1_000));
 }
 
 #[actix_rt::test]
 async fn small_calls_that_come_together_share_a_write_and_each_has_its_own_answer() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let few = LOOKED_FOR_AT_ONCE as u128 - 1;
     for id in 1..=few {
-        ledger.do_send(many(&probes, id..id + 1));
+        ledger.do_send(many(&recorder, id..id + 1));
     }
-    assert_eq!(writes(&probes.seen().await), [LOOKED_FOR_AT_ONCE - 1]);
-    probes.durable();
-    assert_eq!(answers(&probes.seen().await), (1..=few as u64).map(|id| (1, id * 10)).collect::<Vec<_>>());
+    assert_eq!(writes(&recorder.take().await), [LOOKED_FOR_AT_ONCE - 1]);
+    recorder.confirm_write();
+    assert_eq!(answers(&recorder.take().await), (1..=few as u64).map(|id| (1, id * 10)).collect::<Vec<_>>());
     // Large calls do not wait for others.
-    ledger.do_send(many(&probes, 1_000..1_000 + few + 1));
-    ledger.do_send(many(&probes, 2_000..2_000 + few + 1));
-    assert_eq!(writes(&probes.seen().await), [LOOKED_FOR_AT_ONCE; 2]);
+    ledger.do_send(many(&recorder, 1_000..1_000 + few + 1));
+    ledger.do_send(many(&recorder, 2_000..2_000 + few + 1));
+    assert_eq!(writes(&recorder.take().await), [LOOKED_FOR_AT_ONCE; 2]);
 }
 
 #[actix_rt::test]
 async fn a_payment_with_a_deadline_is_not_taken_in_while_the_store_stalls() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let until = |id| {
-        let Submit { tag, requests, reply_to } = submit(&probes, &[(id, "B", 1)]);
+        let Submit { tag, requests, reply_to } = submit(&recorder, &[(id, "B", 1)]);
         SubmitOrder { tag, order: Order::Transfers(requests, Deadline(60_000)), reply_to }
     };
     ledger.do_send(until(1));
-    probes.see([log(1, vec![transfer(1, "A", "B", 1)])]).await;
-    probes.pass(STALLED).await;
+    recorder.expect([log(1, vec![transfer(1, "A", "B", 1)])]).await;
+    recorder.advance(STALLED).await;
     ledger.do_send(until(2));
-    probes.see([Answers::from([(20, Answer::NotReady)]).into()]).await;
+    recorder.expect([Answers::from([(20, Answer::NotReady)]).into()]).await;
     // Requests without a deadline wait for the store.
-    ledger.do_send(submit(&probes, &[(3, "B", 1)]));
-    probes.see([log(2, vec![transfer(3, "A", "B", 1)])]).await;
+    ledger.do_send(submit(&recorder, &[(3, "B", 1)]));
+    recorder.expect([log(2, vec![transfer(3, "A", "B", 1)])]).await;
 }
 
 #[actix_rt::test]
 async fn nor_is_one_that_says_what_it_is_for() {
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let (bank, level) = (Bank::new(&genesis()), Change::Level(LEVEL_NEWEST));
     let raised = Block::of_change(Height(1), bank.tip(), bank.state(), level).unwrap();
-    ledger.do_send(Apply(Arc::new(raised), Urgency::Now));
-    probes.seen().await;
+    ledger.tell(Apply(Arc::new(raised), Urgency::Now));
+    recorder.take().await;
     let described = |id: u128, until| {
-        let request = submit(&probes, &[(id, "B", 1)]).requests[0];
+        let request = submit(&recorder, &[(id, "B", 1)]).requests[0];
         let (details, past) = (Details::new("", "rent", None).unwrap(), Past::default());
         let order = Order::Payments(vec![Described { request, until, details, past }]);
-        SubmitOrder { tag: 10 * u64::try_from(id).unwrap(), order, reply_to: probes.role() }
+        SubmitOrder { tag: 10 * u64::try_from(id).unwrap(), order, reply_to: recorder.recipient() }
     };
     ledger.do_send(described(1, Deadline(60_000)));
-    assert!(matches!(&probes.seen().await[..], [Seen::Persist(_)]));
-    probes.pass(STALLED).await;
+    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
+    recorder.advance(STALLED).await;
     ledger.do_send(described(2, Deadline(60_000)));
-    probes.see([Answers::from([(20, Answer::NotReady)]).into()]).await;
+    recorder.expect([Answers::from([(20, Answer::NotReady)]).into()]).await;
     ledger.do_send(described(3, Deadline::NEVER));
-    assert!(matches!(&probes.seen().await[..], [Seen::Persist(_)]));
+    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
 }
 
 #[actix_rt::test]
 async fn the_messages_of_earlier_releases_are_answered_like_their_orders() {
     use crate::actors::message::{Cancel, SubmitDescribed, SubmitOpening, SubmitState, SubmitUntil};
 
-    let probes = Probes::start();
-    let ledger = ledger(&probes);
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
     let (id, account, wait) = (1.into(), account(), Wait::Local);
-    ledger.do_send(SubmitOpening { tag: 10, opening: Opening { id, account, wait }, reply_to: probes.role() });
-    probes.see([log(1, vec![operation(1)])]).await;
-    probes.durable();
-    probes.see([Answers::from([(10, approved(1))]).into()]).await;
-    ledger.do_send(Cancel { tag: 20, id, account, reply_to: probes.role() });
-    probes.see([Answers::from([(20, approved(1))]).into()]).await;
+    ledger.do_send(SubmitOpening { tag: 10, opening: Opening { id, account, wait }, reply_to: recorder.recipient() });
+    recorder.expect([log(1, vec![operation(1)])]).await;
+    recorder.confirm_write();
+    recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
+    ledger.do_send(Cancel { tag: 20, id, account, reply_to: recorder.recipient() });
+    recorder.expect([Answers::from([(20, approved(1))]).into()]).await;
     // The format level of this chain has no room for states and details.
     let state = crate::ledger::AccountState::Frozen;
-    ledger.do_send(SubmitState { tag: 30, id: 3.into(), account, state, wait, reply_to: probes.role() });
-    probes.see([Answers::from([(30, Answer::NotReady)]).into()]).await;
-    let (request, details) = (submit(&probes, &[(4, "B", 1)]).requests[0], Details::new("", "rent", None).unwrap());
+    ledger.do_send(SubmitState { tag: 30, id: 3.into(), account, state, wait, reply_to: recorder.recipient() });
+    recorder.expect([Answers::from([(30, Answer::NotReady)]).into()]).await;
+    let (request, details) = (submit(&recorder, &[(4, "B", 1)]).requests[0], Details::new("", "rent", None).unwrap());
     let transfers = vec![Described { request, until: Deadline::NEVER, details, past: Past::default() }];
-    ledger.do_send(SubmitDescribed { tag: 40, transfers, reply_to: probes.role() });
-    probes.see([Answers::from([(40, Answer::NotReady)]).into()]).await;
-    ledger.do_send(SubmitUntil(submit(&probes, &[(5, "B", 1)]), Deadline(0)));
-    assert_eq!(writes(&probes.seen().await), [1], "refused, because its deadline has passed");
+    ledger.do_send(SubmitDescribed { tag: 40, transfers, reply_to: recorder.recipient() });
+    recorder.expect([Answers::from([(40, Answer::NotReady)]).into()]).await;
+    ledger.do_send(SubmitUntil(submit(&recorder, &[(5, "B", 1)]), Deadline(0)));
+    assert_eq!(writes(&recorder.take().await), [1], "refused, because its deadline has passed");
 }

@@ -270,7 +270,7 @@ impl Turns {
 mod tests {
     use super::super::tests::submit;
     use super::*;
-    use crate::actors::probe::Probes;
+    use crate::testing::Recorder;
 
     /// Returns the batch of each request that is decided in a turn.
     fn decided(turns: &mut Turns) -> Vec<u64> {
@@ -279,14 +279,14 @@ mod tests {
 
     #[actix_rt::test]
     async fn turns_are_long_until_somebody_asks_for_little() {
-        let (mut turns, probes) = (Turns::default(), Probes::start());
+        let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
         let next = |turns: &mut Turns| {
             turns.begin();
             turns.left
         };
-        turns.push(1, (submit(&probes, &[(1, "B", 1); LITTLE + 1]).requests, Deadline::NEVER), probes.role());
+        turns.push(1, (submit(&recorder, &[(1, "B", 1); LITTLE + 1]).requests, Deadline::NEVER), recorder.recipient());
         assert_eq!(next(&mut turns), LONG_TURN);
-        turns.push(2, (submit(&probes, &[(2, "B", 1)]).requests, Deadline::NEVER), probes.peer("B"));
+        turns.push(2, (submit(&recorder, &[(2, "B", 1)]).requests, Deadline::NEVER), recorder.recipient_named("B"));
         let of_late: Vec<usize> = (0..OF_LATE).map(|_| next(&mut turns)).collect();
         assert_eq!(of_late, [TURN; OF_LATE as usize]);
         assert_eq!(next(&mut turns), LONG_TURN);
@@ -294,16 +294,16 @@ mod tests {
 
     #[actix_rt::test]
     async fn who_asks_for_much_waits_for_the_store_while_somebody_asks_for_little() {
-        let (mut turns, probes) = (Turns::default(), Probes::start());
-        let requests = |count: usize| submit(&probes, &vec![(1, "B", 1); count]).requests;
-        turns.push(1, (requests(10 * TURN), Deadline::NEVER), probes.role());
+        let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
+        let requests = |count: usize| submit(&recorder, &vec![(1, "B", 1); count]).requests;
+        turns.push(1, (requests(10 * TURN), Deadline::NEVER), recorder.recipient());
         turns.decided(LEAD);
         let next = |turns: &mut Turns| {
             turns.begin();
             decided(turns)
         };
         assert_eq!(next(&mut turns), [1; LONG_TURN], "nobody else is there");
-        turns.push(2, (requests(1), Deadline::NEVER), probes.peer("C"));
+        turns.push(2, (requests(1), Deadline::NEVER), recorder.recipient_named("C"));
         assert_eq!((next(&mut turns), turns.may_go_on()), (vec![2], false));
         turns.written(1, Duration::from_millis(1));
         assert!(turns.may_go_on());
@@ -318,43 +318,44 @@ mod tests {
         turns.decided(100 * LEAD_BY_MS as usize);
         assert!(next(&mut turns).is_empty());
         // The limit of undecided requests goes first, so that they cannot fill the memory.
-        turns.push(3, (requests(UNDECIDED_MAX), Deadline::NEVER), probes.peer("B"));
+        turns.push(3, (requests(UNDECIDED_MAX), Deadline::NEVER), recorder.recipient_named("B"));
         assert!(turns.may_go_on());
     }
 
     #[actix_rt::test]
     async fn those_who_ask_for_much_have_a_part_of_each_turn() {
         let mut turns = Turns::default();
-        let probes = Probes::start();
+        let recorder = Recorder::new(tokio::time::pause);
         let requests =
-            |ids: std::ops::Range<u128>| submit(&probes, &ids.map(|id| (id, "B", 1)).collect::<Vec<_>>()).requests;
-        turns.push(1, (requests(0..1_000), Deadline::NEVER), probes.role());
-        turns.push(2, (requests(1_000..1_100), Deadline::NEVER), probes.peer("B"));
-        turns.push(3, (requests(2_000..2_001), Deadline::NEVER), probes.peer("C"));
+            |ids: std::ops::Range<u128>| submit(&recorder, &ids.map(|id| (id, "B", 1)).collect::<Vec<_>>()).requests;
+        turns.push(1, (requests(0..1_000), Deadline::NEVER), recorder.recipient());
+        turns.push(2, (requests(1_000..1_100), Deadline::NEVER), recorder.recipient_named("B"));
+        turns.push(3, (requests(2_000..2_001), Deadline::NEVER), recorder.recipient_named("C"));
         turns.left = 150;
         assert_eq!(decided(&mut turns), [vec![2; 22], vec![1; 128]].concat());
         turns.left = TURN;
         assert_eq!(decided(&mut turns), [vec![2; 78], vec![3], vec![1; TURN - 79]].concat());
         let rest = 1_000 - 128 - (TURN - 79);
         assert_eq!((turns.undecided, turns.few, turns.clients.len()), (rest, 0, 1));
-        turns.push(4, (requests(3_000..3_010), Deadline::NEVER), probes.role());
+        turns.push(4, (requests(3_000..3_010), Deadline::NEVER), recorder.recipient());
         let mut take = |of: &Recipient<Answers>, batches: &[u64]| {
             turns.take_all_of(of, &batches.iter().copied().collect()).iter().flat_map(Undecided::requests).count()
         };
-        assert_eq!(take(&probes.peer("B"), &[1, 4]), 0, "they are of another");
-        assert_eq!((take(&probes.role(), &[1, 2]), take(&probes.role(), &[1])), (rest, 0));
+        assert_eq!(take(&recorder.recipient_named("B"), &[1, 4]), 0, "they are of another");
+        assert_eq!((take(&recorder.recipient(), &[1, 2]), take(&recorder.recipient(), &[1])), (rest, 0));
         turns.left = TURN;
         assert_eq!((turns.undecided, decided(&mut turns)), (10, vec![4; 10]));
     }
 
     #[actix_rt::test]
     async fn one_that_always_has_another_call_keeps_nobody_waiting() {
-        let (mut turns, probes) = (Turns::default(), Probes::start());
-        let requests = |count: usize| submit(&probes, &vec![(1, "B", 1); count]).requests;
+        let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
+        let requests = |count: usize| submit(&recorder, &vec![(1, "B", 1); count]).requests;
         // Three large calls of one client, and small calls of another one with about as many transfers.
-        (1..=3).for_each(|batch| turns.push(batch, (requests(1_000), Deadline::NEVER), probes.role()));
-        turns.push(0, (requests(LITTLE + 1), Deadline::NEVER), probes.peer("B"));
-        (101..=1_000).for_each(|batch| turns.push(batch, (requests(1), Deadline::NEVER), probes.peer("B")));
+        (1..=3).for_each(|batch| turns.push(batch, (requests(1_000), Deadline::NEVER), recorder.recipient()));
+        turns.push(0, (requests(LITTLE + 1), Deadline::NEVER), recorder.recipient_named("B"));
+        (101..=1_000)
+            .for_each(|batch| turns.push(batch, (requests(1), Deadline::NEVER), recorder.recipient_named("B")));
         turns.left = usize::MAX;
         let decided = decided(&mut turns);
         let of_b: Vec<u64> = std::iter::repeat_n(0, LITTLE + 1).chain(101..=1_000).collect();

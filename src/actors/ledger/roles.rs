@@ -1,0 +1,82 @@
+//! Handles the messages that the Ledger gets from the other roles.
+
+use std::sync::Arc;
+
+use actix::{Context, Handler};
+use tracing::debug;
+
+use super::{HeldAction, LedgerActor};
+use crate::effect::{Effect, Urgency, WaitsFor};
+use crate::ledger::home::own_entries_wait_for;
+use crate::ledger::{Block, Logs};
+use crate::paxos::{CollectionOutcome, KnownOfYou};
+use crate::roles::{RoleMessage, ToLedger};
+use crate::types::{CollectionNumber, NodeId};
+
+impl Handler<ToLedger> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, message: ToLedger, ctx: &mut Context<Self>) {
+        match message {
+            ToLedger::Examine(request) => self.examine(request),
+            ToLedger::Compose(collection, logs) => self.compose(collection, &logs),
+            ToLedger::CollectionDone(outcome) => self.end_collection(&outcome, ctx),
+            ToLedger::Apply(block, urgency) => self.apply(&block, urgency, ctx),
+            ToLedger::EntryFailed(failed) => {
+                let effects = self.core.own_entry_failed(failed.seq, failed.fault);
+                self.run(effects, ctx);
+            }
+            ToLedger::Witness(peer, known) => self.hear_witness(peer, &known, ctx),
+            ToLedger::Admitted => self.core.admit(),
+            ToLedger::Ready => {
+                self.core.set_ready();
+                self.keep_time();
+                self.watch_deadlines(ctx);
+            }
+            ToLedger::Distance(distance) => self.far.distances.learn(distance),
+        }
+    }
+}
+
+impl LedgerActor {
+    fn compose(&mut self, collection: CollectionNumber, logs: &Logs) {
+        self.keep_time();
+        let composition = self.core.compose(logs);
+        // The block depends only on chosen blocks, and on logs that were durable when they were offered (R3).
+        if self.outbox.speaks() {
+            self.neighbours.send(RoleMessage::Composed { collection, composition });
+        }
+        // Without a PREPARE the block contains this node's own log, which may not be durable yet.
+        if let Logs::Offered(_) = logs {
+            let held = HeldAction::EntriesDurable(collection);
+            let free = match own_entries_wait_for(self.blocks_held) {
+                WaitsFor::Log => self.outbox.push_past_blocks(held).into_iter().collect(),
+                WaitsFor::Nothing | WaitsFor::All => self.outbox.push([Effect::Act(held)]),
+            };
+            self.act(free);
+        }
+    }
+
+    fn end_collection(&mut self, outcome: &CollectionOutcome, ctx: &mut Context<Self>) {
+        debug!(?outcome, "collection over");
+        self.forget_disconnected();
+        self.keep_time();
+        let effects = self.core.collection_done(outcome.began, outcome.not_heard.as_ref());
+        self.run(effects, ctx);
+    }
+
+    fn apply(&mut self, block: &Arc<Block>, urgency: Urgency, ctx: &mut Context<Self>) {
+        let urgency = if block.height() <= self.asked_above { Urgency::Now } else { urgency };
+        self.keep_time();
+        let effects = self.core.apply(block);
+        self.carry_out(effects, urgency, ctx);
+    }
+
+    fn hear_witness(&mut self, peer: NodeId, known: &KnownOfYou, ctx: &mut Context<Self>) {
+        self.keep_time();
+        self.core.hear_clocks(peer, &known.clocks);
+        let mut effects = self.core.witness(peer, known.height, known.seq);
+        effects.extend(self.core.pulled(peer, &known.lacks));
+        self.run(effects, ctx);
+    }
+}

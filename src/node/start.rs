@@ -1,0 +1,225 @@
+//! Creates each role of a node from the content of its store.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix::{Addr, AsyncContext, Context, Recipient};
+
+use super::{NodeConfig, Others};
+use crate::actors::board::Belong;
+use crate::actors::message::{Halt, Outgoing, StoreMissing};
+use crate::actors::neighbours::Neighbours;
+use crate::actors::{
+    AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
+};
+use crate::effect::{Effect, Slot};
+use crate::entropy::Entropy;
+use crate::handshake::{Identity, Link};
+use crate::ledger::{Bank, Home, HomeAction};
+use crate::paxos::{Acceptor, Learner, Proposer};
+use crate::reconcile::Reconcile;
+use crate::store::record::Peer;
+use crate::store::{DamagedBlocks, Journal, Recovered, StoreError, StoreHost};
+use crate::types::{Ballot, Epoch, Incarnation, NodeId};
+
+/// State of a node at its start, from which its roles are created.
+pub(crate) struct Start {
+    pub(super) me: NodeId,
+    config: NodeConfig,
+    others: Others,
+    pub(super) epoch: Epoch,
+    pub(super) incarnation: Incarnation,
+    /// See [`Node`](super::Node).
+    pub(super) rises_to: u8,
+    /// False for a baby, whose new store was not admitted yet (R11), and for a node that does not belong to the bank.
+    admitted: bool,
+    promise: Option<Ballot>,
+    slot: Option<Slot>,
+    /// The incarnations that peers have reported.
+    known_peers: BTreeMap<NodeId, Peer>,
+    bank: Bank,
+    pub(super) belong: Belong,
+    /// Nodes outside the bank that may know this node with another store.
+    pub(super) strangers: BTreeSet<NodeId>,
+}
+
+/// The ledger's core, and the effects of its creation.
+pub(crate) type NewHome = (Home, Vec<Effect<HomeAction>>);
+
+impl Start {
+    /// Prepares the start of a node from the content of its store.
+    pub(crate) fn new(
+        config: NodeConfig,
+        others: Others,
+        recovered: Recovered,
+    ) -> Result<(Self, NewHome, Journal), StoreError> {
+        let Recovered { epoch, incarnation, made_for, promise, peers: known_peers, journal, .. } = recovered;
+        let (mut home, mut extras) = (recovered.home, recovered.extras);
+        let (me, bank) = (config.id, home.bank.clone());
+        let is_member = bank.nodes().any(|node| node == me);
+        if !is_member {
+            // Approvals that no block contains are lost when a node leaves the bank (R18).
+            (home.log, extras) = Default::default();
+        }
+        let slot = recovered.slot.filter(|_| is_member);
+        let admitted = recovered.admitted && is_member;
+        // Nodes that have left the bank are no strangers: the node has links to them anyway.
+        let mut strangers = others.linked(me, recovered.admitted);
+        strangers.retain(|node| !bank.watermarks().contains_key(node));
+        // The store of a node that was added later says nothing about the programs of the founders.
+        let is_founder = bank.members().nodes().get(&me).is_none_or(|member| member.since.0 == 0);
+        let rises_to = if is_founder { made_for } else { 0 };
+
+        let damaged = |seq| StoreError::Corrupt {
+            key: format!("log entry {seq}"),
+            what: "the stored chain does not cover it".to_owned(),
+        };
+        let (home, effects) = Home::new(me, bank.voters(), config.limits, home).map_err(damaged)?;
+        let home = home.with_extras(extras).of_store(incarnation, admitted);
+        let home = home.having_voted_for(slot.as_ref().map(|slot| &*slot.block));
+
+        let belong = belong(me, &bank, &known_peers);
+        let start = Self {
+            me,
+            config,
+            others,
+            epoch,
+            incarnation,
+            rises_to,
+            admitted,
+            promise,
+            slot,
+            known_peers,
+            bank,
+            belong,
+            strangers,
+        };
+        Ok((start, (home, effects), journal))
+    }
+
+    /// Returns the other nodes of the bank.
+    fn peers(&self) -> impl Iterator<Item = NodeId> {
+        self.bank.nodes().filter(|node| *node != self.me)
+    }
+
+    /// Returns all nodes to which this node has a link. They include nodes that have left the bank, which learn this
+    /// from it.
+    pub(crate) fn linked_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.bank.watermarks().keys().chain(&self.strangers).copied().filter(|node| *node != self.me)
+    }
+
+    pub(crate) fn run_ledger(
+        &self,
+        context: Context<LedgerActor>,
+        neighbours: Arc<dyn Neighbours>,
+        home: NewHome,
+    ) -> Addr<LedgerActor> {
+        let own = context.address().recipient();
+        let actor = LedgerActor::new(self.me, home, neighbours, own, self.config.timing.settle_age);
+        context.run(actor.with_links(self.linked_nodes().next().is_some()))
+    }
+
+    pub(crate) fn run_acceptor(
+        &self,
+        context: Context<AcceptorActor>,
+        neighbours: Arc<dyn Neighbours>,
+    ) -> Addr<AcceptorActor> {
+        let core = Acceptor::new(self.me, self.admitted, self.bank.height(), self.promise, self.slot.clone());
+        let own = context.address().recipient();
+        context.run(AcceptorActor::new(core, neighbours, own, self.config.timing.watch))
+    }
+
+    pub(crate) fn run_learner(
+        &self,
+        context: Context<LearnerActor>,
+        neighbours: Arc<dyn Neighbours>,
+    ) -> Addr<LearnerActor> {
+        let (height, tip) = (self.bank.height(), self.bank.tip());
+        let core = Learner::new(self.peers(), self.bank.voters(), height, tip, self.slot.as_ref());
+        let core = core.with_unapplied_max(self.config.limits.unapplied_max);
+        context.run(LearnerActor::new(core, neighbours))
+    }
+
+    pub(crate) fn run_proposer(
+        &self,
+        context: Context<ProposerActor>,
+        neighbours: Arc<dyn Neighbours>,
+        entropy: Entropy,
+    ) -> Addr<ProposerActor> {
+        let (voters, height) = (self.bank.voters(), self.bank.height());
+        let core = Proposer::new(self.me, self.peers(), voters, height, self.promise, self.epoch);
+        context.run(ProposerActor::new(core, neighbours, self.config.timing.proposer, entropy))
+    }
+
+    pub(crate) fn run_reconcile(
+        &self,
+        context: Context<ReconcileActor>,
+        neighbours: Arc<dyn Neighbours>,
+        damaged: DamagedBlocks,
+    ) -> Addr<ReconcileActor> {
+        // Nodes outside this chain may also know this node with another store.
+        let asked: BTreeSet<_> = self.peers().chain(self.strangers.iter().copied()).collect();
+        let (end, force) = ((self.bank.height(), self.bank.tip()), self.config.force_admission);
+        let core = Reconcile::new(self.incarnation, asked, self.bank.voters(), self.admitted, force, end);
+        let core = core.of_bank(self.me, &self.bank).excusing(self.others.never_came.clone());
+        let own = context.address().recipient();
+        let actor = ReconcileActor::new(core, neighbours, own, self.config.timing.reconcile);
+        let is_new_and_alone = self.belong.nodes.len() == 1 && !self.admitted;
+        let listen_first = if is_new_and_alone { self.others.listen_first } else { Duration::ZERO };
+        context.run(actor.mending(damaged).listening_first(listen_first))
+    }
+
+    pub(crate) fn run_link(
+        &self,
+        context: Context<PeerLinkActor>,
+        neighbours: Arc<dyn Neighbours>,
+        peer: NodeId,
+        network: Recipient<Outgoing>,
+    ) -> Addr<PeerLinkActor> {
+        let identity = Identity {
+            node: self.me,
+            cluster: self.config.genesis.id(),
+            // Peers that are behind also report promises to nodes that have left the bank.
+            nodes: self.bank.watermarks().keys().copied().chain([self.me]).collect(),
+            incarnation: self.incarnation,
+            epoch: self.epoch,
+            client_address: self.config.client_address.clone(),
+        };
+        let known = self.known_peers.get(&peer);
+        let known_incarnation = known.map(|known| known.incarnation);
+        let core = Link::new(identity, peer, self.admitted, self.bank.height(), known_incarnation);
+        let mut core = core.with_newest(known.map_or(0, |known| known.newest));
+        // The link is not connected yet, so these calls have no effects besides their new state.
+        drop((core.set_level(self.bank.level()), core.set_members(self.bank.members().clone())));
+        let (own, heartbeat) = (context.address().recipient(), self.config.timing.heartbeat);
+        context.run(PeerLinkActor::new((self.me, self.epoch, peer), core, neighbours, network, own, heartbeat))
+    }
+
+    pub(crate) fn run_persistence(
+        &self,
+        context: Context<PersistenceActor>,
+        (root, ledger): (Recipient<Halt>, Recipient<StoreMissing>),
+        store: Box<dyn StoreHost>,
+        journal: Journal,
+    ) -> Addr<PersistenceActor> {
+        let actor = PersistenceActor::new(store, journal, root, self.config.timing.persistence);
+        context.run(actor.watching_for(ledger, self.bank.voters().majority() == 1))
+    }
+}
+
+/// Returns the nodes of the bank, and this node, which may not belong to the bank yet.
+fn belong(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> Belong {
+    let nodes: BTreeSet<_> = bank.nodes().chain([me]).collect();
+    let (members, belonged) = (bank.members(), bank.watermarks().contains_key(&me));
+    let linked = bank.watermarks().keys().copied().filter(|peer| *peer != me);
+    let dials = linked.filter(|peer| members.dials(me, *peer, belonged)).collect();
+    let mut added: Vec<_> = members.added().collect();
+    added.sort_unstable_by_key(|node| members.joined(*node));
+    let heirs = members.heirs().iter().map(|(node, heir)| (*node, heir.node)).collect();
+    let money = (bank.unit(), bank.total());
+    // Release 0.3.0 did not record the versions of its peers.
+    let newest = known_peers.iter().filter(|(_, known)| known.newest > 0);
+    let newest = newest.map(|(peer, known)| (*peer, known.newest)).collect();
+    Belong { nodes, dials, voteless: bank.voteless(), added, heirs, changed: members.changed(), money, newest }
+}

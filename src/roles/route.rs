@@ -1,0 +1,98 @@
+//! Who receives what.
+
+use super::Mail::{self, Acceptor, Learner, Ledger, Link, Links, Proposer, Reconcile, Root};
+use super::{Distance, Examine, RoleMessage, ToAcceptor, ToLearner, ToLedger, ToLink, ToProposer, ToReconcile, ToRoot};
+use crate::paxos::Message;
+use crate::types::NodeId;
+
+/// Calls `post` for each role of node `me` that receives the message, in the order in which they must get it.
+pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
+    use RoleMessage as M;
+    match message {
+        M::Transmit(to, message) if to == me => route_delivered(me, message, post),
+        M::Transmit(to, message) => post(Link(to, ToLink::Transmit(message))),
+        M::Delivered(from, message) => route_delivered(from, message, post),
+        M::Gap(height) => post(Reconcile(ToReconcile::Gap(height))),
+        M::Halt(reason) => post(Root(ToRoot::Halt(reason))),
+        M::Examine(request) => post(Ledger(ToLedger::Examine(request))),
+        M::AskedFor(proposer, block) => post(Learner(ToLearner::AskedFor(proposer, block))),
+        M::Overtaken(ballot, height) => post(Proposer(ToProposer::Overtaken(ballot, height))),
+        M::Compose { collection, logs } => post(Ledger(ToLedger::Compose(collection, logs))),
+        M::Proposed(ballot, block) => post(Learner(ToLearner::Proposed(ballot, block))),
+        M::CollectionDone(outcome) => post(Ledger(ToLedger::CollectionDone(outcome))),
+        M::Apply(block, urgency) => post(Ledger(ToLedger::Apply(block, urgency))),
+        M::Examined(answer) => post(Acceptor(ToAcceptor::Examined(answer))),
+        M::Settle(last) => post(Proposer(ToProposer::Settle(last))),
+        M::Composed { collection, composition } => post(Proposer(ToProposer::Composed(collection, composition))),
+        M::EntriesDurable(collection) => post(Proposer(ToProposer::EntriesDurable(collection))),
+        M::Chosen(height, hash) => post(Proposer(ToProposer::Chosen(height, hash))),
+        M::Lacks(peer, lacks) => post(Link(peer, ToLink::Lacks(lacks))),
+        M::Clocks(clocks) => post(Links(ToLink::Clocks(clocks))),
+        M::Fetched(blocks) => post(Learner(ToLearner::Fetched(blocks))),
+        M::CompareTip(peer, height, tip) => post(Learner(ToLearner::CompareTip(peer, height, tip))),
+        M::Arriving(peer) => post(Reconcile(ToReconcile::Arriving(peer))),
+        M::Applied(block) => {
+            // The acceptor comes first, so that it removes its vote before another role acts at the new height.
+            post(Acceptor(ToAcceptor::Applied(block.height())));
+            post(Learner(ToLearner::Applied(block.clone())));
+            post(Reconcile(ToReconcile::Applied(block.clone())));
+            post(Links(ToLink::Applied(block.clone())));
+            post(Root(ToRoot::Applied(block)));
+        }
+        M::Admitted => {
+            post(Acceptor(ToAcceptor::Admitted));
+            post(Ledger(ToLedger::Admitted));
+            post(Links(ToLink::Admitted));
+            post(Root(ToRoot::Admitted));
+        }
+        M::Ready => {
+            post(Ledger(ToLedger::Ready));
+            post(Root(ToRoot::Ready));
+        }
+        M::LinkChanged(link) => {
+            post(Proposer(ToProposer::LinkChanged(link)));
+            post(Reconcile(ToReconcile::LinkChanged(link)));
+            post(Root(ToRoot::LinkChanged(link)));
+        }
+        M::HelloHeard(hello) => {
+            post(Reconcile(ToReconcile::HelloHeard(hello.clone())));
+            post(Root(ToRoot::HelloHeard(hello)));
+        }
+        M::Witness(peer, known) => {
+            post(Ledger(ToLedger::Witness(peer, known.clone())));
+            post(Acceptor(ToAcceptor::Witness(peer, known)));
+        }
+        M::Distance(distance) => route_distance(distance, post),
+    }
+}
+
+/// Routes the answer time of a peer to the roles that wait for answers.
+fn route_distance(distance: Distance, mut post: impl FnMut(Mail)) {
+    post(Ledger(ToLedger::Distance(distance)));
+    post(Proposer(ToProposer::Distance(distance)));
+    post(Acceptor(ToAcceptor::Distance(distance)));
+    post(Reconcile(ToReconcile::Distance(distance)));
+}
+
+/// Routes a message of the protocol between nodes.
+fn route_delivered(from: NodeId, message: Message, mut post: impl FnMut(Mail)) {
+    match message {
+        Message::Prepare(prepare) => post(Acceptor(ToAcceptor::Request(Examine::Prepare(from, prepare)))),
+        Message::Promise(promise) => post(Proposer(ToProposer::Promise(from, promise))),
+        Message::Accept(accept) => post(Acceptor(ToAcceptor::Request(Examine::Accept(from, accept)))),
+        Message::Accepted(vote) => post(Learner(ToLearner::Accepted(from, vote))),
+        Message::Commit(commit) => post(Learner(ToLearner::Commit(from, commit))),
+        Message::Nack(nack) => post(Proposer(ToProposer::Nack(from, nack))),
+        Message::Idle(idle) => {
+            // IDLE ends the acceptor's round, and the proposer stops waiting for it.
+            post(Acceptor(ToAcceptor::Idle(idle)));
+            post(Proposer(ToProposer::Idle(idle)));
+        }
+        Message::EntryFailed(failed) => post(Ledger(ToLedger::EntryFailed(failed))),
+        Message::ReconcileRequest(_) => post(Reconcile(ToReconcile::ReconcileRequest(from))),
+        Message::ReconcileAck(ack) => post(Reconcile(ToReconcile::ReconcileAck(from, ack))),
+        Message::BlocksRequest(request) => post(Reconcile(ToReconcile::BlocksRequest(from, request))),
+        Message::BlocksResponse(response) => post(Reconcile(ToReconcile::BlocksResponse(from, response))),
+        Message::Hello(_) | Message::Refused(_) => debug_assert!(false, "{} ends at its link", message.name()),
+    }
+}

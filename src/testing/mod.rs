@@ -1,0 +1,54 @@
+//! Tests of one role of a node, without the other roles, a network or real time.
+//!
+//! - [`TestNode`] starts any role of node A in a bank of A, B and C, with the same code as a real node.
+//! - [`Role`] sends it messages: [`receive`](Role::receive) as a peer, and [`tell`](Role::tell) as another role.
+//! - [`Recorder`] stands for everything around it. It records what the role [sends](Sent), in order, and lets the test
+//!   decide when writes are durable and when time passes.
+//! - [`node`], [`ballot`], [`chain`] and the other functions make the values that messages contain.
+//!
+//! ```
+//! use paxos_banking::actors::message::RoleMessage::Apply;
+//! use paxos_banking::effect::Urgency;
+//! use paxos_banking::paxos::Commit;
+//! use paxos_banking::testing::{Recorder, TestNode, chain};
+//!
+//! # #[actix_rt::main]
+//! # async fn main() {
+//! let recorder = Recorder::new(tokio::time::pause);
+//! let learner = TestNode::zombie().learner(&recorder);
+//! let block = chain(1).remove(0);
+//! learner.receive("B", Commit { height: block.height(), hash: block.hash(), block: Some(block.clone()) });
+//! recorder.expect([Apply(block, Urgency::Later).into()]).await;
+//! # }
+//! ```
+//!
+//! A test is an `#[actix_rt::test]`, and needs these lines in `Cargo.toml`:
+//!
+//! ```toml
+//! [dev-dependencies]
+//! actix-rt = "2"
+//! tokio = { version = "1", features = ["test-util"] }
+//! ```
+//!
+//! `examples/actor_test.rs` has a test for each role. The functions of this module panic if a test misuses them.
+
+mod recorder;
+mod store;
+mod test_node;
+mod values;
+
+pub use recorder::{Recorder, Sent, to};
+pub use test_node::{Role, TestNode};
+pub use values::{ballot, bank, block, chain, genesis, node, prepare, transfer};
+
+// Types that only occur in the messages between roles.
+#[doc(inline)]
+pub use crate::ledger::{
+    answers::Answers,
+    compose::{Candidate, Composition, Logs, Value},
+};
+#[doc(inline)]
+pub use crate::paxos::{
+    acceptor::{PrepareView, Verdict},
+    proposer::CollectionOutcome,
+};
