@@ -1,5 +1,10 @@
 //! A cluster of complete nodes in one process, connected without sockets.
 //!
+//! - [`Cluster::start`] starts the nodes of a [`ClusterConfig`]. A [`Tap`] sees, and may drop, each message.
+//! - [`Cluster::transfer`] and [`Cluster::open`] ask an account's home. [`Cluster::node`] returns any node.
+//! - [`Cluster::kill`], [`Cluster::revive`] and [`Cluster::partition`] cause faults.
+//! - [`Cluster::ready`], [`Cluster::complete`] and [`Cluster::applied`] wait for the nodes.
+//!
 //! Each node runs on its own `LocalSet`. Dropping this simulates a crash: the node's actors and queues are lost, and
 //! only its store is left.
 

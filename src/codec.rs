@@ -1,5 +1,9 @@
 //! Encodes and decodes values as MessagePack, for records and frames.
 //!
+//! - [`encode_into`] appends a value to bytes.
+//! - [`decode`] reads a value from untrusted bytes, or returns a [`DecodeError`].
+//! - `Reader` reads operations without serde, because they come by the million.
+//!
 //! Structs contain the names of their fields. So a changed order of fields cannot swap debit and credit.
 
 use serde::de::DeserializeOwned;

@@ -1,4 +1,8 @@
 //! Effects: what the core asks the rest of the node to do. They are values, so that tests can check their order.
+//!
+//! - [`Effect`]: a [`Record`] to write, an action of a role, or a [`HaltReason`].
+//! - [`ReleaseQueue`]: holds each action back until the records before it are durable.
+//! - [`Urgency`] and [`WaitsFor`]: how soon a record must be written, and for which writes an action waits.
 
 mod queue;
 

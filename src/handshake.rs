@@ -1,5 +1,10 @@
 //! The link to one peer, without IO: the HELLO that opens it, the known state of the peer, and checks of the messages
 //! that pass. Rules R3, R11, R13.
+//!
+//! - [`Link::hello`] returns this node's HELLO. [`Link::judge`] accepts the peer's, or returns a [`LinkRefusal`].
+//! - [`Link::send`] and [`Link::receive`] pass messages, and return [`LinkAction`]s.
+//! - [`Link::on_connection`] and [`Link::on_heartbeat`] take the events of the network and the clock.
+//! - [`Link::admit`] and the `set_` functions change what the next HELLO says.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,8 @@
 //! Reads rows of tables as spreadsheets save them: CSV with commas or semicolons, TSV, or cells separated by blanks.
+//!
+//! - [`Separator::of`] finds the separator of a row, and [`cells`] splits the row into [`Cell`]s.
+//! - [`Header`] reads a first row that names [`Column`]s, and finds their cells in the other rows.
+//! - [`Identifiers`] notices values that a spreadsheet has changed, and [`is_misread`] those that it would change.
 
 use std::borrow::Cow;
 

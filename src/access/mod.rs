@@ -1,5 +1,10 @@
 //! Identities, TLS, and the rights of clients.
 //!
+//! - [`Identity`]: the key and certificate of a [`Party`], for clients and nodes.
+//! - [`Rights`]: what each client may do. [`OrdinaryAccounts`]: accounts that only look like shares, for these rights.
+//! - [`Credentials`]: the identity and the rights of a node.
+//! - [`Access`]: a node's current credentials, with which it accepts and dials connections.
+//!
 //! Each party of a bank has an [`Identity`]: a key, a certificate that names the party, and the authorities that it
 //! trusts. It encrypts all connections, and proves to each side who is at the other end. The access file of each node
 //! ([`Rights`]) grants rights to clients. Blocks do not depend on these files, so that nodes with different files still

@@ -1,5 +1,9 @@
 //! The Board: keeps the last known state of the node, and returns its status, also after its roles have stopped. It
 //! waits on no other actor.
+//!
+//! - [`Board`] takes the node's [`NodeEvent`]s, and [`PeerTrouble`] and [`StoreShown`] from the network.
+//! - [`ReadStatus`] returns the status, and [`HadLink`] whether a peer was ever connected.
+//! - [`WhenHalted`] and [`Serve`] subscribe to the node's halt.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,10 @@
 //! The connection of one client: reads its calls, passes transfers on to the Ledger in their order, and sends the
 //! outcomes when they are decided. It waits for the Ledger, and for blocks from Persistence.
 //!
+//! - [`ClientConnection`] is started by the Listener for each socket, and reports its end with [`Gone`].
+//! - [`Close`] and [`GiveWay`] end it.
+//! - [`Service`] and [`ClientPorts`] are the parts of the node that answer its calls.
+//!
 //! The window limits the calls that are read from the socket and not answered yet. The actor matches the answers of the
 //! Ledger with open calls, and writes outcomes to the socket itself. The writer task sends the rest of a frame if the
 //! socket does not accept all of it. A client that does not read its replies is disconnected in the end, and no further

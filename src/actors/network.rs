@@ -1,4 +1,9 @@
 //! The network between the nodes: one TCP connection to each peer, on which both sides send frames with [`Message`]s.
+//!
+//! - [`TcpNetwork`] accepts and dials peers, after [`Attach`] has given it the links of its node.
+//! - It sends each [`Outgoing`] message, and passes what arrives to the peer's [`LinkPort`].
+//! - [`NetworkTiming`] has its timeouts. [`ReadSent`] returns the last messages, for people who watch.
+//!
 //! The node that joined the bank later dials. If both joined together, the node with the smaller name does. The other
 //! node dials only while it is connected to no peer.
 //!

@@ -1,5 +1,9 @@
 //! Persistence, the only actor that writes to the store.
 //!
+//! - [`PersistenceActor`] takes [`Persist`], and answers with [`Durable`] or stops the node with [`Halt`].
+//! - [`ReadBlocks`] and [`ReadHead`] read the stored chain, and [`CloseStore`] ends all writes.
+//! - [`PersistenceTiming`] has its delays. `search.rs` notices a store that was deleted or moved.
+//!
 //! It writes the records of all roles in one order. Records that arrive during a write are combined in the next one,
 //! and a busy node also waits a moment for more records. Upholds R3, R7, R8 and R13. It waits for nothing but the
 //! store.

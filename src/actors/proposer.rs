@@ -1,5 +1,9 @@
 //! The Proposer: runs collections and proposes blocks. Upholds R2 to R6 and R9 through [`crate::paxos::Proposer`].
 //!
+//! - [`ProposerActor`] takes `ToProposer`: a request for a settlement, answers of acceptors, and composed blocks.
+//! - It sends PREPARE, ACCEPT and IDLE, asks the Ledger for blocks, and tells it when a collection has ended.
+//! - [`ProposerTiming`] has its timeouts. `patience.rs` decides how long a request waits for a slow peer.
+//!
 //! It writes nothing itself: its ballot becomes durable as a promise of this node's own Acceptor, before anything is
 //! proposed under it. It waits on the Acceptor and on the Ledger.
 

@@ -1,6 +1,10 @@
 //! The ReconcileActor keeps the chain of this node complete. It admits a baby, brings a zombie up to date, closes later
 //! gaps, and sends blocks to peers that do the same.
 //!
+//! - [`ReconcileActor`] takes `ToReconcile`: HELLOs of peers, gaps that other roles find, and the messages below.
+//! - It sends and answers RECONCILE_REQUEST and R_BLOCKS_REQ, and passes fetched blocks to the Learner.
+//! - It announces [`RoleMessage::Admitted`] and [`RoleMessage::Ready`]. [`ReconcileTiming`] has its timeouts.
+//!
 //! The rules R2, R11 and R13 are in [`crate::reconcile::Reconcile`]. The actor waits for Persistence, and for the
 //! Learner to apply the blocks that it fetched.
 

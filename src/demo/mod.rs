@@ -1,5 +1,9 @@
 //! A bank in this process for demonstrations. Users can kill its nodes and cut the links between them.
 //!
+//! - [`Demo::start`] starts the nodes, and [`Demo::stop`] ends them.
+//! - [`Orders::give`] sends a [`DemoOrder`], which [`Demo::obey`] executes, and returns the [`DemoState`].
+//! - [`Demo::client_addresses`] and [`Demo::monitored`] lead to the nodes.
+//!
 //! The nodes have real sockets, so other processes can use them.
 
 mod wire;

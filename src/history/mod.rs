@@ -1,8 +1,10 @@
 //! Checks the answers that clients got against the chain and the logs of the nodes. No IO.
 //!
-//! In reading order: this file with [`History`], the requests and answers with their times; [`Chain`], the settled
-//! state at each height; [`Witness`], the rules that are checked; and [`Line`], the file format of a history
-//! (docs/client-history.md).
+//! - [`History`] collects requests and answers with their times. [`read`] reads a file of them as [`Line`]s.
+//! - [`Chain`] has the settled state at each height. It is a part of the [`Evidence`].
+//! - [`Witness::judge`] compares a history with the evidence, and returns each [`Violation`] of a [`Rule`].
+//!
+//! docs/client-history.md describes the file format.
 //!
 //! Times come from one monotonic clock, and only their order counts. The time of a call is read before it is sent, and
 //! the time of a return after its answer has arrived. So if one call returned before another one began, it really was

@@ -1,5 +1,9 @@
 //! The settled entries of each account, in a file next to the store. Statements and past balances are read from it.
 //!
+//! - [`IndexThread::spawn`] starts the thread, and [`IndexThread::open`] fits the file to the chain.
+//! - [`IndexThread::add`] adds blocks, and reports the height that the index has [`Reached`].
+//! - [`IndexThread::answer`] takes a [`Question`], such as a [`Statement`] or a [`PastQuery`].
+//!
 //! The index is computed from the durable blocks of the node alone. It is never synced or trusted: a start reads it,
 //! cuts off damaged parts and those that do not fit the chain, and computes them again. So it can be deleted at any
 //! time, and a full disk affects only statements.

@@ -1,5 +1,9 @@
 //! Paxos without IO. Each role is a struct whose functions return what to write and what to send.
 //!
+//! - [`Message`]: all messages between nodes.
+//! - [`Acceptor`] promises and votes, [`Proposer`] collects logs and proposes blocks, and [`Learner`] counts votes.
+//! - Each has `new`, and an `on_` function for each event, which returns its actions. `src/roles/cores.rs` calls these.
+//!
 //! There is one instance of Paxos for each height, and one height is in progress at a time. A ballot is valid for all
 //! heights, and a proposer keeps it until it is outbid (Lamport, *Paxos Made Simple*, section 3). In reading order:
 //! [`message`], [`acceptor`], [`proposer`], [`learner`].

@@ -1,5 +1,9 @@
 //! The language of the prompt and of scripts. It has the words of the command line, and is parsed without any IO.
 //!
+//! - [`parse()`] and [`parse_each`] turn text into [`Command`]s of a [`Grammar`], or return a [`ParseError`].
+//! - [`complete()`] proposes words and [`Names`] for an unfinished line.
+//! - [`help`] describes each [`Word`].
+//!
 //! ```
 //! use paxos_banking::shell::{Command, Grammar, parse};
 //!

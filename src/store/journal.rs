@@ -1,5 +1,9 @@
 //! Turns records of the core into writes of the store.
 //!
+//! - [`Journal::plan`] turns records into the next write. [`Journal::write`] also encodes it.
+//! - [`Journal::head`] returns the [`Head`] after that write.
+//! - [`Journal::is_saving`] returns true while parts of a checkpoint wait for further writes.
+//!
 //! All waiting records become one atomic write (R8). Each write contains a new head, which describes the complete
 //! store. So missing data is always detected (R13).
 

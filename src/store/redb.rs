@@ -1,4 +1,10 @@
-//! The embedded store. It has up to three files:
+//! The embedded store.
+//!
+//! - [`RedbStore::open`] opens or creates the files. The rest of the program uses them as a [`Store`].
+//! - [`RedbStore::on_backends`] and [`WalPlace`] let tests replace the files.
+//! - [`panics_are_contained`] tells a panic hook that the store will return a panic of redb as an error.
+//!
+//! It has up to three files:
 //!
 //! - the *database* with genesis, log, refusals, checkpoints and fields. It is locked while the store is open.
 //! - the *blocks file* with all settled blocks.

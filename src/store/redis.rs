@@ -1,4 +1,10 @@
-//! The store in a Redis. The names of its keys contain the node's name:
+//! The store in a Redis.
+//!
+//! - [`RedisStore::open`] opens the store of a node, and [`RedisStore::look`] opens it for a command that only reads.
+//! - [`RedisAddress`], [`RedisCredentials`] and [`RedisTls`] say where the server is, and how to connect.
+//! - [`ArchivedRedis`] keeps old blocks in a file. [`RedisMemory`] is the server's use of memory.
+//!
+//! The names of its keys contain the node's name:
 //!
 //! | key | type | content |
 //! |---|---|---|

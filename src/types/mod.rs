@@ -1,5 +1,10 @@
 //! The basic types of the bank: names, amounts, ids, ballots and hashes.
 //!
+//! - [`NodeId`], [`AccountId`], [`ClientName`]: names. [`TransferId`]: the id of a request.
+//! - [`Amount`]: money in its smallest unit. [`Unit`] and [`Sum`]: money as people write it.
+//! - [`Height`], [`Seq`], [`Hash`](struct@Hash): the position of a block and of an entry, and the identity of a block.
+//! - [`Ballot`], [`CollectionNumber`]: rounds of Paxos. [`Incarnation`], [`Epoch`]: a node's store, and its process.
+//!
 //! All of them are small, ordered and hashable, and are checked when they are created. They do not depend on messages
 //! or stores.
 
