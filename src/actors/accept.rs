@@ -12,7 +12,7 @@ use tracing::{debug, warn};
 const ACCEPT_AGAIN: Duration = Duration::from_secs(1);
 
 /// Accepts the next connection. Log lines say `whose` connections these are: of clients or of peers.
-pub(crate) async fn accept(listener: &TcpListener, whose: &str, lines: &mut Seldom) -> (TcpStream, SocketAddr) {
+pub(crate) async fn accept(listener: &TcpListener, whose: &str, lines: &mut LogLimiter) -> (TcpStream, SocketAddr) {
     loop {
         match listener.accept().await {
             Ok(accepted) => return accepted,
@@ -52,14 +52,14 @@ pub(super) type Unsaid = Option<u64>;
 
 /// Limits the log lines about events that strangers can cause at any rate.
 #[derive(Debug, Default)]
-pub(crate) struct Seldom {
+pub(crate) struct LogLimiter {
     /// Lines of the burst that are used, as of `counted`.
     used: u32,
     counted: Option<Instant>,
     unsaid: u64,
 }
 
-impl Seldom {
+impl LogLimiter {
     /// Returns the number of lines that were left out since the last one, or `None` if no line may be written now.
     pub(super) fn admit(&mut self) -> Option<Unsaid> {
         let now = Instant::now();
@@ -85,7 +85,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn lines_come_in_a_burst_and_then_one_by_one_with_how_many_were_left_out() {
-        let mut lines = Seldom::default();
+        let mut lines = LogLimiter::default();
         let said: Vec<_> = (0..1_000).filter_map(|_| lines.admit()).collect();
         assert_eq!(said, [None; BURST as usize]);
         tokio::time::advance(LINE_EACH).await;

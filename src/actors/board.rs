@@ -58,10 +58,10 @@ pub struct PeerTrouble {
     pub what: Option<String>,
 }
 
-/// The nodes that the bank has now, and the ones that this node dials.
+/// The nodes and the money of the bank at the start of this node, and the peers that it dials.
 #[derive(Clone, Debug, PartialEq, Eq, ActixMessage)]
 #[rtype(result = "()")]
-pub(crate) struct Belong {
+pub(crate) struct BankSummary {
     pub(crate) nodes: BTreeSet<NodeId>,
     pub(crate) dials: BTreeSet<NodeId>,
     /// The node without a vote (R17).
@@ -78,11 +78,11 @@ pub(crate) struct Belong {
     pub(crate) newest: BTreeMap<NodeId, u32>,
 }
 
-impl Handler<Belong> for Board {
+impl Handler<BankSummary> for Board {
     type Result = ();
 
-    fn handle(&mut self, belong: Belong, _: &mut Context<Self>) {
-        let Belong { nodes, dials, voteless, heirs, money, newest, .. } = belong;
+    fn handle(&mut self, summary: BankSummary, _: &mut Context<Self>) {
+        let BankSummary { nodes, dials, voteless, heirs, money, newest, .. } = summary;
         for (node, newest) in newest {
             self.speaks.entry(node).or_insert(newest);
         }

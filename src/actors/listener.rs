@@ -14,7 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tracing::debug;
 
-use super::accept::{Seldom, accept};
+use super::accept::{LogLimiter, accept};
 use super::board::Halted;
 use super::client_connection::{ClientConnection, Close, GiveWay, Gone, Pulse, Service};
 use super::counts::{CountWith, Counts};
@@ -141,7 +141,7 @@ struct AcceptedStream(TcpStream);
 pub struct Drain(pub oneshot::Sender<()>);
 
 async fn serve(listener: TcpListener, actor: Addr<ListenerActor>) {
-    let mut lines = Seldom::default();
+    let mut lines = LogLimiter::default();
     loop {
         let (stream, _) = accept(&listener, "client", &mut lines).await;
         // Waits for the actor, so that the queue of the system fills up and clients slow down.

@@ -22,7 +22,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tracing::{debug, info, warn};
 
-use super::accept::Seldom;
+use super::accept::LogLimiter;
 use super::board::{PeerTrouble, StoreShown};
 use super::message::{Connected, Incoming, Outgoing};
 use super::task::Task;
@@ -107,7 +107,7 @@ pub struct TcpNetwork {
     /// The Board, which shows operators the store of each peer that connects.
     stores: Option<Recipient<StoreShown>>,
     /// Limits the log lines about incoming connections.
-    lines: Seldom,
+    lines: LogLimiter,
     tasks: Vec<Task>,
     /// Credentials to check peers. Without them, the name in a peer's HELLO is trusted.
     access: Option<Access>,
@@ -203,7 +203,7 @@ impl TcpNetwork {
             troubles: BTreeMap::new(),
             board,
             stores: None,
-            lines: Seldom::default(),
+            lines: LogLimiter::default(),
             tasks: Vec::new(),
             access: None,
             sent: sent::Sent::default(),
@@ -412,7 +412,7 @@ impl Handler<Closed> for TcpNetwork {
 /// Reports that a peer cannot be reached, or that its connection works again.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
-struct Trouble {
+struct ConnectionReport {
     /// The peer's name, or the address of an unknown node.
     who: String,
     /// The problem in words. `None` if the connection works.
@@ -423,10 +423,10 @@ struct Trouble {
     dialled: bool,
 }
 
-impl Handler<Trouble> for TcpNetwork {
+impl Handler<ConnectionReport> for TcpNetwork {
     type Result = ();
 
-    fn handle(&mut self, Trouble { who, what, serious, dialled }: Trouble, _: &mut Context<Self>) {
+    fn handle(&mut self, ConnectionReport { who, what, serious, dialled }: ConnectionReport, _: &mut Context<Self>) {
         // While a connection works, failed attempts are not shown, because anybody can claim to be the peer.
         let peer = who.parse().ok().filter(|peer| self.peers.contains(peer));
         if let Some(peer) = peer.filter(|peer| what.is_none() || !self.connections.contains_key(peer)) {

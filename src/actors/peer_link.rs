@@ -8,7 +8,7 @@ use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as Acti
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::accept::Seldom;
+use super::accept::LogLimiter;
 use super::distance::{Arriving, Distance, Pace, WITHIN_MAX};
 use super::message::{
     Connected, Durable, HelloHeard, Incoming, Introduce, Introduced, Introduction, LinkChanged, Outgoing, ROLE_MAILBOX,
@@ -39,7 +39,7 @@ pub struct PeerLinkActor {
     outbox: Outbox<LinkAction>,
     heartbeat: Duration,
     /// Limits the log lines about refused messages.
-    lines: Seldom,
+    lines: LogLimiter,
     pace: Pace,
     /// The time of a request that only measures the peer. No role gets the response.
     measures: Option<Instant>,

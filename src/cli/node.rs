@@ -230,7 +230,7 @@ fn warn_of_missing_peers(server: &Server, mut without_address: Vec<NodeId>) {
     if server.node().links().is_empty() {
         warn!("a bank of one node: nobody holds its chain but itself; name the others with --peer, or add some");
     }
-    without_address.retain(|node| server.node().belong().nodes.contains(node));
+    without_address.retain(|node| server.node().summary().nodes.contains(node));
     if !without_address.is_empty() {
         let nowhere = nodes_text(&without_address);
         warn!("no --peer says where {nowhere} is: this node waits for it to connect, if it has not left the bank");

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tokio::try_join;
 
-use crate::actors::accept::{Seldom, accept};
+use crate::actors::accept::{LogLimiter, accept};
 use crate::actors::task::Task;
 
 /// Forwards connections from one node to another.
@@ -44,7 +44,7 @@ impl TcpProxy {
 }
 
 async fn carry(listener: TcpListener, other: (SocketAddr, Duration), cut: watch::Receiver<bool>) {
-    let (mut connections, mut lines) = (JoinSet::new(), Seldom::default());
+    let (mut connections, mut lines) = (JoinSet::new(), LogLimiter::default());
     loop {
         let (from, _) = tokio::select! {
             biased;

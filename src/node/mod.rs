@@ -1,7 +1,7 @@
 //! Assembles a node from its roles. The command, the example and the tests all start nodes here.
 //!
 //! - [`Node::start`] recovers a node from its store, with a [`NodeConfig`] and the [`Seams`] to the world.
-//! - [`Node::transfer`], [`Node::open`] and [`Node::collect`] change the bank; [`Node::bank`] and [`Node::blocks`] read.
+//! - [`Node::transfer`], [`Node::open`] and [`Node::collect`] ask the bank; [`Node::bank`] and [`Node::blocks`] read.
 //! - [`server::Server`] is a node with sockets, and [`monitor::Monitor`] has its figures.
 //!
 //! `start.rs` creates the roles, `wiring.rs` connects them, and `root.rs` stops them together.
@@ -21,7 +21,7 @@ use actix::{Actor, Addr, Context, Handler, Recipient};
 use tokio::sync::oneshot;
 use tracing::info;
 
-use crate::actors::board::{Belong, ReadStatus};
+use crate::actors::board::{BankSummary, ReadStatus};
 use crate::actors::client_connection::ClientPorts;
 use crate::actors::ledger::{UseClock, UseSteadyClock};
 pub use crate::actors::links::LinkPort;
@@ -179,7 +179,7 @@ pub struct Node {
     ledger: Addr<LedgerActor>,
     persistence: Addr<PersistenceActor>,
     links: BTreeMap<NodeId, LinkPort>,
-    belong: Belong,
+    summary: BankSummary,
     proposer: Addr<ProposerActor>,
     root: Addr<Root>,
     steady: SteadyClock,
@@ -316,9 +316,9 @@ impl Node {
         self.root.clone().recipient()
     }
 
-    /// Returns the nodes of the bank as of its last block.
-    pub(crate) fn belong(&self) -> &Belong {
-        &self.belong
+    /// Returns the nodes and the money of the bank at this node's start.
+    pub(crate) fn summary(&self) -> &BankSummary {
+        &self.summary
     }
 
     /// Returns the links to peers, for the network.

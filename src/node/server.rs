@@ -25,6 +25,7 @@ use crate::actors::steady::SteadyClock;
 use crate::actors::{Board, ListenerActor, TcpNetwork};
 use crate::effect::HaltReason;
 use crate::entropy::Entropy;
+use crate::ledger::Genesis;
 use crate::store::{Store, StoreError, StoreThread};
 use crate::types::NodeId;
 use crate::wire::client::Status;
@@ -94,28 +95,13 @@ impl Server {
     /// Like [`Server::start`].
     pub async fn start_at(config: ServerConfig, more: MoreListeners, mut entropy: Entropy) -> Result<Self, StoreError> {
         let ServerConfig { mut node, store, peer_listener, client_listener, peers, network } = config;
-        let no_address =
-            |error: std::io::Error| StoreError::Open { path: "a listening socket".to_owned(), what: error.to_string() };
-        let peer_address = peer_listener.local_addr().map_err(no_address)?;
-        let client_address = client_listener.local_addr().map_err(no_address)?;
-        node.client_address.get_or_insert_with(|| client_address.to_string());
+        let addresses = LocalAddresses::of(&peer_listener, &client_listener, &more)?;
+        node.client_address.get_or_insert_with(|| addresses.client.to_string());
 
         let (id, genesis) = (node.id, Arc::new(node.genesis.clone()));
         info!(node = %id, store = store.describe(), "this is its store");
         let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()).start());
-        let board = Board::new(id, genesis.nodes(), store.describe(), node.client_address.clone());
-        let more_addresses = |more: &[TcpListener]| more.iter().flat_map(TcpListener::local_addr).collect::<Vec<_>>();
-        let (more_peers, more_clients) = (more_addresses(&more.peers), more_addresses(&more.clients));
-        let mut reached =
-            [peer_address, client_address].into_iter().chain(more_peers.clone()).chain(more_clients.clone());
-        let board = board.with_access(more.access.clone(), reached.any(|address| !address.ip().is_loopback()));
-        let host = node.client_address.as_ref().and_then(|address| address.rsplit_once(':')).map(|(host, _)| host);
-        let peers_at = match host.filter(|_| peer_address.ip().is_unspecified()) {
-            Some(host) => format!("{host}:{}", peer_address.port()),
-            None => peer_address.to_string(),
-        };
-        let was_added = !genesis.nodes().contains(&id);
-        let board = board.with_room(more.room).with_settings(Some(peers_at).filter(|_| was_added), peers.is_empty());
+        let board = new_board(&node, store.describe(), &addresses, &more, peers.is_empty());
         let board = board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient())).start();
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
         let network = network.and_at(more.peers).showing(board.clone().recipient());
@@ -127,25 +113,16 @@ impl Server {
             events: board.clone().recipient(),
         };
         let mut node = Node::start_among(node, seams, more.others).await?;
-        // Set the clocks before any client connects. The steady clock must be first, because it detects jumps of the
-        // wall clock.
-        node.use_steady_clock(SteadyClock::of_this_machine());
-        node.use_clock(wall_clock_ms);
-        if let Some(access) = &more.access {
-            // Before any client is let in.
-            let _ = node.ledger.send(KeepOrdinary(access.ordinary().clone())).await;
-        }
-        board.do_send(node.belong().clone());
-        let (ports, dials, cluster) = (node.links().clone(), node.belong().dials.clone(), genesis.id());
-        let (incarnation, acquainted) = (node.incarnation(), node.acquainted());
-        let changed = node.belong().changed;
-        network.do_send(AttachTo { ports, dials, cluster, incarnation, changed, node: acquainted });
+        prepare_for_clients(&mut node, more.access.as_ref()).await;
+        board.do_send(node.summary().clone());
+        network.do_send(attachment(&node, &genesis));
+
         let mut ports = node.client_ports(board.clone().recipient());
         if let Some(ports) = Arc::get_mut(&mut ports) {
             ports.network = Some(network.recipient());
         }
         if let Ok(index) = &index {
-            let added = node.belong().added.clone();
+            let added = node.summary().added.clone();
             index.do_send(Feed { blocks: ports.blocks.clone(), head: ports.head.clone(), added });
         }
         let service = Service { node: id, genesis, ports, searches: Arc::default() };
@@ -153,11 +130,8 @@ impl Server {
             ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
         let listener = listener.with_statements(index.map(Addr::recipient)).with_access(more.access).start();
         board.do_send(Serve(listener.clone().recipient()));
-        info!(node = %id, peers = %peer_address, clients = %client_address, "listening");
-        if !(more_peers.is_empty() && more_clients.is_empty()) {
-            info!(node = %id, peers = ?more_peers, clients = ?more_clients, "listening there as well");
-        }
-        Ok(Self { node, board, listener, peer_address, client_address, service })
+        addresses.log(id);
+        Ok(Self { node, board, listener, peer_address: addresses.peer, client_address: addresses.client, service })
     }
 
     /// Returns the node.
@@ -256,5 +230,85 @@ impl Server {
         };
         self.node.stop();
         closed
+    }
+}
+
+/// The addresses at which a node listens.
+struct LocalAddresses {
+    peer: SocketAddr,
+    client: SocketAddr,
+    more_peers: Vec<SocketAddr>,
+    more_clients: Vec<SocketAddr>,
+}
+
+impl LocalAddresses {
+    fn of(peer: &TcpListener, client: &TcpListener, more: &MoreListeners) -> Result<Self, StoreError> {
+        let no_address =
+            |error: std::io::Error| StoreError::Open { path: "a listening socket".to_owned(), what: error.to_string() };
+        Ok(Self {
+            peer: peer.local_addr().map_err(no_address)?,
+            client: client.local_addr().map_err(no_address)?,
+            more_peers: more.peers.iter().flat_map(TcpListener::local_addr).collect(),
+            more_clients: more.clients.iter().flat_map(TcpListener::local_addr).collect(),
+        })
+    }
+
+    /// Returns true if other machines can connect to one of the addresses.
+    fn is_reachable(&self) -> bool {
+        let mut all = [&self.peer, &self.client].into_iter().chain(&self.more_peers).chain(&self.more_clients);
+        all.any(|address| !address.ip().is_loopback())
+    }
+
+    /// Returns the address that peers should dial. If the node listens on all interfaces, the host is that of clients.
+    fn for_peers(&self, client_address: Option<&str>) -> String {
+        match client_address.and_then(|address| address.rsplit_once(':')) {
+            Some((host, _)) if self.peer.ip().is_unspecified() => format!("{host}:{}", self.peer.port()),
+            _ => self.peer.to_string(),
+        }
+    }
+
+    fn log(&self, node: NodeId) {
+        info!(%node, peers = %self.peer, clients = %self.client, "listening");
+        if !(self.more_peers.is_empty() && self.more_clients.is_empty()) {
+            info!(%node, peers = ?self.more_peers, clients = ?self.more_clients, "listening there as well");
+        }
+    }
+}
+
+/// Returns the Board of a node, with the settings that its status shows.
+fn new_board(
+    node: &NodeConfig,
+    store: String,
+    addresses: &LocalAddresses,
+    more: &MoreListeners,
+    begins_alone: bool,
+) -> Board {
+    let was_added = !node.genesis.nodes().contains(&node.id);
+    let peers_at = was_added.then(|| addresses.for_peers(node.client_address.as_deref()));
+    Board::new(node.id, node.genesis.nodes(), store, node.client_address.clone())
+        .with_access(more.access.clone(), addresses.is_reachable())
+        .with_room(more.room.clone())
+        .with_settings(peers_at, begins_alone)
+}
+
+/// Gives the Ledger its clocks, and the accounts on which rights depend. It must have them before any client connects.
+async fn prepare_for_clients(node: &mut Node, access: Option<&Access>) {
+    // The steady clock must be first, because it detects jumps of the wall clock.
+    node.use_steady_clock(SteadyClock::of_this_machine());
+    node.use_clock(wall_clock_ms);
+    if let Some(access) = access {
+        let _ = node.ledger.send(KeepOrdinary(access.ordinary().clone())).await;
+    }
+}
+
+/// Returns the message that gives the network the links of a node.
+fn attachment(node: &Node, genesis: &Genesis) -> AttachTo {
+    AttachTo {
+        ports: node.links().clone(),
+        dials: node.summary().dials.clone(),
+        cluster: genesis.id(),
+        incarnation: node.incarnation(),
+        changed: node.summary().changed,
+        node: node.acquainted(),
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use actix::{Addr, AsyncContext, Context, Recipient};
 
 use super::{NodeConfig, Others};
-use crate::actors::board::Belong;
+use crate::actors::board::BankSummary;
 use crate::actors::message::{Halt, Outgoing, StoreMissing};
 use crate::actors::neighbours::Neighbours;
 use crate::actors::{
@@ -39,7 +39,7 @@ pub(crate) struct Start {
     /// The incarnations that peers have reported.
     known_peers: BTreeMap<NodeId, Peer>,
     bank: Bank,
-    pub(super) belong: Belong,
+    pub(super) summary: BankSummary,
     /// Nodes outside the bank that may know this node with another store.
     pub(super) strangers: BTreeSet<NodeId>,
 }
@@ -79,7 +79,7 @@ impl Start {
         let home = home.with_extras(extras).of_store(incarnation, admitted);
         let home = home.having_voted_for(slot.as_ref().map(|slot| &*slot.block));
 
-        let belong = belong(me, &bank, &known_peers);
+        let summary = summarize(me, &bank, &known_peers);
         let start = Self {
             me,
             config,
@@ -92,7 +92,7 @@ impl Start {
             slot,
             known_peers,
             bank,
-            belong,
+            summary,
             strangers,
         };
         Ok((start, (home, effects), journal))
@@ -165,7 +165,7 @@ impl Start {
         let core = core.of_bank(self.me, &self.bank).excusing(self.others.never_came.clone());
         let own = context.address().recipient();
         let actor = ReconcileActor::new(core, neighbours, own, self.config.timing.reconcile);
-        let is_new_and_alone = self.belong.nodes.len() == 1 && !self.admitted;
+        let is_new_and_alone = self.summary.nodes.len() == 1 && !self.admitted;
         let listen_first = if is_new_and_alone { self.others.listen_first } else { Duration::ZERO };
         context.run(actor.mending(damaged).listening_first(listen_first))
     }
@@ -208,8 +208,8 @@ impl Start {
     }
 }
 
-/// Returns the nodes of the bank, and this node, which may not belong to the bank yet.
-fn belong(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> Belong {
+/// Returns the summary of the bank. Its nodes include this one, which may not belong to the bank yet.
+fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> BankSummary {
     let nodes: BTreeSet<_> = bank.nodes().chain([me]).collect();
     let (members, belonged) = (bank.members(), bank.watermarks().contains_key(&me));
     let linked = bank.watermarks().keys().copied().filter(|peer| *peer != me);
@@ -221,5 +221,5 @@ fn belong(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> Belo
     // Release 0.3.0 did not record the versions of its peers.
     let newest = known_peers.iter().filter(|(_, known)| known.newest > 0);
     let newest = newest.map(|(peer, known)| (*peer, known.newest)).collect();
-    Belong { nodes, dials, voteless: bank.voteless(), added, heirs, changed: members.changed(), money, newest }
+    BankSummary { nodes, dials, voteless: bank.voteless(), added, heirs, changed: members.changed(), money, newest }
 }

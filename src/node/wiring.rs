@@ -78,7 +78,7 @@ pub(super) fn wire(
         rises_to: start.rises_to,
         epoch: start.epoch,
         links: at.link_ports(),
-        belong: start.belong,
+        summary: start.summary,
         ledger: at.ledger,
         persistence: at.persistence,
         proposer: at.proposer,

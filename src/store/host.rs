@@ -113,7 +113,7 @@ impl BackgroundWorker {
             let job = match queue.try_recv() {
                 Ok(job) => job,
                 Err(TryRecvError::Empty) if self.has_work => {
-                    self.tidy();
+                    self.do_background_work();
                     continue;
                 }
                 Err(TryRecvError::Empty) => match queue.recv() {
@@ -131,7 +131,8 @@ impl BackgroundWorker {
         }
     }
 
-    fn tidy(&mut self) {
+    /// Lets the store do a part of its background work, such as moving old blocks to an archive.
+    fn do_background_work(&mut self) {
         match self.store.tidy() {
             Ok(more) => (self.has_work, self.failures) = (more, 0),
             Err(error) if error.may_be_retried() => {
@@ -227,13 +228,13 @@ mod tests {
     use super::*;
 
     /// A store whose `tidy` returns results that the test sends, and reports each call to the test.
-    struct Untidy {
+    struct ScriptedStore {
         store: MemoryStore,
         given: Receiver<Result<bool, StoreError>>,
         asked: Sender<()>,
     }
 
-    impl Store for Untidy {
+    impl Store for ScriptedStore {
         fn take_epoch(&mut self, token: u64) -> Result<Epoch, StoreError> {
             self.store.take_epoch(token)
         }
@@ -260,7 +261,7 @@ mod tests {
         }
 
         fn describe(&self) -> String {
-            "untidy".to_owned()
+            "scripted".to_owned()
         }
     }
 
@@ -270,7 +271,7 @@ mod tests {
         let (asked, was_asked) = channel();
         let mut store = Disk::new().open();
         let epoch = store.take_epoch(1).unwrap();
-        let mut thread = StoreThread::spawn(Box::new(Untidy { store, given, asked })).unwrap();
+        let mut thread = StoreThread::spawn(Box::new(ScriptedStore { store, given, asked })).unwrap();
         thread.check_epoch(epoch).await.unwrap();
         // The store is called until it reports that nothing is left.
         for more in [true, true, false] {

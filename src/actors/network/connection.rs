@@ -17,12 +17,13 @@ use tracing::{debug, error};
 
 use super::openings::{OpeningPlace, Openings};
 use super::{
-    Acquainted, Closed, NetworkTiming, Opened, OwnBank, PEER_FRAME_BYTES_MAX, QUEUE_MAX, Queued, TcpNetwork, Trouble,
+    Acquainted, Closed, ConnectionReport, NetworkTiming, Opened, OwnBank, PEER_FRAME_BYTES_MAX, QUEUE_MAX, Queued,
+    TcpNetwork,
 };
 use crate::access::served::Whose;
 use crate::access::tls::{self, Shown};
 use crate::access::{Access, Party};
-use crate::actors::accept::{Seldom, accept};
+use crate::actors::accept::{LogLimiter, accept};
 use crate::actors::board::StoreShown;
 use crate::actors::distance::Arriving;
 use crate::actors::links::LinkPort;
@@ -100,7 +101,7 @@ pub(super) async fn serve(
 ) {
     let bank = Rc::new(bank);
     let openings = Openings::default();
-    let mut lines = Seldom::default();
+    let mut lines = LogLimiter::default();
     let mut connections = JoinSet::new();
     let mut number = 0;
     loop {
@@ -115,7 +116,7 @@ pub(super) async fn serve(
         let task = connections.spawn_local(async move {
             let (who, ended) = answer((stream, from), &network, &bank, access.as_ref(), timing, place).await;
             let what = Some(brief(&ended.to_string(), REASON_MAX));
-            network.do_send(Trouble { who, what, serious: ended.serious(), dialled: false });
+            network.do_send(ConnectionReport { who, what, serious: ended.serious(), dialled: false });
         });
         if openings.enter(number, from.ip(), task) {
             debug!(%from, "of the connections in their opening, an older one gives way");
@@ -165,7 +166,7 @@ async fn answer(
             return Ok(connection.refuse(link_refusal_text(&refusal)).await);
         }
         drop(opening);
-        Ok(connection.carry(network, peer, port, hello).await)
+        Ok(connection.exchange_messages(network, peer, port, hello).await)
     };
     let ended = served.await.unwrap_or_else(|ended: Ended| ended);
     (who, ended)
@@ -266,12 +267,18 @@ impl Connection {
     }
 
     /// Exchanges the messages of the link until the connection breaks, is silent for too long, or is replaced.
-    pub(super) async fn carry(self, network: &Addr<TcpNetwork>, peer: NodeId, port: &LinkPort, hello: Hello) -> Ended {
+    pub(super) async fn exchange_messages(
+        self,
+        network: &Addr<TcpNetwork>,
+        peer: NodeId,
+        port: &LinkPort,
+        hello: Hello,
+    ) -> Ended {
         let Self { from, to, access, shown, timing } = self;
         let (queue, waiting) = mpsc::channel(QUEUE_MAX);
         let opened = Opened { peer, port: port.clone(), hello: Box::new(hello), secured: shown.is_some(), queue };
         let Ok(number) = network.send(opened).await else { return Ended::Stopping };
-        network.do_send(Trouble { who: peer.to_string(), what: None, serious: false, dialled: false });
+        network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
         let ended = tokio::select! {
             biased;
             ended = receive(from, peer, port, &timing) => ended,

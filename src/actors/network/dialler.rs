@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
-use super::{NetworkTiming, TcpNetwork, Trouble};
+use super::{ConnectionReport, NetworkTiming, TcpNetwork};
 use crate::access::{Access, tls};
 use crate::actors::links::LinkPort;
 use crate::actors::message::{Introduce, Introduced};
@@ -76,7 +76,7 @@ impl Dialler {
             let serious = ended.serious();
             let what = brief(&format!("at {}: {ended}; it is dialled again", self.address), REASON_MAX);
             let who = self.peer.to_string();
-            self.network.do_send(Trouble { who, what: Some(what), serious, dialled: true });
+            self.network.do_send(ConnectionReport { who, what: Some(what), serious, dialled: true });
             sleep(self.entropy.upper_half(delay)).await;
         }
     }
@@ -88,24 +88,24 @@ impl Dialler {
                 // While a bank moves to TLS, nodes connect without TLS if it fails for any reason.
                 Err(Ended::Unsecured(_)) if access.has_plain_nodes() => {
                     let plain = self.open(None).await?;
-                    self.carry_until_secured(plain, access).await?
+                    self.exchange_until_secured(plain, access).await?
                 }
                 opened => opened?,
             },
         };
-        Err(self.carry(opened).await)
+        Err(self.exchange_messages(opened).await)
     }
 
     /// Uses a connection without TLS until a connection with TLS is open, and returns the new connection.
     ///
     /// TLS is tried again and again, because a handshake can also fail for a short time: while the peer restarts, or
     /// until a certificate is renewed.
-    async fn carry_until_secured(&self, plain: Greeted, access: &Access) -> Result<Greeted, Ended> {
-        let mut carried = pin!(self.carry(plain));
+    async fn exchange_until_secured(&self, plain: Greeted, access: &Access) -> Result<Greeted, Ended> {
+        let mut exchange = pin!(self.exchange_messages(plain));
         let (mut delay, mut is_logged) = (SECURE_AGAIN_MIN, false);
         loop {
             tokio::select! {
-                ended = &mut carried => return Err(ended),
+                ended = &mut exchange => return Err(ended),
                 () = sleep(delay) => delay = (delay * 2).min(SECURE_AGAIN_MAX),
             }
             let mut attempt = pin!(self.open(Some(access)));
@@ -118,20 +118,20 @@ impl Dialler {
                     secured => return secured,
                 },
                 // The peer closes the old connection when it accepts the new one.
-                ended = &mut carried => return attempt.await.map_err(|_| ended),
+                ended = &mut exchange => return attempt.await.map_err(|_| ended),
             }
         }
     }
 
     /// Exchanges all messages with the peer over this connection, unless this node refuses the peer's HELLO. Returns
     /// the reason for which the connection ended.
-    async fn carry(&self, (mut connection, hello): Greeted) -> Ended {
+    async fn exchange_messages(&self, (mut connection, hello): Greeted) -> Ended {
         let Ok(introduced) = self.port.introduced.send(Introduced(hello.clone())).await else { return Ended::Stopping };
         if let Some(refusal) = introduced.refusal {
             show_newcomer(&self.network, &refusal, &hello);
             return connection.refuse(link_refusal_text(&refusal)).await;
         }
-        connection.carry(&self.network, self.peer, &self.port, hello).await
+        connection.exchange_messages(&self.network, self.peer, &self.port, hello).await
     }
 
     /// Connects, with TLS if `access` is given, and exchanges HELLOs.
