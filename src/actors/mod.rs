@@ -1,7 +1,7 @@
 //! The actors of a node, one for each role.
 //!
 //! - [`AcceptorActor`], [`LearnerActor`], [`ProposerActor`]: Paxos. [`LedgerActor`]: decides requests, applies blocks.
-//! - [`PersistenceActor`]: writes to the store. [`ReconcileActor`]: fetches missing blocks. [`PeerLinkActor`]: one peer.
+//! - [`PersistenceActor`]: writes the store. [`ReconcileActor`]: fetches missing blocks. [`PeerLinkActor`]: one peer.
 //! - [`TcpNetwork`], [`ListenerActor`], [`Board`]: the sockets of peers and of clients, and the node's status.
 //! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::testing`] a single role.
 //!

@@ -1,6 +1,6 @@
 //! The mailbox of each role: all messages that it receives from other roles and from peers.
 //!
-//! A variant is a part of the [`RoleMessage`](super::RoleMessage) or [`Message`] with the same name, which documents it.
+//! A variant is a part of the [`RoleMessage`](super::RoleMessage) or [`Message`] of the same name, which documents it.
 
 use std::sync::Arc;
 

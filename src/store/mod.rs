@@ -1,7 +1,7 @@
 //! Stores: where a node keeps its data, in which format, and how it loads the data at its start.
 //!
 //! - [`StoreAddress`] selects and opens a [`Store`]: a [`RedbStore`], a [`RedisStore`] or a [`MemoryStore`].
-//! - [`recover()`] takes a store over, and returns the node's state with a [`Journal`], which turns records into writes.
+//! - [`recover()`] takes a store over. It returns the node's state, and a [`Journal`] that makes its writes.
 //! - [`StoreThread`] runs a store on its own thread. A node calls it as a [`StoreHost`].
 //! - [`read_blocks`] reads the chain, and [`audit()`] verifies a store. All failures are a [`StoreError`].
 //!
