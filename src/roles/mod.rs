@@ -1,7 +1,7 @@
 //! The messages between the roles of a node, and who receives which. No IO.
 //!
 //! - [`RoleMessage`]: everything that one role can tell others.
-//! - [`route`]: turns a message into [`Mail`] for each role that receives it.
+//! - [`route()`]: turns a message into [`Mail`] for each role that receives it.
 //! - [`ToAcceptor`], [`ToLearner`] and so on: the mailbox of each role. A core takes its mail with `handle`.
 //! - [`Step`]: an action of a core as a message to send, or as work for its own actor.
 //!

@@ -2,7 +2,7 @@
 //! repeatedly, in any order, or never, even after restarts.
 //!
 //! States are small because they share their parts. The result of an input to a node is computed once, and then cached
-//! ([`Model::step`]).
+//! (`Model::step`).
 
 mod observe;
 mod rules;
