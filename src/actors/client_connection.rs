@@ -9,7 +9,7 @@
 //! Ledger with open calls, and writes outcomes to the socket itself. The writer task sends the rest of a frame if the
 //! socket does not accept all of it. A client that does not read its replies is disconnected in the end, and no further
 //! calls are read from it until then. Calls other than transfers are answered one after the other in `questions.rs`,
-//! without this actor.
+//! without this actor. A *slot* is the number that this actor gives to an open call.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -79,6 +79,7 @@ const FAREWELL: Duration = Duration::from_secs(5);
 /// A call of transfers with missing outcomes.
 struct OpenCall {
     tag: u64,
+    /// Number of missing outcomes.
     open: usize,
     /// Outcomes that are not sent yet.
     decided: Vec<Outcome>,
@@ -89,7 +90,7 @@ struct OpenCall {
     /// End of the client's waiting time.
     until: Instant,
     /// Payments of a group, until the home has tried them once.
-    together: Option<Vec<Described>>,
+    group: Option<Vec<Described>>,
     /// Size of the call in the window; `None` if the call could not be read.
     _room: Option<OwnedSemaphorePermit>,
 }
@@ -119,7 +120,7 @@ pub struct ClientConnection {
     /// Open calls by the end of their waiting time.
     deadlines: BTreeSet<(Instant, u32)>,
     /// Timer for the first of these times, or for an earlier one.
-    alarm: Option<(Instant, SpawnHandle)>,
+    next_timer: Option<(Instant, SpawnHandle)>,
     closing: bool,
     /// Future that waits for the next call.
     listening: Option<SpawnHandle>,
@@ -175,7 +176,7 @@ impl ClientConnection {
             last_slot: 0,
             ready: VecDeque::new(),
             deadlines: BTreeSet::new(),
-            alarm: None,
+            next_timer: None,
             closing: false,
             listening: None,
             questions: None,
@@ -218,22 +219,22 @@ impl ClientConnection {
     }
 
     /// Sets the timer for the first call whose waiting time ends.
-    fn watch(&mut self, ctx: &mut Context<Self>) {
+    fn set_timer(&mut self, ctx: &mut Context<Self>) {
         let Some((first, _)) = self.deadlines.first().copied() else { return };
-        if self.alarm.is_some_and(|(alarm, _)| alarm <= first) {
+        if self.next_timer.is_some_and(|(next_timer, _)| next_timer <= first) {
             return;
         }
-        if let Some((_, later)) = self.alarm.take() {
+        if let Some((_, later)) = self.next_timer.take() {
             ctx.cancel_future(later);
         }
         let timer = ctx.run_later(first - Instant::now(), |actor, ctx| {
-            actor.alarm = None;
+            actor.next_timer = None;
             let rest = actor.deadlines.split_off(&(Instant::now(), u32::MAX));
             let due = std::mem::replace(&mut actor.deadlines, rest);
             actor.stop_waiting(due.into_iter().map(|(_, slot)| slot), ctx);
-            actor.watch(ctx);
+            actor.set_timer(ctx);
         });
-        self.alarm = Some((first, timer));
+        self.next_timer = Some((first, timer));
     }
 
     /// Sends outcomes and failures as long as the socket has room.
@@ -244,19 +245,19 @@ impl ClientConnection {
             }
             self.ready.pop_front();
             let Some(call) = self.calls.get_mut(&slot) else { continue };
-            let told = match call.failure.take() {
+            let response = match call.failure.take() {
                 Some(failure) if call.decided.is_empty() => Told::Failed(failure),
                 failure => {
                     call.failure = failure;
                     Told::Outcomes(std::mem::take(&mut call.decided))
                 }
             };
-            let over = call.open == 0 || matches!(told, Told::Failed(_));
-            if over && let Some(audit) = call.audit.take() {
-                audit.tell(if let Told::Failed(failure) = &told { Some(failure) } else { None });
+            let is_over = call.open == 0 || matches!(response, Told::Failed(_));
+            if is_over && let Some(audit) = call.audit.take() {
+                audit.write_line(if let Told::Failed(failure) = &response { Some(failure) } else { None });
             }
-            outcomes.send(frame_of(&Reply { tag: call.tag, told }));
-            if over {
+            outcomes.send(frame_of(&Reply { tag: call.tag, told: response }));
+            if is_over {
                 self.finish(slot);
             } else if call.failure.is_some() {
                 self.ready.push_back(slot);
@@ -272,7 +273,7 @@ impl ClientConnection {
     }
 
     /// Adds the outcomes of some requests to their call.
-    fn decided(&mut self, slot: u32, answers: &Answers) {
+    fn add_outcomes(&mut self, slot: u32, answers: &Answers) {
         let Some(call) = self.calls.get_mut(&slot) else { return };
         if call.decided.is_empty() {
             self.ready.push_back(slot);
@@ -280,12 +281,14 @@ impl ClientConnection {
         call.open = call.open.saturating_sub(answers.len());
         call.decided.reserve(answers.len());
         if let Some(audit) = &mut call.audit {
-            answers.with_causes().for_each(|(number, answer, cause)| audit.hear(split(number).1, &answer, cause));
+            answers
+                .with_causes()
+                .for_each(|(number, answer, cause)| audit.record(slot_and_index(number).1, &answer, cause));
         }
         if let Some(counted) = &call.counted {
             counted.hear(answers);
         }
-        let outcome = |(number, answer, cause)| Outcome::with_cause(split(number).1, answer, cause);
+        let outcome = |(number, answer, cause)| Outcome::with_cause(slot_and_index(number).1, answer, cause);
         call.decided.extend(answers.with_causes().map(outcome));
     }
 
@@ -304,7 +307,7 @@ impl ClientConnection {
         let calls = std::mem::take(&mut self.calls);
         self.stop_waiting(calls.keys().copied(), ctx);
         let gone = failure(FailureCode::Stopped, "the connection closed before the request was answered");
-        calls.into_values().filter_map(|call| call.audit).for_each(|audit| audit.tell(Some(&gone)));
+        calls.into_values().filter_map(|call| call.audit).for_each(|audit| audit.write_line(Some(&gone)));
         self.listener.do_send(Gone(self.number));
         ctx.stop();
     }
@@ -331,7 +334,7 @@ impl ClientConnection {
 
     /// Asks the Ledger to answer these calls with their present state.
     fn stop_waiting(&self, slots: impl IntoIterator<Item = u32>, ctx: &mut Context<Self>) {
-        let tags: Vec<u64> = slots.into_iter().map(|slot| join(slot, 0)).collect();
+        let tags: Vec<u64> = slots.into_iter().map(|slot| request_number(slot, 0)).collect();
         if !tags.is_empty() {
             self.service.ports.stop_waiting.do_send(StopWaiting { tags, reply_to: ctx.address().recipient() });
         }
@@ -361,10 +364,10 @@ impl Handler<Answers> for ClientConnection {
 
     fn handle(&mut self, answers: Answers, ctx: &mut Context<Self>) {
         // All answers belong to one call, because the Ledger groups them by batch.
-        if let Some((slot, _)) = answers.iter().next().map(|(number, _)| split(number)) {
+        if let Some((slot, _)) = answers.iter().next().map(|(number, _)| slot_and_index(number)) {
             match self.undecided_group(slot, &answers) {
                 Some(payments) => self.settle_and_retry(slot, payments, ctx),
-                None => self.decided(slot, &answers),
+                None => self.add_outcomes(slot, &answers),
             }
         }
         self.flush();
@@ -417,15 +420,16 @@ impl Handler<Halted> for ClientConnection {
 }
 
 /// Returns the number of a transfer at the Ledger: the slot of its call, and its index in the call.
-fn join(slot: u32, index: u32) -> u64 {
+fn request_number(slot: u32, index: u32) -> u64 {
     (u64::from(slot) << 32) | u64::from(index)
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "the two halves")]
-fn split(number: u64) -> (u32, u32) {
+fn slot_and_index(number: u64) -> (u32, u32) {
     ((number >> 32) as u32, number as u32)
 }
 
+/// Returns the waiting time that a client asks for, limited to [`WITHIN_MAX`].
 fn within(ms: u64) -> Duration {
     Duration::from_millis(ms).min(WITHIN_MAX)
 }

@@ -38,7 +38,7 @@ impl IntroducedClient {
 
 /// Content of the audit line of one call.
 pub(super) struct CallAudit {
-    who: Rc<IntroducedClient>,
+    identity: Rc<IntroducedClient>,
     call: &'static str,
     /// Subject of the call, such as an account, unless the call makes payments.
     about: Option<String>,
@@ -53,7 +53,7 @@ pub(super) struct CallAudit {
 
 impl CallAudit {
     /// Returns the audit record of a call, or `None` for a call that gets no line.
-    pub(super) fn of(who: Rc<IntroducedClient>, ask: &Ask) -> Option<Self> {
+    pub(super) fn of(identity: Rc<IntroducedClient>, ask: &Ask) -> Option<Self> {
         let CallRow { name: call, audit, route, .. } = ask.row();
         let about = match audit {
             Audit::Never => return None,
@@ -62,11 +62,11 @@ impl CallAudit {
         };
         let open = route.ids().map(Some).collect();
         let (approved, refused, paid_before) = Default::default();
-        Some(Self { who, call, about, open, approved, refused, paid_before })
+        Some(Self { identity, call, about, open, approved, refused, paid_before })
     }
 
     /// Records the outcome of the request with this index.
-    pub(super) fn hear(&mut self, index: u32, answer: &Answer, cause: Option<&Cause>) {
+    pub(super) fn record(&mut self, index: u32, answer: &Answer, cause: Option<&Cause>) {
         let list = match (answer, cause) {
             (Answer::Approved(_), Some(Cause::PaidBefore(_))) => &mut self.paid_before,
             (Answer::Approved(_), _) => &mut self.approved,
@@ -74,8 +74,8 @@ impl CallAudit {
             // The request may still be approved later.
             (Answer::Busy | Answer::NotReady | Answer::Pending, _) => return,
         };
-        let place = usize::try_from(index).ok().and_then(|index| self.open.get_mut(index));
-        if let Some(id) = place.and_then(Option::take) {
+        let open_id = usize::try_from(index).ok().and_then(|index| self.open.get_mut(index));
+        if let Some(id) = open_id.and_then(Option::take) {
             let space = if list.is_empty() { "" } else { " " };
             // Writing to a `String` cannot fail.
             let _ = write!(list, "{space}{id}");
@@ -83,12 +83,12 @@ impl CallAudit {
     }
 
     /// Writes the line.
-    pub(super) fn tell(self, failure: Option<&Failure>) {
-        let Self { who, call, about, open, approved, refused, paid_before } = self;
+    pub(super) fn write_line(self, failure: Option<&Failure>) {
+        let Self { identity, call, about, open, approved, refused, paid_before } = self;
         let undecided: Vec<String> = open.into_iter().flatten().map(|id| id.to_string()).collect();
         let lists = [approved, refused, paid_before, undecided.join(" ")];
         let [approved, refused, paid_before, undecided] = lists.map(|ids| (!ids.is_empty()).then_some(ids));
-        let IntroducedClient { client, shown, from } = &*who;
+        let IntroducedClient { client, shown, from } = &*identity;
         let failed = failure.map(|failure| failure.message.as_str());
         info!(
             target: TARGET,

@@ -18,12 +18,12 @@ pub(crate) enum Caller {
     /// A client of a node without an access file, which can do everything.
     Anybody,
     /// A client with the rights in the access file.
-    Known(Access, Who),
+    Known(Access, Authentication),
 }
 
 /// Credentials of a client.
 #[derive(Clone, Debug)]
-pub(crate) enum Who {
+pub(crate) enum Authentication {
     /// No credentials, because the connection has no TLS.
     Plain,
     /// A certificate.
@@ -47,7 +47,7 @@ impl Reads {
     /// Returns the visible part of a trace, or `None` if the client can read neither account.
     ///
     /// The reason of a refusal reveals the payer's balance, so it needs access to the payer.
-    pub(super) fn shows(&self, found: Found) -> Option<Found> {
+    pub(super) fn visible_part(&self, found: Found) -> Option<Found> {
         let sees_payer = self.may_read(found.from);
         if sees_payer || !matches!(found.verdict, Verdict::Refused(_)) {
             return (sees_payer || self.may_read(found.to)).then_some(found);
@@ -56,63 +56,63 @@ impl Reads {
     }
 
     pub(super) fn may_read(&self, account: AccountId) -> bool {
-        self.may(|grants, ordinary| grants.may_read_in(ordinary, account))
+        self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
     }
 
-    fn may(&self, does: impl FnOnce(&Grants, &OrdinaryAccounts) -> bool) -> bool {
+    fn is_granted(&self, allows: impl FnOnce(&Grants, &OrdinaryAccounts) -> bool) -> bool {
         match self {
             Self::All => true,
             Self::Nothing => false,
             Self::Some(credentials, name, ordinary) => {
                 let grants = credentials.rights().ok().and_then(|rights| rights.clients.get(name));
-                grants.is_some_and(|grants| does(grants, ordinary))
+                grants.is_some_and(|grants| allows(grants, ordinary))
             }
         }
     }
 
     /// Removes from an answer what the client must not see, and what its program cannot read.
-    pub(super) fn suit(&self, told: &mut Told, speaks: u32) {
-        // Older programs expect details without terms.
-        let knows_terms = speaks >= client_protocol_for(LEVEL_WITH_UNIT);
-        let plain = |details: Option<&mut Details>| {
+    pub(super) fn filter_response(&self, response: &mut Told, client_version: u32) {
+        // Older programs do not know the *terms* of a payment: the details of holds and groups.
+        let knows_terms = client_version >= client_protocol_for(LEVEL_WITH_UNIT);
+        let strip_terms = |details: Option<&mut Details>| {
             details.into_iter().filter(|_| !knows_terms).for_each(Details::leave_out_terms);
         };
-        match told {
+        match response {
             Told::Holds(holds) => holds.retain(|hold| self.may_read(hold.from) || self.may_read(hold.to)),
             Told::Status(Status { levels: Some(levels), .. }) => {
-                levels.total.take_if(|_| !self.may(|grants, _| grants.may_read_all() || grants.supply));
+                levels.total.take_if(|_| !self.is_granted(|grants, _| grants.may_read_all() || grants.supply));
             }
-            Told::Traces { traces, .. } => traces.iter_mut().for_each(|found| plain(found.details.as_mut())),
-            Told::Statement(page) => page.entries.iter_mut().for_each(|entry| plain(entry.details.as_mut())),
-            Told::Referred(found) => found.iter_mut().for_each(|one| plain(Some(&mut one.details))),
+            Told::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
+            Told::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),
+            Told::Referred(found) => found.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
             _ => {}
         }
     }
 }
 
 impl Caller {
-    /// Takes over the token of the client's `hello`.
-    pub(super) fn shows(&mut self, token: Option<Fingerprint>) {
-        if let Self::Known(_, who @ Who::Token(_)) = self {
-            *who = Who::Token(token);
+    /// Stores the token of the client's `hello`.
+    pub(super) fn set_token(&mut self, token: Option<Fingerprint>) {
+        if let Self::Known(_, authentication @ Authentication::Token(_)) = self {
+            *authentication = Authentication::Token(token);
         }
     }
 
     /// Checks that the client may send this call. The check uses names only, and reads no state of the bank.
     pub(super) fn admit(&self, ask: &Ask) -> Result<(), Failure> {
-        let Self::Known(access, who) = self else { return Ok(()) };
+        let Self::Known(access, authentication) = self else { return Ok(()) };
         let credentials = access.now();
-        let (rights, name) = known(&credentials, who)?;
-        // `known` has rejected unknown clients.
-        let grants = rights.clients.get(&name).ok_or_else(|| nobody(name))?;
+        let (rights, name) = identify(&credentials, authentication)?;
+        // `identify` has rejected unknown clients.
+        let grants = rights.clients.get(&name).ok_or_else(|| unknown_client(name))?;
         grants.allow_in(access.ordinary(), ask).map_err(|what| failure(FailureCode::BadCall, format!("{name} {what}")))
     }
 
     /// Returns the read access of the client.
     pub(super) fn reads(&self) -> Reads {
-        let Self::Known(access, who) = self else { return Reads::All };
+        let Self::Known(access, authentication) = self else { return Reads::All };
         let credentials = access.now();
-        match known(&credentials, who).map(|(_, name)| name) {
+        match identify(&credentials, authentication).map(|(_, name)| name) {
             Ok(name) => Reads::Some(credentials, name, access.ordinary().clone()),
             Err(_) => Reads::Nothing,
         }
@@ -120,11 +120,11 @@ impl Caller {
 
     /// Returns the name of the client for the audit log.
     pub(super) fn name(&self) -> Option<String> {
-        let Self::Known(access, who) = self else { return None };
+        let Self::Known(access, authentication) = self else { return None };
         let credentials = access.now();
-        let name = match (who, known(&credentials, who)) {
+        let name = match (authentication, identify(&credentials, authentication)) {
             (_, Ok((_, name))) => name.to_string(),
-            (Who::Shown(shown), Err(_)) => shown.party.to_string(),
+            (Authentication::Shown(shown), Err(_)) => shown.party.to_string(),
             _ => "an unknown client".to_owned(),
         };
         Some(name)
@@ -133,47 +133,50 @@ impl Caller {
     /// Returns the fingerprint of the client's certificate or token.
     pub(super) fn fingerprint(&self) -> Option<Fingerprint> {
         match self {
-            Self::Known(_, Who::Shown(shown)) => Some(shown.fingerprint),
-            Self::Known(_, Who::Token(token)) => *token,
+            Self::Known(_, Authentication::Shown(shown)) => Some(shown.fingerprint),
+            Self::Known(_, Authentication::Token(token)) => *token,
             _ => None,
         }
     }
 }
 
 /// Returns the name of a client, and the rights in the access file.
-fn known<'a>(credentials: &'a Credentials, who: &Who) -> Result<(&'a Rights, ClientName), Failure> {
+fn identify<'a>(
+    credentials: &'a Credentials,
+    authentication: &Authentication,
+) -> Result<(&'a Rights, ClientName), Failure> {
     let rights = credentials.rights();
-    let rights =
-        rights.map_err(|why| failure(FailureCode::NotReady, format!("this node serves no clients yet: {why}")))?;
-    let version = |why: String| failure(FailureCode::Version, why);
-    match who {
-        Who::Shown(shown) if credentials.withdraws(shown) => {
-            Err(version("this certificate was withdrawn; ask the operator of this bank for a new one".to_owned()))
+    let rights = rights
+        .map_err(|reason| failure(FailureCode::NotReady, format!("this node serves no clients yet: {reason}")))?;
+    let rejection = |reason: String| failure(FailureCode::Version, reason);
+    match authentication {
+        Authentication::Shown(shown) if credentials.withdraws(shown) => {
+            Err(rejection("this certificate was withdrawn; ask the operator of this bank for a new one".to_owned()))
         }
-        Who::Plain => match PLAIN.parse() {
+        Authentication::Plain => match PLAIN.parse() {
             Ok(name) if rights.clients.contains_key(&name) => Ok((rights, name)),
-            _ => Err(version("this node answers only over TLS; give --identity".to_owned())),
+            _ => Err(rejection("this node answers only over TLS; give --identity".to_owned())),
         },
-        Who::Shown(Shown { party: Party::Client(name), .. })
+        Authentication::Shown(Shown { party: Party::Client(name), .. })
             if name.as_str() != PLAIN && rights.clients.contains_key(name) =>
         {
             Ok((rights, *name))
         }
-        Who::Shown(Shown { party: Party::Client(name), .. }) => Err(nobody(*name)),
-        Who::Shown(Shown { party: Party::Node(name), .. }) => {
-            Err(version(format!("this is the certificate of node {name}; a command needs a client's")))
+        Authentication::Shown(Shown { party: Party::Client(name), .. }) => Err(unknown_client(*name)),
+        Authentication::Shown(Shown { party: Party::Node(name), .. }) => {
+            Err(rejection(format!("this is the certificate of node {name}; a command needs a client's")))
         }
-        Who::Token(Some(token)) => rights
+        Authentication::Token(Some(token)) => rights
             .of_token(*token)
             .map(|name| (rights, name))
-            .ok_or_else(|| version(rights.no_owner(*token).to_owned())),
-        Who::Token(None) => {
-            Err(version("this node requires a client certificate or a token; give --identity".to_owned()))
+            .ok_or_else(|| rejection(rights.no_owner(*token).to_owned())),
+        Authentication::Token(None) => {
+            Err(rejection("this node requires a client certificate or a token; give --identity".to_owned()))
         }
     }
 }
 
-fn nobody(name: ClientName) -> Failure {
+fn unknown_client(name: ClientName) -> Failure {
     failure(FailureCode::Version, format!("the access file of this node has no [client.{name}]"))
 }
 
@@ -184,24 +187,24 @@ mod tests {
     use crate::wire::client::{Hold, StatementEntry, StatementPage};
 
     #[test]
-    fn an_old_program_gets_entries_as_it_knows_them_and_a_stranger_nothing() {
+    fn an_old_client_gets_only_details_that_it_knows_and_an_unknown_client_no_holds() {
         let entry = || {
             let details = Details::new("INV-9", "", None).unwrap().out_of(7.into());
             StatementEntry { details: Some(details), ..StatementEntry::new(1) }
         };
         let page =
             || StatementPage { entries: vec![entry()], ..StatementPage::new("A".parse().unwrap(), Default::default()) };
-        for (speaks, hold) in [(4, None), (5, Some(7.into()))] {
-            let mut told = Told::Statement(page());
-            Reads::All.suit(&mut told, speaks);
-            let Told::Statement(StatementPage { entries, .. }) = told else { unreachable!() };
+        for (client_version, hold) in [(4, None), (5, Some(7.into()))] {
+            let mut response = Told::Statement(page());
+            Reads::All.filter_response(&mut response, client_version);
+            let Told::Statement(StatementPage { entries, .. }) = response else { unreachable!() };
             let details = entries[0].details.as_ref().unwrap();
             assert_eq!((details.reference.as_deref(), details.from_hold), (Some("INV-9"), hold));
         }
         let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());
         let hold = Hold { id: 7.into(), from, to, amount: Amount::new(1), until_ms: 1, note: None };
-        let mut told = Told::Holds(vec![hold]);
-        Reads::Nothing.suit(&mut told, 5);
-        assert_eq!(told, Told::Holds(Vec::new()));
+        let mut response = Told::Holds(vec![hold]);
+        Reads::Nothing.filter_response(&mut response, 5);
+        assert_eq!(response, Told::Holds(Vec::new()));
     }
 }

@@ -1,4 +1,5 @@
-//! Reads the calls of a client one after the other. Orders go to the Ledger, questions to the `Answerer`.
+//! Reads the calls of a client one after the other. *Orders*, such as transfers and openings, go to the Ledger. All
+//! other calls are *questions*, and go to the `Answerer`.
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use tracing::debug;
 use super::audit::{CallAudit, IntroducedClient};
 use super::orders::read_order;
 use super::questions::ClientQuestion;
-use super::socket::{CallReader, Heard};
+use super::socket::{CallReader, ReadResult};
 use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
 use crate::ledger::Wait;
@@ -21,9 +22,9 @@ use crate::wire::client::{
 
 impl ClientConnection {
     pub(super) fn listen(&mut self, reader: CallReader, ctx: &mut Context<Self>) {
-        let heard = reader.next().into_actor(self);
-        self.listening = Some(ctx.spawn(heard.map(|(reader, heard), actor, ctx| {
-            if actor.heard(heard, ctx) {
+        let incoming = reader.next().into_actor(self);
+        self.listening = Some(ctx.spawn(incoming.map(|(reader, incoming), actor, ctx| {
+            if actor.handle_incoming(incoming, ctx) {
                 actor.listen(reader, ctx);
             } else {
                 // A client that has closed its side may still read.
@@ -33,9 +34,9 @@ impl ClientConnection {
     }
 
     /// Handles a call or an error. Returns false if no more calls are read from this client.
-    fn heard(&mut self, heard: Heard, ctx: &mut Context<Self>) -> bool {
-        match heard {
-            Ok((call, room)) => self.take(call, room, ctx),
+    fn handle_incoming(&mut self, incoming: ReadResult, ctx: &mut Context<Self>) -> bool {
+        match incoming {
+            Ok((call, room)) => self.handle_call(call, room, ctx),
             Err(error) => {
                 debug!(%error, "a client connection is closing");
                 if matches!(error, FrameError::TooLong { .. } | FrameError::Malformed(_)) {
@@ -46,12 +47,12 @@ impl ClientConnection {
         }
     }
 
-    fn take(&mut self, Call { tag, ask }: Call, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
+    fn handle_call(&mut self, Call { tag, ask }: Call, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
         if !self.pulse.greeted() {
-            self.caller.shows(self.pulse.token());
+            self.caller.set_token(self.pulse.token());
             self.introduced = IntroducedClient::of(&self.caller, self.from);
         }
-        self.audit = self.introduced.clone().and_then(|who| CallAudit::of(who, &ask));
+        self.audit = self.introduced.clone().and_then(|identity| CallAudit::of(identity, &ask));
         if self.pulse.greeted()
             && let Err(denied) = self.caller.admit(&ask)
         {
@@ -76,7 +77,7 @@ impl ClientConnection {
                 let (order, within) = read_order(ask);
                 let slot = self.open(tag, count, within, Some(room), ctx);
                 if let Some(wait) = payments_wait {
-                    self.count(slot, wait);
+                    self.count_payments(slot, wait);
                 }
                 self.take_order(slot, order, ctx);
             }
@@ -87,7 +88,7 @@ impl ClientConnection {
     /// Returns why this call ends the connection: the client is unknown, or does not begin with a fitting `Hello`.
     fn reason_to_close(&self, ask: &Ask) -> Option<Failure> {
         match ask {
-            Ask::Hello { version } if common_version(*version, self.pulse.newest()).is_none() => {
+            Ask::Hello { version } if common_version(*version, self.pulse.newest_version()).is_none() => {
                 let message = format!(
                     "this node speaks versions {CLIENT_PROTOCOL_VERSION} to {CLIENT_PROTOCOL_NEWEST} of the client protocol"
                 );
@@ -103,15 +104,15 @@ impl ClientConnection {
 
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
     fn queue(&mut self, tag: u64, ask: Ask, room: OwnedSemaphorePermit) -> bool {
-        self.pulse.greet();
+        self.pulse.set_greeted();
         if let Some(audit) = self.audit.take() {
-            audit.tell(None);
+            audit.write_line(None);
         }
         // The queue has room for all questions in the window.
-        self.questions.as_ref().is_some_and(|asked| {
-            let (client_speaks, reads) = (self.pulse.newest(), self.caller.reads());
-            let pays = self.last_slot > 0;
-            asked.try_send(ClientQuestion { tag, ask, client_speaks, pays, reads, _room: room }).is_ok()
+        self.questions.as_ref().is_some_and(|questions| {
+            let (client_version, reads) = (self.pulse.newest_version(), self.caller.reads());
+            let has_sent_orders = self.last_slot > 0;
+            questions.try_send(ClientQuestion { tag, ask, client_version, has_sent_orders, reads, _room: room }).is_ok()
         })
     }
 
@@ -134,17 +135,17 @@ impl ClientConnection {
             audit: self.audit.take(),
             counted: None,
             until,
-            together: None,
+            group: None,
             _room: room,
         };
         self.calls.insert(slot, call);
         self.deadlines.insert((until, slot));
-        self.watch(ctx);
+        self.set_timer(ctx);
         slot
     }
 
     /// Adds the payments of a call to the metrics, if there are any.
-    fn count(&mut self, slot: u32, wait: Wait) {
+    fn count_payments(&mut self, slot: u32, wait: Wait) {
         if let (Some(counts), Some(call)) = (&self.counts, self.calls.get_mut(&slot)) {
             call.counted = Some(Counted::new(counts.clone(), wait));
         }

@@ -1,5 +1,5 @@
 //! Calls of operators about the nodes of the bank: to replace a lost store (R16), to add a node (R17), to remove one
-//! (R18).
+//! (R18). The *heir* of a removed node becomes the home of its accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-use super::questions::{PATIENCE, reply};
+use super::questions::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
 use crate::actors::message::{ChangeBank, Collected, ReadMembers, Wish};
 use crate::ledger::block::NODES_MAX;
@@ -19,81 +19,81 @@ use crate::wire::client::{Failure, FailureCode, MemberStatus, Status, Told};
 use crate::wire::members::{NO_ROOM, name_is_used_up};
 
 /// Pause between two checks whether a change has been made.
-pub(super) const LOOK_EACH: Duration = Duration::from_millis(50);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Service {
     /// Returns the nodes that belong to the bank, according to `members`.
     pub(super) fn nodes(&self, members: &Members) -> BTreeSet<NodeId> {
-        let ever = self.genesis.nodes().iter().copied().chain(members.added());
-        ever.filter(|node| members.home_of(*node) == *node).collect()
+        let all_time_nodes = self.genesis.nodes().iter().copied().chain(members.added());
+        all_time_nodes.filter(|node| members.home_of(*node) == *node).collect()
     }
 
-    pub(super) async fn named(&self) -> Result<Members, Failure> {
+    pub(super) async fn read_members(&self) -> Result<Members, Failure> {
         let (reply_to, members) = oneshot::channel();
         self.ports.members.send(ReadMembers(reply_to)).await.map_err(|_| stopped())?;
-        reply(members, PATIENCE).await
+        await_reply(members, PATIENCE).await
     }
 
     /// Lists all nodes, as this node sees them.
     pub(super) async fn members(&self) -> Result<Told, Failure> {
-        let (members, status) = (self.named().await?, self.status().await?);
+        let (members, status) = (self.read_members().await?, self.status().await?);
         let member = |node: &NodeId| {
             let since = members.nodes().get(node).map_or(Height(0), |member| member.since);
             let mut peer = status.peers.get(node).copied().unwrap_or_default();
             let own = (*node == self.node).then_some(self.ports.store);
             peer.store = own.or(members.store_of(*node)).or(peer.store);
-            let mut told = MemberStatus::new(*node, since, peer);
+            let mut row = MemberStatus::new(*node, since, peer);
             let replaced = members.nodes().get(node).filter(|member| member.since > member.joined);
-            told.lost_after = replaced.map(|member| member.lost_after);
-            told.joined = members.joined(*node);
-            told
+            row.lost_after = replaced.map(|member| member.lost_after);
+            row.joined = members.joined(*node);
+            row
         };
         let nodes = self.nodes(&members);
         let gone = members.heirs().iter().map(|(node, heir)| {
-            let mut told = member(node);
-            told.heir = Some(heir.node);
-            told
+            let mut row = member(node);
+            row.heir = Some(heir.node);
+            row
         });
         let belonged = |node: &NodeId| nodes.contains(node) || members.heirs().contains_key(node);
         let outside = status.peers.iter().filter(|(node, _)| !belonged(node) && **node != self.node);
         let outside = outside.map(|(node, peer)| {
-            let mut told = MemberStatus::new(*node, Height(0), *peer);
-            told.outside = true;
-            told
+            let mut row = MemberStatus::new(*node, Height(0), *peer);
+            row.outside = true;
+            row
         });
         Ok(Told::Members(nodes.iter().map(member).chain(gone).chain(outside).collect()))
     }
 
     /// Adds a node to the bank, if that is possible.
     pub(super) async fn add(&self, node: NodeId, store: Incarnation, within: Duration) -> Result<Told, Failure> {
-        Ok(Told::Added { height: self.let_in(node, store, within, false).await? })
+        Ok(Told::Added { height: self.admit_store(node, store, within, false).await? })
     }
 
     /// Gives a node this new store in place of its lost one, if that is possible.
     pub(super) async fn replace(&self, node: NodeId, store: Incarnation, within: Duration) -> Result<Told, Failure> {
-        Ok(Told::Replaced { height: self.let_in(node, store, within, true).await? })
+        Ok(Told::Replaced { height: self.admit_store(node, store, within, true).await? })
     }
 
-    async fn let_in(
+    async fn admit_store(
         &self,
         node: NodeId,
         incarnation: Incarnation,
         within: Duration,
         replaces: bool,
     ) -> Result<Height, Failure> {
-        self.ready().await?;
-        let (members, status) = (self.named().await?, self.status().await?);
+        self.check_ready().await?;
+        let (members, status) = (self.read_members().await?, self.status().await?);
         if members.store_of(node) == Some(incarnation) {
             return Ok(status.height);
         }
-        let (view, known) = (self.view(&members, &status), self.known(&status));
-        let (may, wish) = match replaces {
+        let (view, known) = (self.view(&members, &status), self.known_stores(&status));
+        let (allowed, wish) = match replaces {
             true => (view.may_replace(node, incarnation), Wish::Store { node, incarnation, known }),
             false => (view.may_add(node, incarnation), Wish::Node { node, incarnation, known }),
         };
-        may.map_err(|why| refused(&view, node, why))?;
+        allowed.map_err(|objection| refusal(&view, node, objection))?;
         let height = self.change(wish, within).await?;
-        match self.named().await?.store_of(node) == Some(incarnation) {
+        match self.read_members().await?.store_of(node) == Some(incarnation) {
             true => Ok(height),
             false => Err(changed_by_another(node)),
         }
@@ -103,23 +103,23 @@ impl Service {
     ///
     /// The node is this one, or is off for good.
     pub(super) async fn remove(&self, node: NodeId, heir: NodeId, within: Duration) -> Result<Told, Failure> {
-        self.ready().await?;
-        let (members, status) = (self.named().await?, self.status().await?);
+        self.check_ready().await?;
+        let (members, status) = (self.read_members().await?, self.status().await?);
         if members.heirs().contains_key(&node) {
-            return has_left(node, heir, &members, status.height);
+            return removal_response(node, heir, &members, status.height);
         }
         let view = self.view(&members, &status);
-        view.may_remove(node, heir).map_err(|why| refused(&view, node, why))?;
-        let (until, known) = (Instant::now() + within, self.known(&status));
+        view.may_remove(node, heir).map_err(|objection| refusal(&view, node, objection))?;
+        let (until, known) = (Instant::now() + within, self.known_stores(&status));
         loop {
             let left = until.saturating_duration_since(Instant::now());
             let height = self.change(Wish::Leave { node, heir, known: known.clone() }, left).await?;
-            let members = self.named().await?;
+            let members = self.read_members().await?;
             // The log of this node is settled first, which may take some blocks.
-            if node != self.node || members.heirs().contains_key(&node) || left <= LOOK_EACH {
-                return has_left(node, heir, &members, height);
+            if node != self.node || members.heirs().contains_key(&node) || left <= POLL_INTERVAL {
+                return removal_response(node, heir, &members, height);
             }
-            sleep(LOOK_EACH).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -130,7 +130,7 @@ impl Service {
     }
 
     /// Returns the stores of all nodes, as far as this node knows them.
-    fn known(&self, status: &Status) -> BTreeMap<NodeId, Incarnation> {
+    fn known_stores(&self, status: &Status) -> BTreeMap<NodeId, Incarnation> {
         let belongs = |node: &NodeId| status.homes.contains_key(node);
         let known = status.peers.iter().filter(|(node, _)| belongs(node));
         let known = known.filter_map(|(node, peer)| Some((*node, peer.store?)));
@@ -145,22 +145,22 @@ impl Service {
     pub(super) async fn change_or_drain(&self, wish: Wish, within: Duration) -> Result<Collected, Failure> {
         let (reply_to, changed) = oneshot::channel();
         self.ports.change.send(ChangeBank { wish, within, reply_to }).await.map_err(|_| stopped())?;
-        self.settled(reply(changed, within).await).await
+        self.explain_timeout(await_reply(changed, within).await).await
     }
 }
 
 /// Returns the failure for a change of `node` that is not possible, with advice for the operator.
-fn refused(View { me, nodes, .. }: &View<'_>, node: NodeId, why: Objection) -> Failure {
-    let may_pass =
-        matches!(why, Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_) | Objection::NoRoom);
-    let text = match why {
+fn refusal(View { me, nodes, .. }: &View<'_>, node: NodeId, objection: Objection) -> Failure {
+    let is_temporary =
+        matches!(objection, Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_) | Objection::NoRoom);
+    let text = match objection {
         Objection::Belongs => {
             format!("the bank has a node {node} already; if it has lost its store, run paxbank members replace {node}")
         }
         Objection::HasLeft => name_is_used_up(node),
         Objection::Full => format!("a bank has at most {NODES_MAX} nodes"),
         Objection::NotSeen => format!("{me} has not seen {node} recently; start it, and ask again"),
-        // The node is off, because another one was asked to change it.
+        // `node` must be down, because the operator has asked another node for the change.
         Objection::NoRoom if node != *me && nodes.contains(&node) => {
             format!("{NO_ROOM}; run paxbank upgrade --without {node} first")
         }
@@ -190,11 +190,11 @@ fn refused(View { me, nodes, .. }: &View<'_>, node: NodeId, why: Objection) -> F
             format!("{me} has not seen a new store of {node} recently; start {node} with an empty store, and ask again")
         }
     };
-    failure(if may_pass { FailureCode::NotReady } else { FailureCode::BadCall }, text)
+    failure(if is_temporary { FailureCode::NotReady } else { FailureCode::BadCall }, text)
 }
 
 /// Returns the answer to a removal, according to the chain.
-fn has_left(node: NodeId, heir: NodeId, members: &Members, height: Height) -> Result<Told, Failure> {
+fn removal_response(node: NodeId, heir: NodeId, members: &Members, height: Height) -> Result<Told, Failure> {
     match members.home_of(node) {
         now if now == heir => Ok(Told::Removed { height }),
         now if now == node => Err(changed_by_another(node)),

@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tracing::debug;
 
-use super::caller::{Caller, Who};
+use super::caller::{Authentication, Caller};
 use super::questions::Answerer;
 use super::socket::{CallReader, FrameWriter, HELLO_WITHIN};
 use super::{ANSWERS_MAX, ClientConnection, QUESTION, WINDOW};
@@ -21,12 +21,12 @@ impl ClientConnection {
         let opened = async move { (timeout(HELLO_WITHIN, access.accept(stream, Whose::Client)).await, access) };
         ctx.spawn(opened.into_actor(self).map(|(opened, access), actor, ctx| match opened {
             Ok(Ok((socket, shown))) => {
-                let who = match (&socket, shown.clone()) {
-                    (_, Some(shown)) => Who::Shown(shown),
-                    (Socket::Secured(_), None) => Who::Token(None),
-                    (Socket::Plain(_), None) => Who::Plain,
+                let authentication = match (&socket, shown.clone()) {
+                    (_, Some(shown)) => Authentication::Shown(shown),
+                    (Socket::Secured(_), None) => Authentication::Token(None),
+                    (Socket::Plain(_), None) => Authentication::Plain,
                 };
-                actor.caller = Caller::Known(access.clone(), who);
+                actor.caller = Caller::Known(access.clone(), authentication);
                 // A client with a withdrawn certificate gets that answer to its `hello`.
                 if shown.as_ref().is_none_or(|shown| access.lets_in(shown)) {
                     let ended = access.ended(shown, Whose::Client);

@@ -10,8 +10,8 @@ use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::questions::reply;
-use super::{ClientConnection, Service, WITHIN_MAX, failure, join, stopped, within};
+use super::questions::await_reply;
+use super::{ClientConnection, Service, WITHIN_MAX, failure, request_number, stopped, within};
 use crate::actors::index::{ReadPast, Statements};
 use crate::actors::message::{Collected, SubmitOrder};
 use crate::index::{PastQuery, Question};
@@ -26,7 +26,7 @@ use crate::wire::client::{Ask, DESCRIBED_MAX, Failure, FailureCode, Transfer};
 use crate::wire::wall_clock_ms;
 
 /// Time limit for an answer of the index.
-const PATIENCE: Duration = Duration::from_secs(10);
+const INDEX_WITHIN: Duration = Duration::from_secs(10);
 
 /// Time limit for a settlement that may bring the payment to refund.
 const SETTLED_WITHIN: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 /// Maximum duration of a hold: 400 days, in milliseconds.
 const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
 
-const NO_ID: &str = "the id 0 is reserved for expired holds; use another id";
+const RESERVED_ID_MESSAGE: &str = "the id 0 is reserved for expired holds; use another id";
 
 /// Returns the order in a call, or the failure of a malformed one, and how long the client waits for the answers.
 pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
@@ -48,7 +48,7 @@ pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
         Ask::Open { id, account, wait, within_ms } => {
             (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
         }
-        Ask::Set { id, .. } if id == NOBODYS.into() => (Err(bad_call(NO_ID)), WITHIN_MAX),
+        Ask::Set { id, .. } if id == NOBODYS.into() => (Err(bad_call(RESERVED_ID_MESSAGE)), WITHIN_MAX),
         Ask::Set { id, account, state, wait, within_ms } => {
             (Ok(Order::Set { id, account, state, wait }), within(within_ms))
         }
@@ -85,10 +85,14 @@ fn read_payments(
         };
         payment.details = details;
     }
-    let is_nobodys = |Described { request, details, .. }: &Described| {
+    let has_reserved_id = |Described { request, details, .. }: &Described| {
         request.id == NOBODYS.into() && details.is_hold(request.amount)
     };
-    if payments.iter().any(is_nobodys) { Err(bad_call(NO_ID)) } else { Ok(Order::Payments(payments)) }
+    if payments.iter().any(has_reserved_id) {
+        Err(bad_call(RESERVED_ID_MESSAGE))
+    } else {
+        Ok(Order::Payments(payments))
+    }
 }
 
 /// Checks that a call of `count` transfers has no group, or is one group.
@@ -132,7 +136,11 @@ impl ClientConnection {
     fn submit(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
         let ledger = &self.service.ports.orders;
         let sent = order.and_then(|order| {
-            match ledger.try_send(SubmitOrder { tag: join(slot, 0), order, reply_to: ctx.address().recipient() }) {
+            match ledger.try_send(SubmitOrder {
+                tag: request_number(slot, 0),
+                order,
+                reply_to: ctx.address().recipient(),
+            }) {
                 Ok(()) => {}
                 // Sent even if the mailbox is full, because the window limits the open calls of each client.
                 Err(SendError::Full(submit)) => ledger.do_send(submit),
@@ -159,15 +167,15 @@ impl ClientConnection {
     /// Keeps a copy of a group in its call, for a second try.
     fn keep_group(&mut self, slot: u32, order: &Result<Order, Failure>) {
         if let (Ok(Order::Payments(payments)), Some(call)) = (order, self.calls.get_mut(&slot)) {
-            call.together = Some(payments).filter(|payments| payments[0].details.together > 0).cloned();
+            call.group = Some(payments).filter(|payments| payments[0].details.together > 0).cloned();
         }
     }
 
     /// Returns the payments of a group if their home lacks money or an account for it.
     pub(super) fn undecided_group(&mut self, slot: u32, answers: &Answers) -> Option<Vec<Described>> {
-        let together = self.calls.get_mut(&slot)?.together.take()?;
-        let is_open = answers.len() == together.len() && answers.iter().all(|(_, answer)| answer == Answer::Pending);
-        (is_open && !self.closing).then_some(together)
+        let group = self.calls.get_mut(&slot)?.group.take()?;
+        let is_open = answers.len() == group.len() && answers.iter().all(|(_, answer)| answer == Answer::Pending);
+        (is_open && !self.closing).then_some(group)
     }
 
     /// Starts a settlement, and then sends a group to the Ledger again. Only that try can be refused for lack of money
@@ -189,7 +197,7 @@ impl Service {
         match &mut order {
             Order::Payments(payments) => self.look_up(index, payments).await?,
             Order::Set { state, .. } => {
-                self.reach(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
+                self.ensure_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
                 // Payments from other homes must arrive before the account is closed.
                 if *state == AccountState::Closed {
                     self.collect(SETTLED_WITHIN).await?;
@@ -203,8 +211,8 @@ impl Service {
     /// Adds what the index knows of earlier payments.
     async fn look_up(&self, index: &Statements, transfers: &mut [Described]) -> Result<(), Failure> {
         match transfers.iter().any(|transfer| transfer.details.has_terms()) {
-            true => self.reach(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
-            false => self.reach(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
+            true => self.ensure_level(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
+            false => self.ensure_level(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
         }
         let latest = wall_clock_ms().saturating_add(HELD_MAX_MS);
         if transfers.iter().any(|transfer| transfer.details.until_ms > Some(latest)) {
@@ -229,8 +237,8 @@ impl Service {
         transfers: &mut [Described],
         durable: Option<Height>,
     ) -> Result<(), Failure> {
-        let is_asked = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
-        let asked: Vec<_> = transfers.iter_mut().filter(|transfer| is_asked(&transfer.details)).collect();
+        let needs_index = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
+        let asked: Vec<_> = transfers.iter_mut().filter(|transfer| needs_index(&transfer.details)).collect();
         if asked.is_empty() {
             return Ok(());
         }
@@ -244,7 +252,7 @@ impl Service {
         let queries = asked.iter().map(query).collect();
         let (reply_to, past) = oneshot::channel();
         index.send(ReadPast { question: Question::Past(queries, reply_to), durable }).await.map_err(|_| stopped())?;
-        let past: Vec<Past> = reply(past, PATIENCE).await??;
+        let past: Vec<Past> = await_reply(past, INDEX_WITHIN).await??;
         for (transfer, past) in asked.into_iter().zip(past) {
             transfer.past = past;
         }

@@ -18,31 +18,31 @@ pub(crate) struct Pulse {
     newest: Cell<u32>,
     /// Fingerprint of the client's token.
     token: Cell<Option<Fingerprint>>,
-    last: Cell<Instant>,
+    last_active: Cell<Instant>,
 }
 
 impl Pulse {
     /// Returns the activity of a new connection.
     pub(super) fn new() -> Self {
-        let (greeted, newest, token, last) =
+        let (greeted, newest, token, last_active) =
             (Cell::new(false), Cell::new(0), Cell::new(None), Cell::new(Instant::now()));
-        Self { window: Arc::new(Semaphore::new(WINDOW)), greeted, newest, token, last }
+        Self { window: Arc::new(Semaphore::new(WINDOW)), greeted, newest, token, last_active }
     }
 
     /// Records that a call arrived, or that the client has accepted replies.
-    pub(super) fn beat(&self) {
-        self.last.set(Instant::now());
+    pub(super) fn record_activity(&self) {
+        self.last_active.set(Instant::now());
     }
 
-    pub(super) fn offers(&self, newest: u32) {
+    pub(super) fn set_newest_version(&self, newest: u32) {
         self.newest.set(newest);
     }
 
-    pub(super) fn newest(&self) -> u32 {
+    pub(super) fn newest_version(&self) -> u32 {
         self.newest.get()
     }
 
-    pub(super) fn shows(&self, token: Option<&str>) {
+    pub(super) fn set_token(&self, token: Option<&str>) {
         self.token.set(token.map(|token| Fingerprint::of(token.as_bytes())));
     }
 
@@ -50,17 +50,17 @@ impl Pulse {
         self.token.get()
     }
 
-    pub(super) fn greet(&self) {
+    pub(super) fn set_greeted(&self) {
         self.greeted.set(true);
     }
 
-    /// Returns true if the client has said `hello`.
+    /// Returns true if the client has sent `hello`.
     pub(crate) fn greeted(&self) -> bool {
         self.greeted.get()
     }
 
     /// Returns since when the connection is idle, or `None` if a call is open.
     pub(crate) fn quiet_since(&self) -> Option<Instant> {
-        (self.window.available_permits() == WINDOW).then(|| self.last.get())
+        (self.window.available_permits() == WINDOW).then(|| self.last_active.get())
     }
 }

@@ -42,16 +42,16 @@ pub(super) struct ClientQuestion {
     pub(super) tag: u64,
     pub(super) ask: Ask,
     /// Newest version of the protocol that the client speaks.
-    pub(super) client_speaks: u32,
+    pub(super) client_version: u32,
     /// The client has sent payments or openings on this connection.
-    pub(super) pays: bool,
+    pub(super) has_sent_orders: bool,
     /// Read access of the client.
     pub(super) reads: Reads,
     /// Size of the question in the window.
     pub(super) _room: OwnedSemaphorePermit,
 }
 
-/// Time limit for an answer of a role.
+/// Time limit for an answer of a role: another actor of this node, such as the Ledger.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Time limit for a search of the whole chain.
@@ -68,47 +68,51 @@ pub(super) struct Answerer {
 
 impl Answerer {
     pub(super) async fn run(mut self) {
-        while let Some(ClientQuestion { tag, ask, client_speaks, pays, reads, _room }) = self.asked.recv().await {
-            let told = match ask {
+        while let Some(ClientQuestion { tag, ask, client_version, has_sent_orders, reads, _room }) =
+            self.asked.recv().await
+        {
+            let response = match ask {
                 // The answer would be about an empty store, or about another bank.
-                _ if self.service.is_no_part(&ask).await => {
-                    Err(self.service.ready().await.err().unwrap_or_else(stopped))
+                _ if self.service.is_lookup_before_admission(&ask).await => {
+                    Err(self.service.check_ready().await.err().unwrap_or_else(stopped))
                 }
                 Ask::Statement(query) => self.statement(query).await,
-                Ask::Refer { reference } => self.referred(reference, reads.clone(), client_speaks).await,
-                Ask::Trace { id } => self.trace(id, &reads, client_speaks).await,
-                ask @ (Ask::Log { .. } | Ask::Chain { .. }) => match self.service.lets_read(client_speaks).await {
-                    Ok(()) => self.service.answer(ask).await,
-                    Err(failure) => Err(failure),
-                },
+                Ask::Refer { reference } => self.referred(reference, reads.clone(), client_version).await,
+                Ask::Trace { id } => self.trace(id, &reads, client_version).await,
+                ask @ (Ask::Log { .. } | Ask::Chain { .. }) => {
+                    match self.service.check_client_reads_chain(client_version).await {
+                        Ok(()) => self.service.answer(ask).await,
+                        Err(failure) => Err(failure),
+                    }
+                }
                 Ask::Upgrade { without, within_ms } => {
-                    self.service.upgrade(&without, within(within_ms), client_speaks).await
+                    self.service.upgrade(&without, within(within_ms), client_version).await
                 }
                 ask => self.service.answer(ask).await,
             };
-            let mut told = told.unwrap_or_else(Told::Failed);
-            reads.suit(&mut told, client_speaks);
-            if let Told::Status(status) = &mut told {
-                self.tell_clock(status, pays || client_speaks < TELLS_WALL_CLOCK).await;
+            let mut response = response.unwrap_or_else(Told::Failed);
+            reads.filter_response(&mut response, client_version);
+            if let Told::Status(status) = &mut response {
+                self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
-            if self.replies.send(frame_of(&Reply { tag, told })).await.is_err() {
+            if self.replies.send(frame_of(&Reply { tag, told: response })).await.is_err() {
                 return;
             }
         }
     }
 
     /// Looks up an id, and the refunds of its payment.
-    async fn trace(&self, id: TransferId, reads: &Reads, client_speaks: u32) -> Result<Told, Failure> {
-        let mut told = self.service.trace_within(id, reads).await?;
-        let Told::Traces { traces, .. } = &mut told else { return Ok(told) };
+    async fn trace(&self, id: TransferId, reads: &Reads, client_version: u32) -> Result<Told, Failure> {
+        let mut response = self.service.trace_within(id, reads).await?;
+        let Told::Traces { traces, .. } = &mut response else { return Ok(response) };
         // An older program would take a hold for a payment.
-        traces.retain(|found| found.action().is_plain() || client_speaks >= client_protocol_for(LEVEL_WITH_UNIT));
+        traces.retain(|found| found.action().is_plain() || client_version >= client_protocol_for(LEVEL_WITH_UNIT));
         let is_settled = |found: &&mut Found| {
             matches!(found.verdict, Verdict::Approved(Approval { height: Some(_), .. })) && found.opens().is_none()
         };
         let mut paid: Vec<_> = traces.iter_mut().filter(is_settled).collect();
         if paid.is_empty() || self.statements.is_err() {
-            return Ok(told);
+            return Ok(response);
         }
         let refund = |found: &&mut Found| {
             let details = Details { refund_of: Some(found.id), ..Details::default() };
@@ -117,19 +121,19 @@ impl Answerer {
         let (reply_to, past) = oneshot::channel();
         self.ask_index(index::Question::Past(paid.iter().map(refund).collect(), reply_to)).await?;
         // There is no answer while the index is being built.
-        if let Ok(Ok(past)) = reply(past, PATIENCE).await {
+        if let Ok(Ok(past)) = await_reply(past, PATIENCE).await {
             paid.iter_mut().zip(past).for_each(|(found, past)| found.refunded = past.paid.map(|paid| paid.refunded));
         }
-        Ok(told)
+        Ok(response)
     }
 
     async fn statement(&self, query: StatementQuery) -> Result<Told, Failure> {
         let (reply_to, page) = oneshot::channel();
         self.ask_index(index::Question::Statement(Statement { query, reply_to })).await?;
-        match reply(page, SEARCH).await? {
+        match await_reply(page, SEARCH).await? {
             // The account may be opened by a block that this node lacks. In this case, clients ask another node.
             Err(failure) if failure.code == FailureCode::UnknownAccount => {
-                self.service.ready().await?;
+                self.service.check_ready().await?;
                 Err(failure)
             }
             page => page.map(Told::Statement),
@@ -137,15 +141,16 @@ impl Answerer {
     }
 
     pub(super) async fn ask_index(&self, question: index::Question) -> Result<(), Failure> {
-        let index = self.statements.as_ref().map_err(|why| failure(FailureCode::Store, *why))?;
+        let index = self.statements.as_ref().map_err(|reason| failure(FailureCode::Store, *reason))?;
         // The answer must include every block that is chosen now, because a client may know that its payment is in one
         // of them. The Ledger reports their height once they are durable here.
         let durable = Some(self.service.account(AccountId::of_node(self.service.node)).await?.height);
         index.send(ReadPast { question, durable }).await.map_err(|_| stopped())
     }
 
-    /// Adds the time of the wall clock, or `for_ids` the time for new ids, and a warning if ids were too far ahead.
-    async fn tell_clock(&self, status: &mut Status, for_ids: bool) {
+    /// Adds the time to a status: the time for new ids if `for_ids` is true, and otherwise the wall clock. Also adds a
+    /// warning if ids were too far ahead.
+    async fn add_clock(&self, status: &mut Status, for_ids: bool) {
         let ClockView { now_ms, trouble, .. } = match &self.clock {
             Some(clock) => clock.send(ReadClock).await.unwrap_or_default(),
             None => ClockView::default(),
@@ -173,10 +178,10 @@ impl Service {
                 self.balance(account, read, seen, within(within_ms)).await.map(Told::Balance)
             }
             Ask::Holds { account } => {
-                self.ready().await?;
+                self.check_ready().await?;
                 let (reply_to, holds) = oneshot::channel();
                 self.ports.holds.send(ReadHolds { account, reply_to }).await.map_err(|_| stopped())?;
-                let holds = reply(holds, PATIENCE).await?;
+                let holds = await_reply(holds, PATIENCE).await?;
                 if holds.is_empty() {
                     // If the account does not exist, this fails.
                     self.balance(account, ReadLevel::Settled, Height(0), PATIENCE).await?;
@@ -184,12 +189,12 @@ impl Service {
                 Ok(Told::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
             }
             Ask::Settle { within_ms } => {
-                self.ready().await?;
+                self.check_ready().await?;
                 let Collected { height, not_heard } = self.collect(within(within_ms)).await?;
                 Ok(Told::Settled { height, not_heard })
             }
             Ask::Drain { within_ms } => {
-                self.ready().await?;
+                self.check_ready().await?;
                 let Collected { height, not_heard } = self.change_or_drain(Wish::Drain, within(within_ms)).await?;
                 Ok(Told::Settled { height, not_heard })
             }
@@ -213,7 +218,7 @@ impl Service {
     }
 
     async fn welcome(&self) -> Result<Told, Failure> {
-        let Status { state, homes, heirs, levels, .. } = self.board().await?;
+        let Status { state, homes, heirs, levels, .. } = self.board_status().await?;
         let unit = levels.map(|levels| levels.unit).filter(|unit| state == State::Ready || !unit.is_none());
         let (node, cluster) = (self.node, self.genesis.id());
         let (version, newest) = (CLIENT_PROTOCOL_VERSION, CLIENT_PROTOCOL_NEWEST);
@@ -221,12 +226,12 @@ impl Service {
         Ok(Told::Welcome(Welcome { version, newest, steady_ms, node, cluster, homes, heirs, unit }))
     }
 
-    pub(super) async fn board(&self) -> Result<Status, Failure> {
+    pub(super) async fn board_status(&self) -> Result<Status, Failure> {
         self.ports.status.send(ReadStatus).await.map_err(|_| stopped())
     }
 
     pub(super) async fn status(&self) -> Result<Status, Failure> {
-        let status = self.board().await?;
+        let status = self.board_status().await?;
         // The roles of a stopped node do not answer, but the Board knows its last state.
         let Ok(StoreView { head, trouble, .. }) = self.store_view().await else {
             return Ok(Status { levels: None, ..status });
@@ -246,19 +251,19 @@ impl Service {
     }
 
     /// Returns true if the question is about the bank, and the other nodes have not admitted this node's new store yet.
-    async fn is_no_part(&self, ask: &Ask) -> bool {
+    async fn is_lookup_before_admission(&self, ask: &Ask) -> bool {
         let is_lookup = matches!(ask.row().route, Route::Lookup);
-        is_lookup && self.board().await.is_ok_and(|status| status.state == State::Baby)
+        is_lookup && self.board_status().await.is_ok_and(|status| status.state == State::Baby)
     }
 
-    pub(super) async fn ready(&self) -> Result<(), Failure> {
-        let Status { state, reason, .. } = self.board().await?;
+    pub(super) async fn check_ready(&self) -> Result<(), Failure> {
+        let Status { state, reason, .. } = self.board_status().await?;
         match state {
             State::Ready => Ok(()),
             State::Stopped => Err(stopped()),
             State::Baby | State::Zombie => {
-                let why = reason.unwrap_or_else(|| "it has not caught up yet; ask again".to_owned());
-                Err(failure(FailureCode::NotReady, format!("this node is a {}: {why}", state.name())))
+                let explanation = reason.unwrap_or_else(|| "it has not caught up yet; ask again".to_owned());
+                Err(failure(FailureCode::NotReady, format!("this node is a {}: {explanation}", state.name())))
             }
         }
     }
@@ -266,7 +271,7 @@ impl Service {
     async fn store_view(&self) -> Result<StoreView, Failure> {
         let (reply_to, view) = oneshot::channel();
         self.ports.head.send(ReadHead(reply_to)).await.map_err(|_| stopped())?;
-        reply(view, PATIENCE).await
+        await_reply(view, PATIENCE).await
     }
 
     async fn head(&self) -> Result<Head, Failure> {
@@ -276,40 +281,45 @@ impl Service {
     pub(super) async fn account(&self, account: AccountId) -> Result<AccountView, Failure> {
         let (reply_to, view) = oneshot::channel();
         self.ports.account.send(ReadAccount { account, reply_to }).await.map_err(|_| stopped())?;
-        reply(view, PATIENCE).await
+        await_reply(view, PATIENCE).await
     }
 
     pub(super) async fn collect(&self, within: Duration) -> Result<Collected, Failure> {
         let (reply_to, collected) = oneshot::channel();
         self.ports.collect.send(Collect(reply_to)).await.map_err(|_| stopped())?;
-        self.settled(reply(collected, within).await).await
+        self.explain_timeout(await_reply(collected, within).await).await
     }
 
     /// Replaces the failure `timed_out` by one that names the missing nodes.
-    pub(super) async fn settled(&self, collected: Result<Collected, Failure>) -> Result<Collected, Failure> {
+    pub(super) async fn explain_timeout(&self, collected: Result<Collected, Failure>) -> Result<Collected, Failure> {
         match collected {
-            Err(Failure { code: FailureCode::TimedOut, .. }) => Err(self.unsettled().await?),
+            Err(Failure { code: FailureCode::TimedOut, .. }) => Err(self.settlement_timeout().await?),
             collected => collected,
         }
     }
 
     /// Returns the failure for a settlement that took too long. It names the missing nodes if they are the reason.
-    pub(super) async fn unsettled(&self) -> Result<Failure, Failure> {
-        let peers_up = self.board().await?.peers_up;
-        let members = self.named().await?;
+    pub(super) async fn settlement_timeout(&self) -> Result<Failure, Failure> {
+        let peers_up = self.board_status().await?.peers_up;
+        let members = self.read_members().await?;
         let nodes = self.nodes(&members);
         let voters = Voters::among(nodes.len(), members.voteless());
-        let (there, gone): (Vec<_>, Vec<_>) = nodes
+        let (reachable, unreachable): (Vec<_>, Vec<_>) = nodes
             .iter()
             .filter(|node| voters.include(**node))
             .partition(|node| **node == self.node || peers_up.contains(node));
-        let mut why = String::new();
-        if !voters.are_enough(there.iter().copied()) {
-            let (count, gone) =
-                (there.len() + gone.len(), gone.iter().map(|node| node.as_str()).collect::<Vec<_>>().join(", "));
-            why = format!(": {} of {count} nodes must take part, and this node cannot reach {gone}", voters.majority());
+        let mut explanation = String::new();
+        if !voters.are_enough(reachable.iter().copied()) {
+            let (count, unreachable) = (
+                reachable.len() + unreachable.len(),
+                unreachable.iter().map(|node| node.as_str()).collect::<Vec<_>>().join(", "),
+            );
+            explanation = format!(
+                ": {} of {count} nodes must take part, and this node cannot reach {unreachable}",
+                voters.majority()
+            );
         }
-        Ok(failure(FailureCode::TimedOut, format!("no settlement finished in time{why}; ask again")))
+        Ok(failure(FailureCode::TimedOut, format!("no settlement finished in time{explanation}; ask again")))
     }
 
     async fn balance(
@@ -321,11 +331,11 @@ impl Service {
     ) -> Result<Balance, Failure> {
         if read != ReadLevel::Settled {
             // A node that lacks blocks does not know whose accounts it has taken over.
-            self.ready().await?;
+            self.check_ready().await?;
             // If the account has the name of another node, this one may have taken over its accounts (R18).
             let home = match account.home() == self.node {
                 true => self.node,
-                false => self.named().await?.home_of(account.home()),
+                false => self.read_members().await?.home_of(account.home()),
             };
             if home != self.node {
                 return Err(not_home(home));
@@ -343,7 +353,7 @@ impl Service {
         }
         let Some(settled) = settled else {
             // The account may be opened by a block that this node lacks.
-            self.ready().await?;
+            self.check_ready().await?;
             let message = format!("there is no account {account} at height {height}");
             return Err(failure(FailureCode::UnknownAccount, message));
         };
@@ -355,7 +365,7 @@ impl Service {
         let (reply_to, entries) = oneshot::channel();
         let read = ReadLog { from, count: LOG_PAGE_MAX, reply_to };
         self.ports.log.send(read).await.map_err(|_| stopped())?;
-        reply(entries, PATIENCE).await
+        await_reply(entries, PATIENCE).await
     }
 
     async fn log(&self, from: Seq) -> Result<Told, Failure> {
@@ -377,7 +387,7 @@ impl Service {
         let (request, reader) = (BlocksRequest { from, to }, BlocksReader::Blocks(reply_to));
         let read = ReadBlocks { request, bytes_max: CHAIN_PAGE_BYTES, reader };
         self.ports.blocks.send(read).await.map_err(|_| stopped())?;
-        reply(blocks, PATIENCE).await?.map_err(|error| match error {
+        await_reply(blocks, PATIENCE).await?.map_err(|error| match error {
             // The advice for the operator of this node does not help a client.
             StoreError::Corrupt { key, what } => {
                 failure(FailureCode::Store, format!("{key} is damaged at this node ({what}); ask another node for it"))
@@ -396,23 +406,23 @@ impl Service {
     async fn trace(&self, id: TransferId, reads: &Reads) -> Result<Told, Failure> {
         let (reply_to, traces) = oneshot::channel();
         self.ports.trace.send(ReadTrace { id, reply_to }).await.map_err(|_| stopped())?;
-        let traces = reply(traces, PATIENCE).await?;
-        let mut traces: Vec<_> = traces.into_iter().filter_map(|found| reads.shows(found)).collect();
+        let traces = await_reply(traces, PATIENCE).await?;
+        let mut traces: Vec<_> = traces.into_iter().filter_map(|found| reads.visible_part(found)).collect();
         let Head { height, log_first, level, .. } = self.head().await?;
         // An entry is approved once. If it is unsettled, or its height is known, the chain need not be searched.
-        let settled_somewhere = |found: &Found| match found.verdict {
+        let lacks_height = |found: &Found| match found.verdict {
             Verdict::Approved(Approval { seq, height: None, .. }) => seq < log_first,
             _ => false,
         };
         // An id that was cancelled before it arrived may belong to another account.
-        if traces.iter().all(Found::was_never_seen) || traces.iter().any(settled_somewhere) {
+        if traces.iter().all(Found::was_never_seen) || traces.iter().any(lacks_height) {
             let found = self.search(id, height, reads).await?;
             traces.retain(|trace| found.iter().all(|settled| settled.from != trace.from));
             traces.extend(found);
         }
         if traces.is_empty() {
             // The id may be in a block that this node lacks.
-            self.ready().await?;
+            self.check_ready().await?;
         }
         if level >= LEVEL_WITH_EXTRAS {
             self.describe_settled(&mut traces).await?;
@@ -438,7 +448,7 @@ impl Service {
 }
 
 /// Waits for the answer of a role. A role that is overloaded drops the question.
-pub(super) async fn reply<T>(answer: oneshot::Receiver<T>, within: Duration) -> Result<T, Failure> {
+pub(super) async fn await_reply<T>(answer: oneshot::Receiver<T>, within: Duration) -> Result<T, Failure> {
     match timeout(within, answer).await {
         Ok(Ok(answer)) => Ok(answer),
         Ok(Err(_)) => Err(failure(FailureCode::Busy, "this node is overloaded; ask again later")),

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use super::Service;
 use super::caller::Reads;
-use super::questions::{Answerer, SEARCH, reply};
+use super::questions::{Answerer, SEARCH, await_reply};
 use crate::index;
 use crate::ledger::details::canonical;
 use crate::ledger::{Action, Entry};
@@ -18,9 +18,9 @@ impl Answerer {
         &self,
         reference: Box<str>,
         reads: Reads,
-        client_speaks: u32,
+        client_version: u32,
     ) -> Result<Told, Failure> {
-        let (knows_logs, home) = (client_speaks >= REFERS_TO_LOGS, AccountId::of_node(self.service.node));
+        let (knows_logs, home) = (client_version >= REFERS_TO_LOGS, AccountId::of_node(self.service.node));
         let mut tries = 3;
         loop {
             let height = self.service.account(home).await?.height;
@@ -55,7 +55,7 @@ impl Answerer {
         let (reply_to, referred) = oneshot::channel();
         let may_read = Box::new(move |account| reads.may_read(account));
         self.ask_index(index::Question::Referred(reference, REFERRED_MAX, may_read, reply_to)).await?;
-        reply(referred, SEARCH).await?
+        await_reply(referred, SEARCH).await?
     }
 }
 

@@ -77,7 +77,7 @@ impl Service {
             let first = Height(number * SPAN_BLOCKS + 1);
             let last = height.min(Height(first.0 + SPAN_BLOCKS - 1));
             let found = self.search_span(id, first, last).await?;
-            let found: Vec<_> = found.into_iter().filter_map(|found| reads.shows(found)).collect();
+            let found: Vec<_> = found.into_iter().filter_map(|found| reads.visible_part(found)).collect();
             if !found.is_empty() {
                 return Ok(found);
             }

@@ -15,7 +15,7 @@ use crate::actors::steady::SteadyClock;
 use crate::ledger::Genesis;
 use crate::types::{Incarnation, NodeId};
 
-/// Messages to the roles of a node, and its constants.
+/// Addresses of the roles (actors) of a node, and its constants.
 #[expect(missing_docs, reason = "each field takes the message of its type")]
 pub struct ClientPorts {
     pub orders: Recipient<SubmitOrder>,
@@ -28,7 +28,7 @@ pub struct ClientPorts {
     pub change: Recipient<ChangeBank>,
     /// The Ledger, which knows the nodes of the bank.
     pub members: Recipient<ReadMembers>,
-    /// Incarnation of the node's own store.
+    /// Incarnation (identity) of the node's own store.
     pub store: Incarnation,
     /// Format level up to which the node raises the chain by itself; 0 if only an operator raises it.
     pub rises_to: u8,
@@ -37,6 +37,7 @@ pub struct ClientPorts {
     pub status: Recipient<ReadStatus>,
     /// The network, if it remembers sent messages.
     pub network: Option<Recipient<ReadSent>>,
+    /// The monotonic clock on which deadlines of payments are measured.
     pub steady: SteadyClock,
 }
 

@@ -17,11 +17,11 @@ use crate::wire::{FrameError, FrameLimits};
 /// A client that accepts no byte of a reply for so long is disconnected.
 const STALLED: Duration = Duration::from_secs(30);
 
-/// Time until the `hello` of a client, so that silent connections do not stay.
+/// Time limit for the `hello` of a client, so that silent connections are closed.
 pub(super) const HELLO_WITHIN: Duration = Duration::from_secs(10);
 
 /// A call with its permit from the window, or the reason why none could be read.
-pub(super) type Heard = Result<(Call, OwnedSemaphorePermit), FrameError>;
+pub(super) type ReadResult = Result<(Call, OwnedSemaphorePermit), FrameError>;
 
 /// Reads calls in order, as long as the window has room.
 pub(super) struct CallReader {
@@ -35,19 +35,19 @@ impl CallReader {
     }
 
     /// Reads the next call.
-    pub(super) async fn next(mut self) -> (Self, Heard) {
-        let heard = self.read().await;
-        (self, heard)
+    pub(super) async fn next(mut self) -> (Self, ReadResult) {
+        let incoming = self.read().await;
+        (self, incoming)
     }
 
-    async fn read(&mut self) -> Heard {
+    async fn read(&mut self) -> ReadResult {
         let idle = if self.pulse.greeted() { CALL_LIMITS.idle } else { HELLO_WITHIN };
         let frame = read_frame(&mut self.from, &FrameLimits { idle, ..CALL_LIMITS }).await?;
         let call = Call::from_bytes(&frame)?;
-        self.pulse.beat();
+        self.pulse.record_activity();
         if let Ask::Hello { version } = call.ask {
-            self.pulse.offers(newest_in(&frame).unwrap_or(version));
-            self.pulse.shows(token_in(&frame).as_deref());
+            self.pulse.set_newest_version(newest_in(&frame).unwrap_or(version));
+            self.pulse.set_token(token_in(&frame).as_deref());
         }
         let size = call.ask.row().route.requests_len().map_or(QUESTION, |count| count.clamp(1, TRANSFERS_MAX));
         let room = self.pulse.window.clone().acquire_many_owned(u32::try_from(size).unwrap_or(u32::MAX));
@@ -86,7 +86,7 @@ impl Outcomes {
             // After an error the writer gets the same one, and ends.
             let written = self.socket.try_write(&frame).unwrap_or(0);
             if written == frame.len() && self.socket.is_flushed() {
-                return self.pulse.beat();
+                return self.pulse.record_activity();
             }
             frame.drain(..written);
             self.queue.busy.set(true);
@@ -110,8 +110,8 @@ impl FrameWriter {
     pub(super) fn new(to: WriteHalf, answers: mpsc::Receiver<Vec<u8>>, pulse: Rc<Pulse>) -> (Self, Outcomes) {
         let (socket, queue) = (Rc::new(to), Rc::<Queue>::default());
         let (waiting, outcomes) = mpsc::channel(OUTCOMES_MAX);
-        let way = Outcomes { socket: socket.clone(), waiting, queue: queue.clone(), pulse: pulse.clone() };
-        (Self { socket, outcomes, answers, queue, pulse }, way)
+        let sender = Outcomes { socket: socket.clone(), waiting, queue: queue.clone(), pulse: pulse.clone() };
+        (Self { socket, outcomes, answers, queue, pulse }, sender)
     }
 
     pub(super) async fn run(mut self, connection: Connection) {
@@ -145,7 +145,7 @@ impl FrameWriter {
             if !matches!(timeout(STALLED, socket.send(&frames.concat())).await, Ok(Ok(()))) {
                 return;
             }
-            pulse.beat();
+            pulse.record_activity();
             queue.busy.set(!outcomes.is_empty());
         }
     }

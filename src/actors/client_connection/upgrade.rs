@@ -1,13 +1,13 @@
 //! Calls about the bank as a whole: its format level, its unit, and the total amount of money.
 //!
-//! An operator raises the format level, or the first use of a new feature.
+//! The format level is raised by an operator, or by the first use of a new feature.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::members::LOOK_EACH;
+use super::members::POLL_INTERVAL;
 use super::{Service, failure};
 use crate::actors::message::{AccountView, Collected, Wish};
 use crate::ledger::level::program_for;
@@ -19,7 +19,7 @@ use crate::wire::client::{Failure, FailureCode, Levels, Status, Told, client_pro
 const RAISED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Time for which the first use waits for nodes that are just starting. Clients repeat a call after three seconds.
-const HEARD_WITHIN: Duration = Duration::from_secs(2);
+const LEVELS_REPORTED_WITHIN: Duration = Duration::from_secs(2);
 
 impl Service {
     /// Raises the chain to the newest format level that this node and the client can read.
@@ -29,24 +29,24 @@ impl Service {
         &self,
         without: &BTreeSet<NodeId>,
         within: Duration,
-        client_speaks: u32,
+        client_version: u32,
     ) -> Result<Told, Failure> {
-        let is_read = |level: &u8| client_protocol_for(*level) <= client_speaks;
-        self.raise((LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_read).unwrap_or(LEVEL_FIRST), without, within).await
+        let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
+        self.raise((LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST), without, within).await
     }
 
     async fn raise(&self, level: u8, without: &BTreeSet<NodeId>, within: Duration) -> Result<Told, Failure> {
-        self.ready().await?;
+        self.check_ready().await?;
         let status = self.status().await?;
         let levels = levels(&status)?;
         if levels.chain >= level {
             return Ok(Told::Upgraded { level: levels.chain, height: status.height });
         }
-        let nodes = self.nodes(&self.named().await?);
-        self.all_read(level, &nodes, levels, without).map_err(|(code, why)| {
-            let off =
+        let nodes = self.nodes(&self.read_members().await?);
+        self.check_nodes_read(level, &nodes, levels, without).map_err(|(code, why)| {
+            let advice =
                 if code == FailureCode::NotReady { ", or name it in --without if it is permanently down" } else { "" };
-            failure(code, format!("the format level stays {}: {why}{off}", levels.chain))
+            failure(code, format!("the format level stays {}: {why}{advice}", levels.chain))
         })?;
         let until = Instant::now() + within;
         loop {
@@ -54,38 +54,40 @@ impl Service {
                 Ok(height) => height,
                 // The Ledger stops waiting at the same time.
                 Err(Failure { code: FailureCode::TimedOut | FailureCode::Busy, .. }) => {
-                    return Err(self.unsettled().await?);
+                    return Err(self.settlement_timeout().await?);
                 }
                 Err(failure) => return Err(failure),
             };
             // Another client may have requested another change, and only one is made at a time.
-            if self.board_at(height).await?.chain >= level {
+            if self.levels_at(height).await?.chain >= level {
                 return Ok(Told::Upgraded { level, height });
             }
             if Instant::now() >= until {
-                return Err(self.unsettled().await?);
+                return Err(self.settlement_timeout().await?);
             }
         }
     }
 
     /// Raises the chain to a level for the first use of `what`, if the bank began with programs that know the level.
     ///
-    /// In any other bank only an operator raises it, who may want to go back to an older program.
-    pub(super) async fn reach(&self, level: u8, what: &str) -> Result<(), Failure> {
+    /// In any other bank only an operator raises the level, because the operator may want to go back to an older
+    /// program.
+    pub(super) async fn ensure_level(&self, level: u8, what: &str) -> Result<(), Failure> {
         let status = self.status().await?;
         let levels = levels(&status)?;
         if levels.chain >= level {
             return Ok(());
         }
         // The level may have been raised by a block that this node lacks.
-        self.ready().await?;
+        self.check_ready().await?;
         if levels.may_hold(level) {
-            self.have_all_read(level, what).await?;
+            self.wait_until_nodes_read(level, what).await?;
             // Prefers the newest level. Nodes that join later do not know how the bank began, and never raise it
             // themselves.
-            let (nodes, none) = (self.nodes(&self.named().await?), BTreeSet::new());
-            let newest =
-                (level..=levels.rises_to).rev().find(|level| self.all_read(*level, &nodes, levels, &none).is_ok());
+            let (nodes, none) = (self.nodes(&self.read_members().await?), BTreeSet::new());
+            let newest = (level..=levels.rises_to)
+                .rev()
+                .find(|level| self.check_nodes_read(*level, &nodes, levels, &none).is_ok());
             return self.raise(newest.unwrap_or(level), &none, RAISED_WITHIN).await.map(drop);
         }
         let program = program_for(level);
@@ -98,13 +100,13 @@ impl Service {
 
     /// Waits until all nodes have reported the levels that they read. If one is missing, the failure names it and is
     /// final.
-    async fn have_all_read(&self, level: u8, what: &str) -> Result<(), Failure> {
-        let (nodes, until) = (self.nodes(&self.named().await?), Instant::now() + HEARD_WITHIN);
+    async fn wait_until_nodes_read(&self, level: u8, what: &str) -> Result<(), Failure> {
+        let (nodes, until) = (self.nodes(&self.read_members().await?), Instant::now() + LEVELS_REPORTED_WITHIN);
         loop {
             let status = self.status().await?;
-            match self.all_read(level, &nodes, levels(&status)?, &BTreeSet::new()) {
+            match self.check_nodes_read(level, &nodes, levels(&status)?, &BTreeSet::new()) {
                 Ok(()) => return Ok(()),
-                Err((FailureCode::NotReady, _)) if Instant::now() < until => sleep(LOOK_EACH).await,
+                Err((FailureCode::NotReady, _)) if Instant::now() < until => sleep(POLL_INTERVAL).await,
                 Err((_, why)) => {
                     let message = format!(
                         "this bank's chain can be upgraded for {what} only when all nodes have reported their \
@@ -118,12 +120,12 @@ impl Service {
 
     /// Names the unit of the bank.
     pub(super) async fn name_unit(&self, unit: Unit, within: Duration) -> Result<Told, Failure> {
-        self.ready().await?;
-        self.reach(LEVEL_WITH_UNIT, "a unit").await?;
+        self.check_ready().await?;
+        self.ensure_level(LEVEL_WITH_UNIT, "a unit").await?;
         let Collected { height, not_heard } = self.change_or_drain(Wish::Unit(unit), within).await?;
-        match self.board_at(height).await?.unit {
+        match self.levels_at(height).await?.unit {
             named if named == unit => Ok(Told::Settled { height, not_heard }),
-            Unit::NONE => Err(self.unsettled().await?),
+            Unit::NONE => Err(self.settlement_timeout().await?),
             named => {
                 let message = format!("this bank counts in {named}, and its unit cannot be changed");
                 Err(failure(FailureCode::BadCall, message))
@@ -133,7 +135,7 @@ impl Service {
 
     /// Creates money until the bank has `total`.
     pub(super) async fn supply(&self, to: AccountId, total: Amount, within: Duration) -> Result<Told, Failure> {
-        self.ready().await?;
+        self.check_ready().await?;
         let AccountView { settled, state, .. } = self.account(to).await?;
         if state == AccountState::Closed {
             return Err(failure(FailureCode::BadCall, format!("{to} is closed; run paxbank reopen {to} first")));
@@ -144,34 +146,35 @@ impl Service {
                 format!("there is no account {to}, or its opening is not settled yet"),
             ));
         }
-        self.reach(LEVEL_WITH_UNIT, "more money").await?;
+        self.ensure_level(LEVEL_WITH_UNIT, "more money").await?;
         let Collected { height, not_heard } = self.change_or_drain(Wish::Supply(to, total), within).await?;
-        match self.board_at(height).await? {
-            Levels { total: Some(is), .. } if is == total => Ok(Told::Settled { height, not_heard }),
-            Levels { total: Some(is), unit, .. } if is > total => {
-                let (is, total) = (unit.show(is), unit.show(total));
+        match self.levels_at(height).await? {
+            Levels { total: Some(actual), .. } if actual == total => Ok(Told::Settled { height, not_heard }),
+            Levels { total: Some(actual), unit, .. } if actual > total => {
+                let (actual, total) = (unit.show(actual), unit.show(total));
                 let message = format!(
-                    "the total is already {is}, which is more than {total}; to take money out, pay it into an account \
-                     of yours"
+                    "the total is already {actual}, which is more than {total}; to take money out, pay it into an \
+                     account of yours"
                 );
                 Err(failure(FailureCode::BadCall, message))
             }
-            _ => Err(self.unsettled().await?),
+            _ => Err(self.settlement_timeout().await?),
         }
     }
 
     /// Returns the levels, the unit and the total, as soon as this node reports at least that height.
-    async fn board_at(&self, height: Height) -> Result<Levels, Failure> {
+    async fn levels_at(&self, height: Height) -> Result<Levels, Failure> {
         loop {
             let status = self.status().await?;
             if status.height >= height {
                 return levels(&status).cloned();
             }
-            sleep(LOOK_EACH).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn all_read(
+    /// Checks that all `nodes`, except for those in `without`, can read this format level.
+    fn check_nodes_read(
         &self,
         level: u8,
         nodes: &BTreeSet<NodeId>,
@@ -197,12 +200,12 @@ impl Service {
     }
 
     /// Checks that the client can read all entries of the chain. An older program would take unknown ones for damage.
-    pub(super) async fn lets_read(&self, client_speaks: u32) -> Result<(), Failure> {
-        if client_speaks >= client_protocol_for(LEVEL_NEWEST) {
+    pub(super) async fn check_client_reads_chain(&self, client_version: u32) -> Result<(), Failure> {
+        if client_version >= client_protocol_for(LEVEL_NEWEST) {
             return Ok(());
         }
         let chain = levels(&self.status().await?)?.chain;
-        if client_speaks >= client_protocol_for(chain) {
+        if client_version >= client_protocol_for(chain) {
             return Ok(());
         }
         let program = program_for(chain);
