@@ -62,10 +62,10 @@ struct Table {
     waiting: BTreeMap<u64, Waiting>,
     broken: Option<Arc<NodeError>>,
     /// Time of the last reply.
-    heard: Instant,
+    last_reply: Instant,
     /// True if a caller has stopped waiting for a reply. The node may still be busy with that call.
     #[cfg_attr(not(feature = "http"), allow(dead_code, reason = "nobody else hands clients on"))]
-    given_up: bool,
+    has_abandoned_call: bool,
 }
 
 enum Waiting {
@@ -97,13 +97,19 @@ impl Drop for Tag<'_> {
     fn drop(&mut self) {
         let mut table = locked(&self.calls.table);
         let waited = table.waiting.remove(&self.number);
-        table.given_up |= waited.is_some();
+        table.has_abandoned_call |= waited.is_some();
     }
 }
 
 impl Calls {
     pub(super) fn new(node: NodeId) -> Self {
-        let table = Table { tag: 0, waiting: BTreeMap::new(), broken: None, heard: Instant::now(), given_up: false };
+        let table = Table {
+            tag: 0,
+            waiting: BTreeMap::new(),
+            broken: None,
+            last_reply: Instant::now(),
+            has_abandoned_call: false,
+        };
         Self { node, table: Mutex::new(table) }
     }
 
@@ -117,17 +123,17 @@ impl Calls {
     }
 
     #[cfg(feature = "http")]
-    pub(super) fn given_up(&self) -> bool {
-        locked(&self.table).given_up
+    pub(super) fn has_abandoned_call(&self) -> bool {
+        locked(&self.table).has_abandoned_call
     }
 
-    pub(super) fn heard_since(&self, then: Instant) -> bool {
-        locked(&self.table).heard >= then
+    pub(super) fn has_reply_since(&self, then: Instant) -> bool {
+        locked(&self.table).last_reply >= then
     }
 
     pub(super) fn wait_for_one(&self) -> Result<(Tag<'_>, oneshot::Receiver<Answered>), Arc<NodeError>> {
-        let (told, answer) = oneshot::channel();
-        Ok((self.wait(Waiting::One(told))?, answer))
+        let (sender, answer) = oneshot::channel();
+        Ok((self.wait(Waiting::One(sender))?, answer))
     }
 
     pub(super) fn wait_for_batch(
@@ -140,8 +146,8 @@ impl Calls {
 
     fn wait(&self, waiting: Waiting) -> Result<Tag<'_>, Arc<NodeError>> {
         let mut table = locked(&self.table);
-        if let Some(why) = &table.broken {
-            return Err(why.clone());
+        if let Some(reason) = &table.broken {
+            return Err(reason.clone());
         }
         table.tag += 1;
         let number = table.tag;
@@ -153,23 +159,23 @@ impl Calls {
     ///
     /// # Errors
     /// The reason why the reply is invalid. The connection can no longer be used then.
-    pub(super) fn take(&self, Reply { tag, told }: Reply) -> Result<(), String> {
+    pub(super) fn deliver(&self, Reply { tag, told: response }: Reply) -> Result<(), String> {
         let mut table = locked(&self.table);
-        table.heard = Instant::now();
+        table.last_reply = Instant::now();
         if tag == 0 || tag > table.tag {
-            return Err(match told {
+            return Err(match response {
                 Told::Failed(failure) => failure.message,
                 _ => format!("it answered call {tag}, which was never made"),
             });
         }
         let Some(waiting) = table.waiting.remove(&tag) else { return Ok(()) };
-        match (waiting, told) {
+        match (waiting, response) {
             (Waiting::One(answer), Told::Failed(failure)) => {
                 // The caller may have stopped waiting, so errors of `send` are ignored here and below.
                 let _ = answer.send(Err(Arc::new(NodeError::Failed { node: self.node, failure })));
             }
-            (Waiting::One(answer), told) => {
-                let _ = answer.send(Ok(told));
+            (Waiting::One(answer), response) => {
+                let _ = answer.send(Ok(response));
             }
             (Waiting::Batch { answers, ended, .. }, Told::Failed(failure)) => {
                 let error = Some(Arc::new(NodeError::Failed { node: self.node, failure }));
@@ -196,21 +202,21 @@ impl Calls {
         Ok(())
     }
 
-    /// Fails all waiting and future calls because of `why`. Returns the first reason if the connection failed before.
-    pub(super) fn fail(&self, why: Arc<NodeError>) -> Arc<NodeError> {
+    /// Fails all waiting and future calls because of `reason`. Returns the first one if the connection failed before.
+    pub(super) fn fail(&self, reason: Arc<NodeError>) -> Arc<NodeError> {
         let mut table = locked(&self.table);
-        let why = table.broken.get_or_insert(why).clone();
+        let reason = table.broken.get_or_insert(reason).clone();
         for waiting in std::mem::take(&mut table.waiting).into_values() {
             match waiting {
                 Waiting::One(answer) => {
-                    let _ = answer.send(Err(why.clone()));
+                    let _ = answer.send(Err(reason.clone()));
                 }
                 Waiting::Batch { answers, ended, .. } => {
-                    let _ = ended.send(FinishedBatch(BatchResult { answers, sent: true, error: Some(why.clone()) }));
+                    let _ = ended.send(FinishedBatch(BatchResult { answers, sent: true, error: Some(reason.clone()) }));
                 }
             }
         }
-        why
+        reason
     }
 }
 
@@ -219,14 +225,14 @@ fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<Outcome>, home: NodeId
     let count = outcomes.len();
     for mut outcome in outcomes {
         let index = outcome.index();
-        let place = usize::try_from(index).ok().and_then(|index| answers.get_mut(index));
-        let place = place.ok_or_else(|| format!("an outcome for transfer {index}, which was not in the call"))?;
-        if place.is_some() {
+        let position = usize::try_from(index).ok().and_then(|index| answers.get_mut(index));
+        let position = position.ok_or_else(|| format!("an outcome for transfer {index}, which was not in the call"))?;
+        if position.is_some() {
             return Err(format!("a second outcome of transfer {index} of a call"));
         }
         let cause = outcome.take_cause();
         let answer = outcome.answer(home).ok_or_else(|| format!("an incomplete outcome for transfer {index}"))?;
-        *place = Some(HomeAnswer { answer, cause });
+        *position = Some(HomeAnswer { answer, cause });
     }
     Ok(count)
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use super::payer::Payer;
 use super::payments::interrupted;
-use super::reads::{Again, Missed, MoreAnswers};
+use super::reads::{Missed, MoreAnswers, Retry};
 use super::transfers::Cancelling;
 use super::{Client, Findings, Receipt, moment_after};
 use crate::ledger::{Action, Answer, Cause, Found, Reason, Verdict, Wait};
@@ -25,10 +25,10 @@ use crate::wire::wall_clock_ms;
 const SEARCH_MIN: Duration = Duration::from_secs(60);
 
 /// The time limit for finding the payment in a block if a site does not respond.
-const LOOK_WITHIN: Duration = Duration::from_secs(3);
+const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
 
 /// The time for which an unreachable site is retried. It may be starting, or very busy.
-const PATIENCE: Duration = Duration::from_secs(3);
+const RETRY_SITE_FOR: Duration = Duration::from_secs(3);
 
 /// The outcome of an id at all sites of an account.
 #[doc(hidden)]
@@ -88,7 +88,7 @@ impl Client {
         let mut receipts = self.orders(&[Cancelling(id, part)], Wait::Local, (deadline, false)).await;
         let left = until.saturating_duration_since(Instant::now());
         match receipts.pop().unwrap_or_else(|| Ok(interrupted(id))) {
-            Ok(receipt) => Ok(self.past_expiry(receipt, (id, part), None, left).await?.for_request(id).by(part)),
+            Ok(receipt) => Ok(self.resolve_if_expired(receipt, (id, part), None, left).await?.for_request(id).by(part)),
             Err(error) => self.find_approval(id, Payer::Part(part)).await.ok_or(error),
         }
     }
@@ -119,15 +119,15 @@ impl Client {
         self.nodes(deadline).await?;
         let (mut receipts, mut not_heard, mut delays) = (BTreeMap::new(), BTreeMap::new(), self.delays());
         // A node that responds may name sites that joined or left the bank meanwhile.
-        while let Some(sites) = self.sites_to_ask(payer, &receipts, &not_heard, until.min(began + PATIENCE)) {
+        while let Some(sites) = self.sites_to_ask(payer, &receipts, &not_heard, until.min(began + RETRY_SITE_FOR)) {
             if !not_heard.is_empty() {
                 sleep(delays.next().unwrap_or_default()).await;
             }
             let ask = |site| self.cancel_parts(site, id, &sites[&site], until);
-            let take = |_, told: Vec<(AccountId, Receipt)>| {
-                let is_approved = told.iter().any(|(_, receipt)| receipt.is_approved());
-                receipts.extend(told);
-                Ok(if is_approved { MoreAnswers::Welcome } else { MoreAnswers::Needed })
+            let take = |_, answers: Vec<(AccountId, Receipt)>| {
+                let is_approved = answers.iter().any(|(_, receipt)| receipt.is_approved());
+                receipts.extend(answers);
+                Ok(if is_approved { MoreAnswers::Optional } else { MoreAnswers::Needed })
             };
             not_heard = self.ask_each(sites.keys().copied(), until, ask, take).await;
         }
@@ -145,7 +145,7 @@ impl Client {
                 }
                 if receipts.is_empty() {
                     let denied = not_heard.values().find(|error| matches!(error, ClientError::Failed(_))).cloned();
-                    let home = not_heard.remove(&self.directory.serving(account.home()));
+                    let home = not_heard.remove(&self.directory.serving_node(account.home()));
                     return Err(denied.or(home).unwrap_or(last));
                 }
                 let why = Why::Deadline { within: deadline, last: last.node_error() };
@@ -168,14 +168,14 @@ impl Client {
         payer: Payer,
         receipts: &BTreeMap<AccountId, Receipt>,
         not_heard: &BTreeMap<NodeId, ClientError>,
-        patience: Instant,
+        retry_until: Instant,
     ) -> Option<BTreeMap<NodeId, Vec<AccountId>>> {
         let mut sites: BTreeMap<NodeId, Vec<AccountId>> = BTreeMap::new();
         for part in self.parts_of(payer).into_iter().filter(|part| !receipts.contains_key(part)) {
-            sites.entry(self.directory.serving(part.home())).or_default().push(part);
+            sites.entry(self.directory.serving_node(part.home())).or_default().push(part);
         }
         let may_respond = |site: &NodeId| match not_heard.get(site) {
-            Some(ClientError::NoNode(_) | ClientError::Late(_)) => Instant::now() < patience,
+            Some(ClientError::NoNode(_) | ClientError::Late(_)) => Instant::now() < retry_until,
             Some(_) => false,
             None => true,
         };
@@ -198,7 +198,7 @@ impl Client {
             return;
         }
         let left = until.saturating_duration_since(Instant::now());
-        let Ok(findings) = self.look_for(id, payer, left.max(SEARCH_MIN)).await else { return };
+        let Ok(findings) = self.search_id(id, payer, left.max(SEARCH_MIN)).await else { return };
         if let Some(approved) = approval_in(&findings, payer) {
             receipts.extend(approved.payer.map(|part| (part, approved)));
             return;
@@ -218,18 +218,22 @@ impl Client {
     ) -> Result<Vec<(AccountId, Receipt)>, Missed> {
         let mut receipts = Vec::new();
         for part in parts {
-            let told = self.try_once(node, until, Ask::Cancel { id, account: *part }).await;
-            let told = told.map_err(|(error, again)| match error.node_error() {
-                Some(last) if last.code() == FailureCode::Version.name() => (ClientError::WrongPlace(last), again),
-                _ => (error, again),
+            let response = self.try_once(node, until, Ask::Cancel { id, account: *part }).await;
+            let response = response.map_err(|(error, retry)| match error.node_error() {
+                Some(last) if last.code() == FailureCode::Version.name() => (ClientError::WrongPlace(last), retry),
+                _ => (error, retry),
             })?;
-            let Told::Outcomes(mut outcomes) = told else { return Err(self.no_answer(node, "an outcome").into()) };
+            let Told::Outcomes(mut outcomes) = response else {
+                return Err(self.unexpected_response(node, "an outcome").into());
+            };
             let outcome = outcomes.pop().and_then(|mut outcome| {
                 let cause = outcome.take_cause();
                 Some((outcome.answer(node)?, cause))
             });
-            let Some((answer, cause)) = outcome else { return Err(self.no_answer(node, "an outcome").into()) };
-            let later = |code, why| (ClientError::Late(NodeError::undecided(node, code, why)), Again::Later);
+            let Some((answer, cause)) = outcome else {
+                return Err(self.unexpected_response(node, "an outcome").into());
+            };
+            let later = |code, why| (ClientError::Late(NodeError::undecided(node, code, why)), Retry::Later);
             let outcome = match answer {
                 Answer::Approved(approval) => Outcome::Approved(approval),
                 // The node may not know yet that it is the heir of another one.
@@ -250,7 +254,7 @@ impl Client {
 
     /// Finds the approval of a payment whose site does not respond. Any node may have the block.
     async fn find_approval(&self, id: TransferId, payer: Payer) -> Option<Receipt> {
-        approval_in(&self.look_for(id, payer, LOOK_WITHIN).await.ok()?, payer)
+        approval_in(&self.search_id(id, payer, LOOKUP_WITHIN).await.ok()?, payer)
     }
 
     /// Resolves the outcome of a request out of `account` if its home has forgotten the id. Returns any other receipt
@@ -260,7 +264,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Conflict`] if the id was used for something else than `asked`.
-    pub(crate) async fn past_expiry(
+    pub(crate) async fn resolve_if_expired(
         &self,
         receipt: Receipt,
         (id, account): (TransferId, AccountId),
@@ -271,11 +275,11 @@ impl Client {
             return Ok(receipt);
         }
         let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
-        let Ok(findings) = self.look_for(id, payer, deadline.max(SEARCH_MIN)).await else { return Ok(receipt) };
+        let Ok(findings) = self.search_id(id, payer, deadline.max(SEARCH_MIN)).await else { return Ok(receipt) };
         if let Some(approved) = approval_in(&findings, payer) {
             let found = findings.of(account).map(Found::action);
-            let is_it = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
-            return if is_it { Ok(approved) } else { Err(ClientError::Conflict(id)) };
+            let is_same = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
+            return if is_same { Ok(approved) } else { Err(ClientError::Conflict(id)) };
         }
         if !self.is_absent(&findings, account) {
             return Ok(receipt);
@@ -286,8 +290,8 @@ impl Client {
     /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some
     /// seconds after it has answered `expired`.
     async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
-        let told = self.try_once(home, Instant::now() + LOOK_WITHIN, Ask::Status).await;
-        let Ok(Told::Status(status)) = told else { return None };
+        let response = self.try_once(home, Instant::now() + LOOKUP_WITHIN, Ask::Status).await;
+        let Ok(Told::Status(status)) = response else { return None };
         status.clock_ms.filter(|from_ms| *from_ms > wall_clock_ms())
     }
 
@@ -296,9 +300,9 @@ impl Client {
     /// A node does not search its chain if it remembers another use of the id, and it stops at the first block that has
     /// the id.
     fn is_absent(&self, findings: &Findings, part: AccountId) -> bool {
-        let home = self.directory.serving(part.home());
+        let home = self.directory.serving_node(part.home());
         let ends_search = |found: &Found| match found.verdict {
-            Verdict::Refused(_) => !found.was_never_seen() && self.directory.serving(found.from.home()) == home,
+            Verdict::Refused(_) => !found.was_never_seen() && self.directory.serving_node(found.from.home()) == home,
             Verdict::Approved(_) | Verdict::Pending => true,
         };
         findings.heard.contains(&home) && !findings.found.iter().any(ends_search)

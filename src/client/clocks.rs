@@ -17,13 +17,13 @@ use crate::wire::wall_clock_ms;
 
 /// Largest difference at which two clocks count as equal. New ids then use this machine's clock, which is steadier than
 /// the estimate of another one.
-const AGREE_MS: u64 = 1_000;
+const TOLERANCE_MS: u64 = 1_000;
 
 /// How far new ids are ahead of the clock of a home that has rejected an id. The home forgets more ids in the meantime.
 const MARGIN_MS: u64 = 1_000;
 
 /// Maximum number of generated ids that are remembered until they are used. The oldest ids are dropped first.
-const DRAWN_MAX: usize = 65_536;
+const GENERATED_MAX: usize = 65_536;
 
 /// Known clocks of nodes, and the ids that this client has generated.
 #[derive(Default)]
@@ -31,43 +31,43 @@ pub(super) struct Clocks(Mutex<KnownClocks>);
 
 #[derive(Default)]
 struct KnownClocks {
-    told: BTreeMap<NodeId, ClockReading>,
+    readings: BTreeMap<NodeId, ClockReading>,
     /// The last home that rejected an id because of its time.
-    complained: Option<NodeId>,
+    last_rejecting_home: Option<NodeId>,
     /// Ids that this client has generated, with the number of calls that have sent each.
-    drawn: BTreeMap<TransferId, u32>,
+    generated: BTreeMap<TransferId, u32>,
 }
 
 /// A time that a node reported, and when it arrived. The wall clock of this machine may be changed afterwards.
 #[derive(Clone, Copy)]
 struct ClockReading {
     ms: u64,
-    heard: Instant,
+    received: Instant,
 }
 
 impl ClockReading {
     fn now_ms(self) -> u64 {
-        self.ms.saturating_add(millis(self.heard.elapsed()))
+        self.ms.saturating_add(millis(self.received.elapsed()))
     }
 }
 
 impl KnownClocks {
     /// Returns the time for a new id that `home` will accept, or any home if it is `None`.
-    fn time_ms(&self, home: Option<NodeId>, here_ms: u64) -> u64 {
-        let home = home.or(self.complained);
-        if let Some(told) = home.and_then(|home| self.told.get(&home)) {
-            return match told.now_ms() {
-                told_ms if home == self.complained => told_ms.saturating_add(MARGIN_MS),
-                told_ms if told_ms.abs_diff(here_ms) < AGREE_MS => here_ms,
-                told_ms => told_ms,
+    fn time_ms(&self, home: Option<NodeId>, local_ms: u64) -> u64 {
+        let home = home.or(self.last_rejecting_home);
+        if let Some(reading) = home.and_then(|home| self.readings.get(&home)) {
+            return match reading.now_ms() {
+                node_ms if home == self.last_rejecting_home => node_ms.saturating_add(MARGIN_MS),
+                node_ms if node_ms.abs_diff(local_ms) < TOLERANCE_MS => local_ms,
+                node_ms => node_ms,
             };
         }
         // Most clocks are right, so use the median. Of two medians, use the one closer to this machine's clock.
-        let mut all: Vec<u64> = self.told.values().map(|told| told.now_ms()).collect();
+        let mut all: Vec<u64> = self.readings.values().map(|reading| reading.now_ms()).collect();
         all.sort_unstable();
         let middles = all.get(all.len().saturating_sub(1) / 2..=all.len() / 2).unwrap_or_default();
-        let middle = middles.iter().copied().min_by_key(|middle| middle.abs_diff(here_ms));
-        middle.filter(|middle| middle.abs_diff(here_ms) >= AGREE_MS).unwrap_or(here_ms)
+        let middle = middles.iter().copied().min_by_key(|middle| middle.abs_diff(local_ms));
+        middle.filter(|middle| middle.abs_diff(local_ms) >= TOLERANCE_MS).unwrap_or(local_ms)
     }
 }
 
@@ -77,70 +77,70 @@ impl Clocks {
     /// That home reports its wall clock to other connections, and does not accept ids by it. [`Self::learn_for_ids`]
     /// adopts its clock for ids.
     pub(super) fn learn(&self, status: &Status) {
-        let complained = locked(&self.0).complained;
-        self.take(status, complained);
+        let last_rejecting_home = locked(&self.0).last_rejecting_home;
+        self.adopt(status, last_rejecting_home);
     }
 
     /// Adopts the clock in a status that a home sent over the connection for payments.
     pub(super) fn learn_for_ids(&self, status: &Status) {
-        self.take(status, None);
+        self.adopt(status, None);
     }
 
-    fn take(&self, status: &Status, but: Option<NodeId>) {
+    fn adopt(&self, status: &Status, except: Option<NodeId>) {
         if let Some(ms) = status.clock_ms {
-            let told = ClockReading { ms, heard: Instant::now() };
+            let reading = ClockReading { ms, received: Instant::now() };
             // A node also decides with this clock for the nodes whose customers it serves.
             let served = status.heirs.iter().filter(|(_, heir)| **heir == status.node).map(|(node, _)| *node);
             // A node that has left the bank may still run, but decides nothing.
             let own = Some(status.node).filter(|node| !status.heirs.contains_key(node));
-            let homes = served.chain(own).filter(|home| Some(*home) != but);
-            locked(&self.0).told.extend(homes.map(|home| (home, told)));
+            let homes = served.chain(own).filter(|home| Some(*home) != except);
+            locked(&self.0).readings.extend(homes.map(|home| (home, reading)));
         }
     }
 
     /// Generates new ids by the clock of `home` from now on, because it has rejected an id for its time.
-    pub(super) fn complain(&self, home: NodeId) {
-        locked(&self.0).complained = Some(home);
+    pub(super) fn record_rejection(&self, home: NodeId) {
+        locked(&self.0).last_rejecting_home = Some(home);
     }
 
     /// Generates an id that `home` will accept, or any home if it is `None`.
-    pub(super) fn draw(&self, home: Option<NodeId>, random: u128) -> TransferId {
-        let here_ms = wall_clock_ms();
+    pub(super) fn generate_id(&self, home: Option<NodeId>, random: u128) -> TransferId {
+        let local_ms = wall_clock_ms();
         let mut known = locked(&self.0);
-        let id = TransferId::from_parts(known.time_ms(home, here_ms), random);
-        known.drawn.insert(id, 0);
-        if known.drawn.len() > DRAWN_MAX {
-            known.drawn.pop_first();
+        let id = TransferId::from_parts(known.time_ms(home, local_ms), random);
+        known.generated.insert(id, 0);
+        if known.generated.len() > GENERATED_MAX {
+            known.generated.pop_first();
         }
         id
     }
 
-    /// Notes that a call begins to send an id.
+    /// Records that a call begins to send an id.
     pub(super) fn begin(&self, id: TransferId) {
-        if let Some(calls) = locked(&self.0).drawn.get_mut(&id) {
+        if let Some(calls) = locked(&self.0).generated.get_mut(&id) {
             *calls = calls.saturating_add(1);
         }
     }
 
-    /// Returns true if this client drew the id and has not sent it yet. Then no home knows it.
+    /// Returns true if this client generated the id and has not sent it yet. Then no home knows it.
     pub(super) fn is_unsent(&self, id: TransferId) -> bool {
-        locked(&self.0).drawn.get(&id) == Some(&0)
+        locked(&self.0).generated.get(&id) == Some(&0)
     }
 
     /// Returns true if this client generated the id, and only one call has sent it: that of the caller.
     pub(super) fn is_first(&self, id: TransferId) -> bool {
-        locked(&self.0).drawn.get(&id) == Some(&1)
+        locked(&self.0).generated.get(&id) == Some(&1)
     }
 
     /// Forgets an id after its call has ended.
     pub(super) fn end(&self, id: TransferId) {
-        locked(&self.0).drawn.remove(&id);
+        locked(&self.0).generated.remove(&id);
     }
 
     /// Returns the time after which `home` will accept an id, in milliseconds. `None` if it accepts the id already, or
     /// if its clock is unknown.
-    pub(super) fn taken_after_ms(&self, home: NodeId, id: TransferId) -> Option<u64> {
-        let now_ms = locked(&self.0).told.get(&home)?.now_ms();
+    pub(super) fn accepted_after_ms(&self, home: NodeId, id: TransferId) -> Option<u64> {
+        let now_ms = locked(&self.0).readings.get(&home)?.now_ms();
         let ahead_ms = id.unix_ms().checked_sub(now_ms)?;
         ahead_ms.checked_sub(millis(IDS_AHEAD_MAX)).filter(|more| *more > 0)
     }
@@ -152,43 +152,43 @@ mod tests {
 
     const HOUR_MS: u64 = 3_600_000;
 
-    fn told(clocks: &[(&str, i64)], here_ms: u64) -> KnownClocks {
-        let heard = Instant::now();
-        let told = clocks.iter().map(|(node, ahead_ms)| {
-            (node.parse().unwrap(), ClockReading { ms: here_ms.saturating_add_signed(*ahead_ms), heard })
+    fn known_clocks(clocks: &[(&str, i64)], local_ms: u64) -> KnownClocks {
+        let received = Instant::now();
+        let readings = clocks.iter().map(|(node, ahead_ms)| {
+            (node.parse().unwrap(), ClockReading { ms: local_ms.saturating_add_signed(*ahead_ms), received })
         });
-        KnownClocks { told: told.collect(), ..KnownClocks::default() }
+        KnownClocks { readings: readings.collect(), ..KnownClocks::default() }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_id_is_drawn_by_the_clock_of_its_home_and_else_by_that_of_most() {
-        let here_ms = 1_800_000_000_000;
+    async fn a_new_id_uses_the_clock_of_its_home_or_else_the_median_clock() {
+        let local_ms = 1_800_000_000_000;
         let (hour, a, b) = (HOUR_MS.cast_signed(), "A".parse().unwrap(), "B".parse().unwrap());
-        let nobody = KnownClocks::default();
-        assert_eq!((nobody.time_ms(None, here_ms), nobody.time_ms(Some(a), here_ms)), (here_ms, here_ms));
-        let mut one_off = told(&[("A", hour), ("B", 20), ("C", -20)], here_ms);
-        assert_eq!(one_off.time_ms(None, here_ms), here_ms);
-        assert_eq!(one_off.time_ms(Some(a), here_ms), here_ms + HOUR_MS);
-        assert_eq!(one_off.time_ms(Some(b), here_ms), here_ms, "they agree");
-        one_off.complained = Some(b);
+        let no_clocks = KnownClocks::default();
+        assert_eq!((no_clocks.time_ms(None, local_ms), no_clocks.time_ms(Some(a), local_ms)), (local_ms, local_ms));
+        let mut one_off = known_clocks(&[("A", hour), ("B", 20), ("C", -20)], local_ms);
+        assert_eq!(one_off.time_ms(None, local_ms), local_ms);
+        assert_eq!(one_off.time_ms(Some(a), local_ms), local_ms + HOUR_MS);
+        assert_eq!(one_off.time_ms(Some(b), local_ms), local_ms, "they agree");
+        one_off.last_rejecting_home = Some(b);
         assert_eq!(
-            one_off.time_ms(None, here_ms),
-            here_ms + 20 + MARGIN_MS,
+            one_off.time_ms(None, local_ms),
+            local_ms + 20 + MARGIN_MS,
             "it has forgotten what is only a little older"
         );
-        let one_of_two = told(&[("A", 0), ("B", hour)], here_ms);
-        assert_eq!(one_of_two.time_ms(None, here_ms), here_ms);
-        let here_off = told(&[("A", hour), ("B", hour), ("C", hour)], here_ms);
-        assert_eq!(here_off.time_ms(None, here_ms), here_ms + HOUR_MS);
+        let one_of_two = known_clocks(&[("A", 0), ("B", hour)], local_ms);
+        assert_eq!(one_of_two.time_ms(None, local_ms), local_ms);
+        let here_off = known_clocks(&[("A", hour), ("B", hour), ("C", hour)], local_ms);
+        assert_eq!(here_off.time_ms(None, local_ms), local_ms + HOUR_MS);
     }
 
     #[test]
-    fn an_id_is_sent_for_the_first_time_once_and_by_nobody_where_two_calls_send_it() {
+    fn an_id_counts_as_first_sent_only_if_generated_here_and_sent_by_one_call() {
         let clocks = Clocks::default();
-        let [once, twice, strange] = [clocks.draw(None, 1), clocks.draw(None, 2), 7.into()];
-        assert_eq!([once, strange].map(|id| clocks.is_unsent(id)), [true, false]);
-        [once, twice, twice, strange].into_iter().for_each(|id| clocks.begin(id));
-        assert_eq!([once, twice, strange].map(|id| clocks.is_first(id)), [true, false, false]);
+        let [once, twice, foreign] = [clocks.generate_id(None, 1), clocks.generate_id(None, 2), 7.into()];
+        assert_eq!([once, foreign].map(|id| clocks.is_unsent(id)), [true, false]);
+        [once, twice, twice, foreign].into_iter().for_each(|id| clocks.begin(id));
+        assert_eq!([once, twice, foreign].map(|id| clocks.is_first(id)), [true, false, false]);
         assert!(!clocks.is_unsent(once));
         [once, twice].into_iter().for_each(|id| clocks.end(id));
         clocks.begin(once);

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::calls::{BatchResult, Calls, FinishedBatch};
 use super::error::NodeError;
 use super::greeting::{Greeter, greeting};
-use super::steady::{CLOCK_HOLDS, CLOCK_ROUGH, CLOCK_WITHIN, Steady};
+use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
 use crate::ledger::block::NODES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, REPLY_BYTES_MAX, Reply, Told, Welcome, common_version};
@@ -30,7 +30,7 @@ pub(super) const REPLY_LIMITS: FrameLimits =
 
 /// Time limit for the greeting, as a multiple of the time that connecting took. It allows for one lost packet, which
 /// arrives after three round trips.
-const ANSWER_TAKES: u32 = 5;
+const GREETING_TIME_FACTOR: u32 = 5;
 
 /// Maximum number of frames that wait for the writer. Each has at most a megabyte.
 const QUEUE_FRAMES: usize = 16;
@@ -45,11 +45,11 @@ const WRITE_MAX: Duration = Duration::from_secs(10);
 pub(super) struct NodeConnection {
     address: String,
     /// Version of the protocol on this connection.
-    speaks: u32,
+    protocol_version: u32,
     /// The last reading of the node's monotonic clock. Deadlines are times on that clock.
-    steady: Mutex<Steady>,
+    steady: Mutex<SteadyReading>,
     /// Held while the clock is read again.
-    asks_clock: tokio::sync::Mutex<()>,
+    clock_refresh: tokio::sync::Mutex<()>,
     calls: Arc<Calls>,
     queue: mpsc::Sender<Vec<u8>>,
     permits: Semaphore,
@@ -70,7 +70,7 @@ impl NodeConnection {
         let began = Instant::now();
         let stream = connect_any(found, within).await.map_err(|error| unreachable(error.to_string()))?;
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
-        let within = within.max(began.elapsed() * ANSWER_TAKES);
+        let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
         let greeted_at = Instant::now();
         let greeted = timeout(within, greeter.greet(address, stream)).await;
         let (reader, writer, welcome) =
@@ -86,10 +86,11 @@ impl NodeConnection {
         let write = tokio::spawn(write(writer, frames, calls.clone())).abort_handle();
         let read = tokio::spawn(read(reader, calls.clone(), write.clone())).abort_handle();
         let permits = Semaphore::new(CALLS_MAX);
-        let speaks = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
-        let (steady, asks_clock) = (Mutex::new(Steady::heard(welcome.steady_ms, greeted_at)), Default::default());
+        let protocol_version = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
+        let (steady, clock_refresh) =
+            (Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at)), Default::default());
         let (address, tasks) = (address.to_owned(), [read, write]);
-        Ok((Self { address, speaks, steady, asks_clock, calls, queue, permits, tasks }, welcome))
+        Ok((Self { address, protocol_version, steady, clock_refresh, calls, queue, permits, tasks }, welcome))
     }
 
     /// Returns the node at the other end.
@@ -103,27 +104,27 @@ impl NodeConnection {
     }
 
     /// Returns the version of the protocol on this connection.
-    pub(super) fn speaks(&self) -> u32 {
-        self.speaks
+    pub(super) fn protocol_version(&self) -> u32 {
+        self.protocol_version
     }
 
     /// Converts `until` to a time on the node's monotonic clock. The result may be early, but is never late.
     pub(super) async fn deadline(self: &Arc<Self>, until: Instant) -> u64 {
-        let known = *locked(&self.steady);
-        if known.has_slept() {
+        let reading = *locked(&self.steady);
+        if reading.has_slept() {
             // This machine was suspended, so the node's clock is ahead of the estimate. Without a new reading, the node
             // would refuse requests before their deadline.
-            let _alone = self.asks_clock.lock().await;
-            if locked(&self.steady).has_slept() && !self.hear_clock().await {
+            let _guard = self.clock_refresh.lock().await;
+            if locked(&self.steady).has_slept() && !self.read_clock().await {
                 let why = "this machine was suspended, and the node does not report its clock".to_owned();
                 self.close(Arc::new(NodeError::Broken { node: self.node(), why }));
             }
-        } else if known.heard.elapsed() > CLOCK_HOLDS || known.round_trip > CLOCK_ROUGH {
+        } else if reading.received.elapsed() > READING_AGE_MAX || reading.round_trip > ROUND_TRIP_MAX {
             // The reading is old or inexact. Refresh it in the background, for later payments.
             let connection = self.clone();
             drop(tokio::spawn(async move {
-                if let Ok(_alone) = connection.asks_clock.try_lock() {
-                    connection.hear_clock().await;
+                if let Ok(_guard) = connection.clock_refresh.try_lock() {
+                    connection.read_clock().await;
                 }
             }));
         }
@@ -131,18 +132,20 @@ impl NodeConnection {
     }
 
     /// Reads the node's clock again. Returns false if the node does not answer.
-    async fn hear_clock(&self) -> bool {
+    async fn read_clock(&self) -> bool {
         let began = Instant::now();
-        let Some(Told::Welcome(welcome)) = self.ask_patiently(greeting(None), CLOCK_WITHIN).await else { return false };
-        locked(&self.steady).learn(Steady::heard(welcome.steady_ms, began));
+        let Some(Told::Welcome(welcome)) = self.ask_best_effort(greeting(None), CLOCK_WITHIN).await else {
+            return false;
+        };
+        locked(&self.steady).learn(SteadyReading::new(welcome.steady_ms, began));
         true
     }
 
     /// Sends a call whose answer is not essential. A slow answer is no reason to close the connection.
-    pub(super) async fn ask_patiently(&self, ask: Ask, within: Duration) -> Option<Told> {
-        let (_permit, place) = self.place(Instant::now() + within).await?;
+    pub(super) async fn ask_best_effort(&self, ask: Ask, within: Duration) -> Option<Told> {
+        let (_permit, queue_slot) = self.reserve_call(Instant::now() + within).await?;
         let (tag, answer) = self.calls.wait_for_one().ok()?;
-        place.send(frame_of(&Call { tag: tag.number(), ask }));
+        queue_slot.send(frame_of(&Call { tag: tag.number(), ask }));
         timeout(within, answer).await.ok()?.ok()?.ok()
     }
 
@@ -154,18 +157,18 @@ impl NodeConnection {
     /// Returns true if the node may still work on a call that this client has given up.
     #[cfg(feature = "http")]
     pub(super) fn is_behind(&self) -> bool {
-        self.calls.given_up()
+        self.calls.has_abandoned_call()
     }
 
     /// Sends a call with one answer. `ask` gets the time that the node may take.
     pub(super) async fn ask(&self, until: Instant, ask: impl FnOnce(Duration) -> Ask) -> Result<Told, Arc<NodeError>> {
         let began = Instant::now();
-        let Some((_permit, place)) = self.place(until).await else { return Err(self.why()) };
+        let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
-        place.send(frame_of(&Call { tag: tag.number(), ask: ask(within(until)) }));
+        queue_slot.send(frame_of(&Call { tag: tag.number(), ask: ask(within(until)) }));
         match timeout_at(until, answer).await {
             Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(self.why()),
+            Ok(Err(_)) => Err(self.last_error()),
             Err(_) => Err(self.give_up(began)),
         }
     }
@@ -173,32 +176,32 @@ impl NodeConnection {
     /// Sends a call with `count` orders, and waits until all have answers, or until the deadline.
     pub(super) async fn submit(&self, until: Instant, count: usize, ask: impl FnOnce(Duration) -> Ask) -> BatchResult {
         let began = Instant::now();
-        let Some((_permit, place)) = self.place(until).await else {
-            return BatchResult::unsent(count, self.why());
+        let Some((_permit, queue_slot)) = self.reserve_call(until).await else {
+            return BatchResult::unsent(count, self.last_error());
         };
         let (tag, ended) = match self.calls.wait_for_batch(count) {
             Ok(waiting) => waiting,
             Err(error) => return BatchResult::unsent(count, error),
         };
-        place.send(frame_of(&Call { tag: tag.number(), ask: ask(within(until)) }));
+        queue_slot.send(frame_of(&Call { tag: tag.number(), ask: ask(within(until)) }));
         match timeout_at(until, ended).await {
             Ok(Ok(FinishedBatch(batch))) => batch,
-            Ok(Err(_)) => BatchResult::lost(count, self.why()),
+            Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
             Err(_) => {
-                let partial = tag.take_batch().unwrap_or_else(|| BatchResult::lost(count, self.why()));
+                let partial = tag.take_batch().unwrap_or_else(|| BatchResult::lost(count, self.last_error()));
                 BatchResult { error: Some(self.give_up(began)), ..partial }
             }
         }
     }
 
     /// Waits for a permit for another call, and for room in the writer's queue.
-    async fn place(&self, until: Instant) -> Option<(SemaphorePermit<'_>, mpsc::Permit<'_, Vec<u8>>)> {
+    async fn reserve_call(&self, until: Instant) -> Option<(SemaphorePermit<'_>, mpsc::Permit<'_, Vec<u8>>)> {
         let permit = timeout_at(until, self.permits.acquire()).await.ok()?.ok()?;
-        let place = timeout_at(until, self.queue.reserve()).await.ok()?.ok()?;
-        Some((permit, place))
+        let queue_slot = timeout_at(until, self.queue.reserve()).await.ok()?.ok()?;
+        Some((permit, queue_slot))
     }
 
-    fn why(&self) -> Arc<NodeError> {
+    fn last_error(&self) -> Arc<NodeError> {
         self.calls.broken().unwrap_or_else(|| Arc::new(NodeError::Silent { node: self.node() }))
     }
 
@@ -206,7 +209,7 @@ impl NodeConnection {
     /// all since `began`, because its machine may be gone.
     fn give_up(&self, began: Instant) -> Arc<NodeError> {
         let silent = Arc::new(NodeError::Silent { node: self.node() });
-        if self.calls.heard_since(began) {
+        if self.calls.has_reply_since(began) {
             return silent;
         }
         self.close(silent)
@@ -234,7 +237,7 @@ fn within(until: Instant) -> Duration {
 async fn write(mut to: WriteHalf, mut frames: mpsc::Receiver<Vec<u8>>, calls: Arc<Calls>) {
     let node = calls.node();
     while let Some(frame) = frames.recv().await {
-        let why = match timeout(WRITE_MAX, put(&mut to, &frame)).await {
+        let why = match timeout(WRITE_MAX, write_and_flush(&mut to, &frame)).await {
             Ok(Ok(())) => continue,
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("it accepted no data for {WRITE_MAX:?}"),
@@ -244,7 +247,7 @@ async fn write(mut to: WriteHalf, mut frames: mpsc::Receiver<Vec<u8>>, calls: Ar
     }
 }
 
-async fn put(to: &mut WriteHalf, frame: &[u8]) -> io::Result<()> {
+async fn write_and_flush(to: &mut WriteHalf, frame: &[u8]) -> io::Result<()> {
     to.write_all(frame).await?;
     to.flush().await
 }
@@ -254,7 +257,7 @@ async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, writer: AbortHan
     let why = loop {
         match read_value::<Reply>(&mut from, &REPLY_LIMITS).await {
             Ok(reply) => {
-                if let Err(why) = calls.take(reply) {
+                if let Err(why) = calls.deliver(reply) {
                     break NodeError::Garbled { node, why };
                 }
             }

@@ -26,7 +26,7 @@ use crate::wire::connect::look_up;
 const LEARNED_MAX: usize = 32;
 
 /// Time for which a client remembers that the bank has no currency unit. An operator may set one.
-const NO_UNIT_HOLDS: Duration = Duration::from_secs(1);
+const NO_UNIT_CACHED_FOR: Duration = Duration::from_secs(1);
 
 /// Finds nodes, and keeps the connections with them.
 pub(super) struct Directory {
@@ -37,7 +37,7 @@ pub(super) struct Directory {
     pub(super) clocks: Clocks,
     known: Mutex<KnownNodes>,
     /// True if this process reads and writes amounts in the unit of this bank.
-    pub(super) speaks_unit: AtomicBool,
+    pub(super) sets_process_unit: AtomicBool,
     /// Name resolutions by address, until a caller has used their results. A resolution may take longer than one
     /// attempt to connect; the next attempt then continues with it.
     lookups: Mutex<BTreeMap<String, Lookup>>,
@@ -67,15 +67,15 @@ struct KnownNodes {
 pub(super) struct NotFound {
     pub(super) error: Arc<NodeError>,
     /// True if another search would not find the node either.
-    pub(super) for_good: bool,
+    pub(super) is_permanent: bool,
 }
 
 impl Directory {
     pub(super) fn new(given: Vec<String>, cluster: Option<Hash>, connect_within: Duration, greeter: Greeter) -> Self {
         let known = KnownNodes { cluster, ..KnownNodes::default() };
         let (clocks, known) = (Clocks::default(), Mutex::new(known));
-        let (speaks_unit, lookups, searches) = Default::default();
-        Self { given, connect_within, greeter, clocks, known, speaks_unit, lookups, searches }
+        let (sets_process_unit, lookups, searches) = Default::default();
+        Self { given, connect_within, greeter, clocks, known, sets_process_unit, lookups, searches }
     }
 
     pub(super) fn given(&self) -> &[String] {
@@ -102,27 +102,27 @@ impl Directory {
     }
 
     /// Returns the currency unit of the bank, or `None` if a node has to be asked. The answer that the bank has no unit
-    /// is cached only for [`NO_UNIT_HOLDS`].
+    /// is cached only for [`NO_UNIT_CACHED_FOR`].
     pub(super) fn unit(&self) -> Option<Unit> {
-        let heard = locked(&self.known).unit;
-        heard.filter(|(unit, at)| !unit.is_none() || at.elapsed() < NO_UNIT_HOLDS).map(|(unit, _)| unit)
+        let cached = locked(&self.known).unit;
+        cached.filter(|(unit, at)| !unit.is_none() || at.elapsed() < NO_UNIT_CACHED_FOR).map(|(unit, _)| unit)
     }
 
     /// Adopts the currency unit that a node reported. A unit never changes once it is set.
-    pub(super) fn hear_unit(&self, told: Option<Unit>) {
+    pub(super) fn learn_unit(&self, reported: Option<Unit>) {
         let mut known = locked(&self.known);
-        if let Some(unit) = told
+        if let Some(unit) = reported
             && known.unit.is_none_or(|(known, _)| known.is_none())
         {
             known.unit = Some((unit, Instant::now()));
-            if self.speaks_unit.load(Ordering::Relaxed) {
+            if self.sets_process_unit.load(Ordering::Relaxed) {
                 unit.speak();
             }
         }
     }
 
     /// Returns the node that serves the customers of `node`.
-    pub(super) fn serving(&self, node: NodeId) -> NodeId {
+    pub(super) fn serving_node(&self, node: NodeId) -> NodeId {
         locked(&self.known).heirs.get(&node).copied().unwrap_or(node)
     }
 
@@ -136,7 +136,7 @@ impl Directory {
     }
 
     /// Returns true if no node is connected.
-    pub(super) fn is_lonely(&self) -> bool {
+    pub(super) fn has_no_connection(&self) -> bool {
         self.live(None).is_none()
     }
 
@@ -147,7 +147,7 @@ impl Directory {
     }
 
     /// Returns the next node to ask if `node` did not answer. The order is circular.
-    pub(super) fn after(&self, node: Option<NodeId>) -> Option<NodeId> {
+    pub(super) fn next_node(&self, node: Option<NodeId>) -> Option<NodeId> {
         let known = locked(&self.known);
         let next = node.and_then(|node| known.homes.keys().find(|other| **other > node));
         next.or_else(|| known.homes.keys().next()).copied()
@@ -162,14 +162,14 @@ impl Directory {
         wanted: Option<NodeId>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NotFound> {
-        let wanted = wanted.map(|node| self.serving(node));
+        let wanted = wanted.map(|node| self.serving_node(node));
         if let Some(connection) = self.live(wanted) {
             return Ok(connection);
         }
         let search = locked(&self.searches).entry(wanted).or_default().clone();
-        let Ok(_alone) = timeout_at(until, search.lock()).await else {
+        let Ok(_guard) = timeout_at(until, search.lock()).await else {
             let error = wanted.map_or_else(no_address, |node| NodeError::Silent { node });
-            return Err(NotFound { error: Arc::new(error), for_good: false });
+            return Err(NotFound { error: Arc::new(error), is_permanent: false });
         };
         if let Some(connection) = self.live(wanted) {
             return Ok(connection);
@@ -184,14 +184,14 @@ impl Directory {
             _ => self.search(wanted, BTreeSet::new(), None, until).await,
         };
         // During the search, another node may have reported that `node` has left the bank.
-        let heir = self.serving(node);
+        let heir = self.serving_node(node);
         if heir != node {
             return Box::pin(self.connection(Some(heir), until)).await;
         }
         // Call a node unknown only after the search has asked all nodes: one that is behind may not know a new node.
         let homes = self.homes();
         if found.is_err() && !homes.is_empty() && !homes.contains_key(&node) {
-            return Err(unknown(node, &homes));
+            return Err(unknown_node(node, &homes));
         }
         found
     }
@@ -210,15 +210,15 @@ impl Directory {
     ) -> Result<Arc<NodeConnection>, NotFound> {
         let mut worst = last.map(|error| (rank(&error) + 1, Arc::new(error)));
         let mut unreachable = BTreeMap::new();
-        let mut looks = FuturesUnordered::new();
+        let mut probes = FuturesUnordered::new();
         loop {
             for (address, expected) in self.addresses() {
                 if tried.insert(address.clone()) {
-                    looks.push(async move { (expected, self.look(&address, expected, until).await) });
+                    probes.push(async move { (expected, self.probe(&address, expected, until).await) });
                 }
             }
-            let Some((expected, looked)) = looks.next().await else { break };
-            match looked {
+            let Some((expected, probed)) = probes.next().await else { break };
+            match probed {
                 Ok(connection) if wanted.is_none_or(|node| node == connection.node()) => return Ok(connection),
                 Ok(_) => {}
                 Err(error) => {
@@ -234,30 +234,31 @@ impl Directory {
                 }
             }
         }
-        let nobody = self.homes().is_empty();
-        if let Some((_, error)) = worst.as_mut().filter(|_| nobody && tried.len() > 1)
+        let knows_no_node = self.homes().is_empty();
+        if let Some((_, error)) = worst.as_mut().filter(|_| knows_no_node && tried.len() > 1)
             && let NodeError::Unreachable { why, .. } = &**error
         {
             // No node answers at any address, so the error names all of them.
             let address = tried.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
             *error = Arc::new(NodeError::Unreachable { address, why: why.clone() });
         }
-        if let (Some((0, error)), Some(node), false) = (worst.as_mut(), wanted, nobody) {
+        if let (Some((0, error)), Some(node), false) = (worst.as_mut(), wanted, knows_no_node) {
             // Errors of addresses that belong to other nodes do not explain why this node is missing.
-            *error = Arc::new(self.nowhere(node, unreachable));
+            *error = Arc::new(self.unreachable_error(node, unreachable));
         }
-        let for_good =
-            worst.as_ref().is_some_and(|(rank, _)| *rank > RANK_STRANGER || (*rank == RANK_STRANGER && nobody));
+        let is_permanent = worst
+            .as_ref()
+            .is_some_and(|(rank, _)| *rank > RANK_INCOMPATIBLE || (*rank == RANK_INCOMPATIBLE && knows_no_node));
         let error = match (worst, wanted) {
             (Some((_, error)), _) => error,
             (None, Some(node)) => Arc::new(NodeError::NoAddress { node }),
             (None, None) => Arc::new(no_address()),
         };
-        Err(NotFound { error, for_good })
+        Err(NotFound { error, is_permanent })
     }
 
     /// Returns the error for a node that none of the reachable addresses leads to.
-    fn nowhere(&self, node: NodeId, mut unreachable: BTreeMap<String, String>) -> NodeError {
+    fn unreachable_error(&self, node: NodeId, mut unreachable: BTreeMap<String, String>) -> NodeError {
         let homes = self.homes();
         // The address may have been tried as a given one before another node reported that `node` is there.
         if let Some(address) = homes.get(&node).cloned().flatten()
@@ -280,7 +281,7 @@ impl Directory {
     }
 
     /// Returns a connection with the node at an address, and learns the addresses of other nodes from it.
-    async fn look(
+    async fn probe(
         &self,
         address: &str,
         expected: Option<NodeId>,
@@ -355,18 +356,18 @@ impl Directory {
             connection
         };
         self.learn(node, homes);
-        self.hear_unit(unit);
+        self.learn_unit(unit);
         // Never remove an heir, because a node that is behind may not know all of them.
         locked(&self.known).heirs.extend(heirs);
         locked(&self.known).homes.insert(node, Some(connection.address().to_owned()));
         Ok(connection)
     }
 
-    /// Adopts the addresses that `teller` reported for other nodes. Keeps the addresses of connected nodes.
-    pub(super) fn learn(&self, teller: NodeId, homes: BTreeMap<NodeId, Option<String>>) {
+    /// Adopts the addresses that `reporter` reported for other nodes. Keeps the addresses of connected nodes.
+    pub(super) fn learn(&self, reporter: NodeId, homes: BTreeMap<NodeId, Option<String>>) {
         let mut known = locked(&self.known);
         for (node, address) in homes {
-            let certain = node == teller || known.live.get(&node).is_some_and(|connection| connection.is_live());
+            let certain = node == reporter || known.live.get(&node).is_some_and(|connection| connection.is_live());
             let entry = known.homes.entry(node).or_default();
             if !certain && address.is_some() {
                 *entry = address;
@@ -386,19 +387,19 @@ fn no_address() -> NodeError {
     NodeError::Unreachable { address: "the bank".to_owned(), why: "no address was left to try in time".to_owned() }
 }
 
-pub(super) fn unknown(node: NodeId, homes: &BTreeMap<NodeId, Option<String>>) -> NotFound {
+pub(super) fn unknown_node(node: NodeId, homes: &BTreeMap<NodeId, Option<String>>) -> NotFound {
     let known: Vec<_> = homes.keys().map(NodeId::as_str).collect();
     let error = Arc::new(NodeError::UnknownNode { node, known: known.join(", ") });
-    NotFound { error, for_good: true }
+    NotFound { error, is_permanent: true }
 }
 
 /// The [`rank`] of a node of another bank or protocol version. A retry does not resolve these errors.
-const RANK_STRANGER: u8 = 4;
+const RANK_INCOMPATIBLE: u8 = 4;
 
 /// Returns how well an error explains why a node is not found. The caller adds 1 if the error is about that very node.
 fn rank(error: &NodeError) -> u8 {
     match error {
-        NodeError::WrongCluster { .. } | NodeError::Version { .. } => RANK_STRANGER,
+        NodeError::WrongCluster { .. } | NodeError::Version { .. } => RANK_INCOMPATIBLE,
         NodeError::WrongNode { .. } => 2,
         _ => 0,
     }

@@ -32,7 +32,7 @@ pub struct Unknown {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Why {
     /// The deadline passed.
-    #[error("no decision was heard within {within:?}{}", because(.last))]
+    #[error("no decision was heard within {within:?}{}", last_error_suffix(.last))]
     Deadline {
         /// Time for which the client has waited.
         within: Duration,
@@ -58,7 +58,7 @@ impl Why {
     }
 }
 
-fn because(last: &Option<Arc<NodeError>>) -> String {
+fn last_error_suffix(last: &Option<Arc<NodeError>>) -> String {
     last.as_ref().map(|error| format!("; {error}")).unwrap_or_default()
 }
 

@@ -1,4 +1,6 @@
 //! Finds the outcomes of an id by combining the answers of all nodes.
+//!
+//! A *site* is a node at which an account can pay. A *part* is the money of the account at one site.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::error::{ClientError, NodeError};
-use super::reads::{MoreAnswers, REST_WITHIN};
+use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN};
 use super::{Client, Payer, moment_after};
 use crate::ledger::{Found, Trace, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
@@ -108,7 +110,7 @@ impl Client {
         payer: Payer,
         deadline: Duration,
     ) -> Result<Findings, ClientError> {
-        let mut findings = self.look_for(id, payer, deadline).await?;
+        let mut findings = self.search_id(id, payer, deadline).await?;
         findings.found.retain(|found| payer.includes(found.from));
         if let Some(deciders) = self.deciders(payer) {
             findings.not_heard.retain(|node, _| deciders.contains(node));
@@ -117,7 +119,7 @@ impl Client {
     }
 
     /// Asks all nodes for all uses of an id. Stops soon after the outcome for this payer is certain.
-    pub(super) async fn look_for(
+    pub(super) async fn search_id(
         &self,
         id: TransferId,
         payer: Payer,
@@ -130,9 +132,11 @@ impl Client {
         let deciders = self.deciders(payer).unwrap_or_default();
         // Use the whole deadline for one attempt, because a retry would begin the search of a long chain again.
         let ask = move |node| self.try_for(node, until, until, Ask::Trace { id });
-        let take = |node, told| {
-            let Told::Traces { height, traces } = told else { return Err(self.no_answer(node, "traces")) };
-            self.saw(height);
+        let take = |node, response| {
+            let Told::Traces { height, traces } = response else {
+                return Err(self.unexpected_response(node, "traces"));
+            };
+            self.record_height(height);
             heard.insert(node);
             let mut is_certain = deciders.len() == 1 && deciders.contains(&node);
             for trace in traces {
@@ -140,7 +144,7 @@ impl Client {
                 if let Verdict::Approved(approval) = trace.verdict
                     && payer.includes(trace.from)
                 {
-                    is_certain |= approval.height.is_some() || self.directory.serving(trace.from.home()) == node;
+                    is_certain |= approval.height.is_some() || self.directory.serving_node(trace.from.home()) == node;
                 }
                 // The index of a later block knows more refunds.
                 let weight = |found: &Found| (weight(found), found.refunded);
@@ -148,7 +152,7 @@ impl Client {
                     found.insert(trace.from, trace);
                 }
             }
-            Ok(if is_certain { MoreAnswers::Welcome } else { MoreAnswers::Needed })
+            Ok(if is_certain { MoreAnswers::Optional } else { MoreAnswers::Needed })
         };
         let not_heard = self.ask_each(nodes.into_keys(), until, ask, take).await;
         self.ask_undecided_again(id, &mut found).await;
@@ -158,10 +162,10 @@ impl Client {
     /// Asks homes again that had not decided yet. They may have decided while the client waited for other nodes.
     async fn ask_undecided_again(&self, id: TransferId, found: &mut BTreeMap<AccountId, Found>) {
         for undecided in found.values_mut().filter(|found| found.verdict == Verdict::Pending) {
-            let (home, soon) = (undecided.from.home(), Instant::now() + REST_WITHIN);
+            let (home, soon) = (undecided.from.home(), Instant::now() + REMAINING_NODES_WITHIN);
             if let Ok(connection) = self.directory.connection(Some(home), soon).await
                 && let Some(Told::Traces { traces, .. }) =
-                    connection.ask_patiently(Ask::Trace { id }, REST_WITHIN).await
+                    connection.ask_best_effort(Ask::Trace { id }, REMAINING_NODES_WITHIN).await
                 && let Some(now) = traces.into_iter().find(|now| now.from == undecided.from)
             {
                 *undecided = now;

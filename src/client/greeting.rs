@@ -23,26 +23,26 @@ pub(super) fn greeting(token: Option<&str>) -> Ask {
 }
 
 /// Opens connections. A client with an identity uses TLS only.
-pub(super) struct Greeter(Option<Mutex<Known>>);
+pub(super) struct Greeter(Option<Mutex<TlsIdentity>>);
 
 /// An identity, and the TLS settings made from it.
-type Known = (Identity, Result<Arc<rustls::ClientConfig>, String>);
+type TlsIdentity = (Identity, Result<Arc<rustls::ClientConfig>, String>);
 
-fn known(identity: Identity) -> Known {
+fn with_tls_config(identity: Identity) -> TlsIdentity {
     let config = tls::dialling(&identity).map(Arc::new);
     (identity, config)
 }
 
 impl Greeter {
     pub(super) fn new(identity: Option<Identity>) -> Self {
-        Self(identity.map(|identity| Mutex::new(known(identity))))
+        Self(identity.map(|identity| Mutex::new(with_tls_config(identity))))
     }
 
     /// Returns the current identity of the client. Its file may be renewed while the client runs.
-    fn known(&self) -> Option<Known> {
+    fn current_identity(&self) -> Option<TlsIdentity> {
         let mut current = locked(self.0.as_ref()?);
         if let Some(renewed) = current.0.renewed() {
-            *current = known(renewed);
+            *current = with_tls_config(renewed);
         }
         Some(current.clone())
     }
@@ -56,13 +56,13 @@ impl Greeter {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let version = |why| NodeError::Version { address: address.to_owned(), why };
         stream.set_nodelay(true).map_err(|error| unreachable(error.to_string()))?;
-        let known = self.known();
-        let (socket, shown) = match &known {
+        let tls_identity = self.current_identity();
+        let (socket, shown) = match &tls_identity {
             None => (Socket::from(stream), None),
             Some((identity, config)) => {
                 let config = config.as_ref().map_err(|why| version(why.clone()))?;
                 let secured = tls::dial(config.clone(), stream).await;
-                let (stream, shown) = secured.map_err(|error| match is_of_tls(&error) {
+                let (stream, shown) = secured.map_err(|error| match is_tls_error(&error) {
                     true => version(tls::trouble(&error, identity)),
                     // The node may be starting or stopping.
                     false => unreachable(tls::trouble(&error, identity)),
@@ -72,16 +72,17 @@ impl Greeter {
         };
         let (reader, mut writer) = socket.into_split();
         let mut reader = BufReader::with_capacity(1 << 16, reader);
-        let token = known.as_ref().and_then(|(identity, _)| identity.token());
+        let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token());
         let hello = Call { tag: 0, ask: greeting(token) };
         write_frame(&mut writer, &hello).await.map_err(|error| unreachable(error.to_string()))?;
-        let reply: Reply = read_value(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&known, error) {
-            // A node that rejects this client's certificate says so in place of an answer.
-            (Some((identity, _)), FrameError::Io(error)) if is_of_tls(&error) => {
-                version(tls::trouble(&error, identity))
-            }
-            (_, error) => unreachable(stranger(&error)),
-        })?;
+        let reply: Reply =
+            read_value(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
+                // A node that rejects this client's certificate says so in place of an answer.
+                (Some((identity, _)), FrameError::Io(error)) if is_tls_error(&error) => {
+                    version(tls::trouble(&error, identity))
+                }
+                (_, error) => unreachable(explain_missing_welcome(&error)),
+            })?;
         let welcome = match reply.told {
             Told::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
             Told::Welcome(Welcome { version: theirs, .. }) => {
@@ -101,12 +102,12 @@ impl Greeter {
     }
 }
 
-fn is_of_tls(error: &io::Error) -> bool {
+fn is_tls_error(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|error| error.is::<rustls::Error>())
 }
 
 /// Returns the reason why there is no first answer, with a guess about what listens at that port.
-fn stranger(error: &FrameError) -> String {
+fn explain_missing_welcome(error: &FrameError) -> String {
     match error {
         FrameError::TooLong { .. } | FrameError::Malformed(_) => {
             format!("the server at this address is not a paxbank node ({error})")

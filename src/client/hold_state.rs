@@ -7,13 +7,13 @@ use super::{Client, ClientError};
 use crate::ledger::{Action, Details, Found, Operation};
 use crate::types::{AccountId, Amount, TransferId};
 
-/// The time for each node to say whether a hold is open, and which payment ended it.
+/// The time for each node to report whether a hold is open, and which payment ended it.
 const WITHIN: Duration = Duration::from_secs(2);
 
-/// The most pages of a statement in which the payment is searched for. A page has up to 1,000 entries.
+/// Maximum number of statement pages to search for the payment. A page has up to 1,000 entries.
 const PAGES_MAX: usize = 10;
 
-/// The most blocks in which the payment is searched for.
+/// Maximum number of blocks to search for the payment.
 const BLOCKS_MAX: usize = 100;
 
 /// The state of a hold.
@@ -49,7 +49,7 @@ impl Client {
             open = self.holds(to, within).await;
         }
         let open = open.ok()?;
-        let is_known_by_home = open.node == self.directory.serving(from.home());
+        let is_known_by_home = open.node == self.directory.serving_node(from.home());
         if open.told.iter().any(|open| (open.id, open.from) == (hold.id, from)) {
             return is_known_by_home.then_some(HoldState::Open);
         }
@@ -66,7 +66,7 @@ impl Client {
 
     /// Finds the end of a hold in the log of its home.
     async fn unsettled_end(&self, hold: &Found, within: Duration) -> Option<HoldState> {
-        let mut log = self.log(self.directory.serving(hold.from.home()), within);
+        let mut log = self.log(self.directory.serving_node(hold.from.home()), within);
         while let Ok(Some((entries, extras))) = log.next_with_extras().await {
             let mut entries = entries.iter().map(|entry| (entry.operation, extras.details(entry.seq)));
             let end = entries.find(|(operation, details)| {
@@ -98,10 +98,11 @@ impl Client {
         for height in blocks.into_iter().take(BLOCKS_MAX) {
             let found = self.chain(None, height, Some(height), within).next().await?;
             for block in found.into_iter().flatten() {
-                let is_it = |details: Option<&Details>| details.is_some_and(|said| said.from_hold == Some(hold.id));
+                let ends_hold =
+                    |details: Option<&Details>| details.is_some_and(|details| details.from_hold == Some(hold.id));
                 let mut entries = block
                     .entries()
-                    .filter(|(entry, _, details)| entry.operation.account() == hold.from && is_it(*details));
+                    .filter(|(entry, _, details)| entry.operation.account() == hold.from && ends_hold(*details));
                 if let Some((entry, ..)) = entries.next() {
                     return Ok(Some(state_after(&entry.operation)));
                 }

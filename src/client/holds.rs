@@ -1,7 +1,8 @@
 //! Holds: money that is kept for a payee.
 //!
-//! Any site may keep a hold, out of its own part of the payer's money. A payment out of a hold, or its release, goes to
-//! the site that keeps the hold. If it is repeated, it must reach the site that made it first.
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. Any site may
+//! keep a hold, out of its own part. A payment out of a hold (a *charge*), or its release, goes to the site that keeps
+//! the hold. If it is repeated, it must reach the site that made it first.
 
 use std::time::Duration;
 
@@ -16,11 +17,11 @@ use crate::wire::client::{Ask, Hold, Told};
 use crate::wire::wall_clock_ms;
 
 /// The time for one home to list its holds. After that, the others are asked.
-const LOOK_WITHIN: Duration = Duration::from_secs(2);
+const LOOKUP_WITHIN: Duration = Duration::from_secs(2);
 
 /// Returns the default end time of a hold: the end of the seventh day after the time of its id, in UTC. A repeated
 /// request has the same end time.
-pub(crate) fn usual_end(id_ms: u64) -> u64 {
+pub(crate) fn default_end(id_ms: u64) -> u64 {
     const DAY_MS: u64 = 24 * 3_600 * 1_000;
     (id_ms / DAY_MS + 8) * DAY_MS
 }
@@ -31,9 +32,9 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn holds(&self, account: AccountId, deadline: Duration) -> Result<Heard<Vec<Hold>>, ClientError> {
-        let (node, told) = self.ask(Some(account.home()), true, deadline, |_| Ask::Holds { account }).await?;
-        let Told::Holds(told) = told else { return Err(self.no_answer(node, "holds")) };
-        Ok(Heard { node, told })
+        let (node, response) = self.ask(Some(account.home()), true, deadline, |_| Ask::Holds { account }).await?;
+        let Told::Holds(holds) = response else { return Err(self.unexpected_response(node, "holds")) };
+        Ok(Heard { node, told: holds })
     }
 
     /// Finds an open hold by its id, in the list of the first of these accounts that the client may read.
@@ -46,7 +47,7 @@ impl Client {
         let mut failed = None;
         for account in accounts {
             match self.holds(*account, within).await {
-                Ok(Heard { told, .. }) => return Ok(told.into_iter().find(|hold| hold.id == id)),
+                Ok(Heard { told: holds, .. }) => return Ok(holds.into_iter().find(|hold| hold.id == id)),
                 Err(error) => failed = failed.or(Some(error)),
             }
         }
@@ -84,7 +85,7 @@ impl Client {
         let left = || until.saturating_duration_since(Instant::now());
         // No site knows a new id, so the payment can go straight to the hold.
         if self.directory.clocks.is_unsent(payment.id)
-            && let Ok(Some(open)) = self.open_hold(hold, &[account, payment.to], left().min(LOOK_WITHIN)).await
+            && let Ok(Some(open)) = self.open_hold(hold, &[account, payment.to], left().min(LOOKUP_WITHIN)).await
             && open.from.purse() == account
         {
             return self.charge_at(open.from, payment, wait, left()).await;
@@ -103,9 +104,9 @@ impl Client {
         wait: Wait,
         until: Instant,
     ) -> Result<Option<Receipt>, ClientError> {
-        let soon = until.min(Instant::now() + LOOK_WITHIN);
+        let soon = until.min(Instant::now() + LOOKUP_WITHIN);
         if let Err(missing) = self.directory.connection(Some(payment.from.home()), soon).await {
-            return if missing.for_good { Err(ClientError::of(missing.error)) } else { Ok(None) };
+            return if missing.is_permanent { Err(ClientError::of(missing.error)) } else { Ok(None) };
         }
         let left = until.saturating_duration_since(Instant::now());
         let receipt = self.charge_at(payment.from, payment, wait, left).await?;
@@ -137,7 +138,7 @@ impl Client {
                 Err(error) if !error.may_have_been_sent() => {
                     return self.charged_before(trace.from, payment, deadline, error).await;
                 }
-                told => return told,
+                result => return result,
             }
         }
         match (refusal, findings.not_heard.values().next()) {
@@ -177,7 +178,7 @@ impl Client {
         within: Duration,
         error: ClientError,
     ) -> Result<Receipt, ClientError> {
-        let findings = self.find_at(payment.id, part, LOOK_WITHIN).await.ok();
+        let findings = self.find_at(payment.id, part, LOOKUP_WITHIN).await.ok();
         if let Some(found) = findings.as_ref().and_then(|findings| findings.of(part))
             && let Verdict::Approved(approval) = found.verdict
         {
@@ -187,7 +188,7 @@ impl Client {
         }
         let why = Why::Deadline { within, last: error.node_error() };
         let receipt = Receipt::from(Outcome::Unknown(Unknown { id: payment.id, why }));
-        Ok(Receipt { not_heard: [self.directory.serving(part.home())].into(), ..receipt })
+        Ok(Receipt { not_heard: [self.directory.serving_node(part.home())].into(), ..receipt })
     }
 
     /// Makes a hold. A repeated request gets its first answer, also at another site, and after the end time.
@@ -197,7 +198,7 @@ impl Client {
     pub async fn hold(&self, hold: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
         let is_new = self.directory.clocks.is_unsent(hold.id);
         let until = moment_after(Instant::now(), deadline);
-        if !is_new && let Some(first) = self.settled_elsewhere(hold, (deadline / 4).min(LOOK_WITHIN)).await {
+        if !is_new && let Some(first) = self.settled_elsewhere(hold, (deadline / 4).min(LOOKUP_WITHIN)).await {
             return Ok(first);
         }
         let receipt = self.pay(hold, wait, until.saturating_duration_since(Instant::now())).await?;
@@ -212,8 +213,9 @@ impl Client {
             return None;
         }
         let ask = |_| Ask::Trace { id: hold.id };
-        let told = self.ask(Some(hold.from.home()), true, until.saturating_duration_since(Instant::now()), ask).await;
-        let Ok((_, Told::Traces { traces, .. })) = told else { return None };
+        let response =
+            self.ask(Some(hold.from.home()), true, until.saturating_duration_since(Instant::now()), ask).await;
+        let Ok((_, Told::Traces { traces, .. })) = response else { return None };
         let is_elsewhere = |found: &&Found| found.from != hold.from && found.from.purse() == hold.from.purse();
         approval_of(hold, traces.iter().filter(is_elsewhere))
     }
@@ -221,8 +223,8 @@ impl Client {
     /// Returns the approval of another site if this one has decided about a repeated request by its time alone: it
     /// refuses requests that come after their deadline or after the end of the hold, and ids that are too old.
     async fn first_answer(&self, payment: &Payment, is_new: bool, receipt: Receipt) -> Receipt {
-        let rests_on_time = receipt.cause == Some(Cause::TooLate) || has_expired(&receipt);
-        if is_new || !rests_on_time {
+        let depends_on_time = receipt.cause == Some(Cause::TooLate) || has_expired(&receipt);
+        if is_new || !depends_on_time {
             return receipt;
         }
         self.find_first(payment).await.unwrap_or(receipt)
@@ -230,22 +232,22 @@ impl Client {
 
     /// Finds the approval of the same request at any site.
     async fn find_first(&self, payment: &Payment) -> Option<Receipt> {
-        let findings = self.find_from(payment.id, payment.from.purse(), LOOK_WITHIN).await.ok()?;
+        let findings = self.find_from(payment.id, payment.from.purse(), LOOKUP_WITHIN).await.ok()?;
         approval_of(payment, findings.found.iter())
     }
 
     /// Returns the end time of a hold for which the user names none. `id` is the id that the user gave, if any.
     pub(crate) async fn end_of_hold(&self, id: Option<TransferId>, from: AccountId, within: Duration) -> u64 {
         let now_ms = wall_clock_ms();
-        let Some(id) = id else { return usual_end(now_ms) };
-        let usual = usual_end(id.unix_ms());
-        if usual > now_ms {
-            return usual;
+        let Some(id) = id else { return default_end(now_ms) };
+        let end_ms = default_end(id.unix_ms());
+        if end_ms > now_ms {
+            return end_ms;
         }
         // The id may be older than its hold. A repeated request has the end time of the first.
-        let findings = self.find_from(id, from.purse(), within.min(LOOK_WITHIN)).await.ok();
+        let findings = self.find_from(id, from.purse(), within.min(LOOKUP_WITHIN)).await.ok();
         let details = findings.into_iter().flat_map(|findings| findings.found).find_map(|found| found.details);
-        details.and_then(|details| details.until_ms).unwrap_or_else(|| usual_end(now_ms))
+        details.and_then(|details| details.until_ms).unwrap_or_else(|| default_end(now_ms))
     }
 
     /// Finds the payer and the payee of a hold that may have ended. `account` is one of the two.
@@ -281,7 +283,7 @@ impl Client {
         }
         let until = moment_after(Instant::now(), within);
         let left = || until.saturating_duration_since(Instant::now());
-        let open = self.open_hold(hold, &[from, to], within.min(LOOK_WITHIN)).await.ok().flatten();
+        let open = self.open_hold(hold, &[from, to], within.min(LOOKUP_WITHIN)).await.ok().flatten();
         let open = open.map(|hold| hold.from).filter(|holder| holder.purse() == from);
         let site = |holder: AccountId| (holder != from).then(|| holder.home());
         if let Some(charge) = charge {

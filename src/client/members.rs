@@ -1,4 +1,6 @@
 //! Changes of the nodes of a bank: one is added, removed, or continues with a new store.
+//!
+//! The *contact* is the node that the client asks for the change. The *heir* of a removed node serves its customers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::error::{ClientError, NodeError};
-use super::reads::{Again, Heard, MoreAnswers};
+use super::reads::{Heard, MoreAnswers, Retry};
 use super::status::STATUS_WITHIN;
 use super::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
@@ -19,11 +21,11 @@ use crate::wire::members::{NO_ROOM, name_is_used_up};
 /// The largest difference between clocks with which nodes can be replaced or removed.
 const CLOCKS_APART_MAX_MS: i64 = 24 * 3_600 * 1_000;
 
-/// Incarnation that no store has, for changes that wait for a store to show itself.
+/// Incarnation (store identity) that no store has, for requests that are sent before the new store is known.
 const NO_STORE: Incarnation = Incarnation(0);
 
 /// The interval at which the state of the nodes is read while a change waits for them.
-const LOOK_EACH: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Progress of [`Client::add`].
 enum Addition {
@@ -41,9 +43,11 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn members(&self, deadline: Duration) -> Result<Heard<Vec<MemberStatus>>, ClientError> {
-        let Heard { node, told } = self.ask_any(None, || Ask::Members, deadline).await?;
-        let Told::Members(told) = told else { return Err(self.no_answer(node, "the nodes of its bank")) };
-        Ok(Heard { node, told })
+        let Heard { node, told: response } = self.ask_any(None, || Ask::Members, deadline).await?;
+        let Told::Members(members) = response else {
+            return Err(self.unexpected_response(node, "the nodes of its bank"));
+        };
+        Ok(Heard { node, told: members })
     }
 
     /// Lets the bank continue with the new store that `node` shows, because the old one is lost. Unsettled approvals of
@@ -55,17 +59,17 @@ impl Client {
     pub async fn replace(&self, node: NodeId, deadline: Duration) -> Result<Heard<Height>, ClientError> {
         self.check_clocks().await?;
         let until = moment_after(Instant::now(), deadline);
-        let (teller, store) = self.newcomer(node, until).await?;
+        let (contact, store) = self.wait_for_new_store(node, until).await?;
         let Some(store) = store else {
             // Another call has let it in.
-            self.serves(node, self.seen(), until).await?;
-            return Ok(Heard { node: teller, told: self.seen() });
+            self.wait_until_serving(node, self.seen(), until).await?;
+            return Ok(Heard { node: contact, told: self.seen() });
         };
         let ask = |within| Ask::Replace { node, store, within_ms: millis(within) };
-        let (teller, told) = self.change(teller, &[node].into(), until, ask).await?;
-        let Told::Replaced { height } = told else { return Err(self.no_answer(teller, "a height")) };
-        self.serves_after_loss(node, height, until).await?;
-        Ok(Heard { node: teller, told: height })
+        let (contact, response) = self.change(contact, &[node].into(), until, ask).await?;
+        let Told::Replaced { height } = response else { return Err(self.unexpected_response(contact, "a height")) };
+        self.wait_until_serving_after_loss(node, height, until).await?;
+        Ok(Heard { node: contact, told: height })
     }
 
     /// Adds `node` to the bank, once it has shown itself. Returns the height from which it belongs to the bank. The
@@ -78,12 +82,12 @@ impl Client {
         let left = || until.saturating_duration_since(Instant::now());
         let mut waits_for = None;
         loop {
-            let is_last = left() <= LOOK_EACH;
-            match self.as_others_see(node, left()).await {
-                Ok((teller, member)) => match self.try_to_add(node, (teller, member), until).await? {
+            let is_last = left() <= POLL_INTERVAL;
+            match self.member_seen_by_peer(node, left()).await {
+                Ok((contact, member)) => match self.try_to_add(node, (contact, member), until).await? {
                     Addition::Done(height) => {
-                        self.serves(node, height, until).await?;
-                        return Ok(Heard { node: teller, told: height });
+                        self.wait_until_serving(node, height, until).await?;
+                        return Ok(Heard { node: contact, told: height });
                     }
                     Addition::Waits(error) => waits_for = Some(error),
                     Addition::Asked => continue,
@@ -94,31 +98,31 @@ impl Client {
             if let Some(error) = waits_for.take_if(|_| is_last) {
                 return Err(error);
             }
-            sleep(LOOK_EACH.min(left())).await;
+            sleep(POLL_INTERVAL.min(left())).await;
         }
     }
 
-    /// Takes the next step of [`Client::add`]. `member` is what `teller` knows of the node.
+    /// Takes the next step of [`Client::add`]. `member` is what `contact` knows of the node.
     async fn try_to_add(
         &self,
         node: NodeId,
-        (teller, member): (NodeId, Option<MemberStatus>),
+        (contact, member): (NodeId, Option<MemberStatus>),
         until: Instant,
     ) -> Result<Addition, ClientError> {
-        let waits = |what| Ok(Addition::Waits(failed(teller, FailureCode::NotReady, what)));
+        let waits = |text| Ok(Addition::Waits(failed(contact, FailureCode::NotReady, text)));
         let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
-            self.check_objections(teller, Ask::Add { node, store: NO_STORE, within_ms: 0 }).await?;
+            self.check_objections(contact, Ask::Add { node, store: NO_STORE, within_ms: 0 }).await?;
             return waits(format!(
-                "{node} has not connected to {teller}: start it with --founders, with {teller} among its --peer, and \
+                "{node} has not connected to {contact}: start it with --founders, with {contact} among its --peer, and \
                  with the --opening or --genesis of the others; its log shows what is wrong"
             ));
         };
         let exists = || {
-            let what = format!("the bank has a node {node} already; if it has lost its store, replace it");
-            failed(teller, FailureCode::BadCall, what)
+            let text = format!("the bank has a node {node} already; if it has lost its store, replace it");
+            failed(contact, FailureCode::BadCall, text)
         };
         match peer {
-            _ if heir.is_some() => Err(failed(teller, FailureCode::BadCall, name_is_used_up(node))),
+            _ if heir.is_some() => Err(failed(contact, FailureCode::BadCall, name_is_used_up(node))),
             // This call has added it, or another one.
             PeerStatus { newcomer: None, away_ms, .. } if joined > Height(0) => match away_ms {
                 None => Ok(Addition::Done(joined)),
@@ -128,11 +132,11 @@ impl Client {
             },
             PeerStatus { newcomer: Some(store), .. } if outside => {
                 let ask = |within| Ask::Add { node, store, within_ms: millis(within) };
-                match self.change(teller, &[node].into(), until, ask).await {
+                match self.change(contact, &[node].into(), until, ask).await {
                     Err(error) if matches!(error, ClientError::Failed(_)) || Instant::now() >= until => Err(error),
-                    // All nodes restart then, and the next look shows the result.
+                    // All nodes restart then, and the next poll shows the result.
                     _ => {
-                        sleep_until(until.min(Instant::now() + LOOK_EACH)).await;
+                        sleep_until(until.min(Instant::now() + POLL_INTERVAL)).await;
                         Ok(Addition::Asked)
                     }
                 }
@@ -145,13 +149,13 @@ impl Client {
 
     /// Returns the error for a node that does not know the state of the bank yet.
     pub(super) async fn not_ready(&self, node: NodeId) -> ClientError {
-        let failure = Failure { code: FailureCode::NotReady, message: self.why_not_ready(node).await };
+        let failure = Failure { code: FailureCode::NotReady, message: self.not_ready_reason(node).await };
         ClientError::NotReady(Arc::new(NodeError::Failed { node, failure }))
     }
 
-    async fn why_not_ready(&self, node: NodeId) -> String {
-        let told = self.try_once(node, Instant::now() + STATUS_WITHIN, Ask::Status).await;
-        let Ok(Told::Status(Status { state, reason, homes, peers_up, .. })) = told else {
+    async fn not_ready_reason(&self, node: NodeId) -> String {
+        let response = self.try_once(node, Instant::now() + STATUS_WITHIN, Ask::Status).await;
+        let Ok(Told::Status(Status { state, reason, homes, peers_up, .. })) = response else {
             return "it has not caught up yet; ask again".to_owned();
         };
         let missing: Vec<_> = homes.keys().filter(|peer| **peer != node && !peers_up.contains(peer)).collect();
@@ -198,41 +202,41 @@ impl Client {
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
         let heard = loop {
-            let is_last = left() <= LOOK_EACH;
-            match self.as_others_see(node, left()).await {
-                Ok((teller, Some(MemberStatus { heir: Some(now), .. }))) if now == heir => {
-                    break Heard { node: teller, told: self.seen() };
+            let is_last = left() <= POLL_INTERVAL;
+            match self.member_seen_by_peer(node, left()).await {
+                Ok((contact, Some(MemberStatus { heir: Some(now), .. }))) if now == heir => {
+                    break Heard { node: contact, told: self.seen() };
                 }
                 Err(error) if is_last => return Err(error),
                 Err(_) if !runs => {}
                 seen => {
                     // A running node settles its own log first.
-                    let (teller, without) = match seen {
-                        Ok((teller, _)) if !runs => (teller, [node].into()),
+                    let (contact, without) = match seen {
+                        Ok((contact, _)) if !runs => (contact, [node].into()),
                         _ => (node, BTreeSet::new()),
                     };
                     let ask = |within| Ask::Remove { node, heir, within_ms: millis(within) };
-                    match self.change(teller, &without, until, ask).await {
+                    match self.change(contact, &without, until, ask).await {
                         Err(error @ ClientError::Failed { .. }) => return Err(error),
                         Err(_) if left().is_zero() && runs && !self.serves_now(node).await.unwrap_or(true) => {
-                            let what = format!(
+                            let text = format!(
                                 "{node} stopped before it left the bank. Start it, and ask again. If it is permanently \
                                  down, ask again anyway: transfers that it approved and that are not settled are then \
                                  lost"
                             );
-                            return Err(failed(node, FailureCode::BadCall, what));
+                            return Err(failed(node, FailureCode::BadCall, text));
                         }
                         Err(error) if left().is_zero() => return Err(error),
-                        // All nodes restart then, and the next look shows the result.
+                        // All nodes restart then, and the next poll shows the result.
                         _ => {}
                     }
                 }
             }
-            sleep(LOOK_EACH.min(left())).await;
+            sleep(POLL_INTERVAL.min(left())).await;
         };
         match runs {
-            true => self.serves(heir, heard.told, until).await?,
-            false => self.serves_after_loss(heir, heard.told, until).await?,
+            true => self.wait_until_serving(heir, heard.told, until).await?,
+            false => self.wait_until_serving_after_loss(heir, heard.told, until).await?,
         }
         Ok(heard)
     }
@@ -249,15 +253,15 @@ impl Client {
         if days < 1 {
             return Ok(());
         }
-        let what = format!(
+        let text = format!(
             "the clock of node {last} is {days} days ahead of that of {first}, so some customers could not pay for \
              that long; synchronize the clocks of all machines (NTP), and ask again"
         );
-        Err(failed(*last, FailureCode::NotReady, what))
+        Err(failed(*last, FailureCode::NotReady, text))
     }
 
     /// Returns what another serving node knows of this one, and the name of that node.
-    async fn as_others_see(
+    async fn member_seen_by_peer(
         &self,
         node: NodeId,
         within: Duration,
@@ -267,29 +271,37 @@ impl Client {
         let Some(other) = report.nodes.values().flatten().find(ready) else {
             return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));
         };
-        let (teller, told) = self.ask(Some(other.node), false, within, |_| Ask::Members).await?;
-        let Told::Members(told) = told else { return Err(self.no_answer(teller, "the nodes of its bank")) };
-        Ok((teller, told.into_iter().find(|member| member.node == node)))
+        let (contact, response) = self.ask(Some(other.node), false, within, |_| Ask::Members).await?;
+        let Told::Members(members) = response else {
+            return Err(self.unexpected_response(contact, "the nodes of its bank"));
+        };
+        Ok((contact, members.into_iter().find(|member| member.node == node)))
     }
 
-    /// Waits like [`Client::serves`], and until the node accepts ids with the present time. The block at `height` has
-    /// just given up a store, and its horizon is a little in the future (R16).
-    async fn serves_after_loss(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
+    /// Waits like [`Client::wait_until_serving`], and until the node accepts ids with the present time. The block at
+    /// `height` has just given up a store. Its *horizon*, the time up to which ids count as expired, is a little in the
+    /// future (R16).
+    async fn wait_until_serving_after_loss(
+        &self,
+        node: NodeId,
+        height: Height,
+        until: Instant,
+    ) -> Result<(), ClientError> {
         let horizon = Instant::now() + HORIZON_AHEAD;
-        self.serves(node, height, until).await?;
+        self.wait_until_serving(node, height, until).await?;
         sleep_until(horizon.min(until)).await;
         Ok(())
     }
 
     /// Waits until `node` serves clients, and all reachable nodes have this height.
-    async fn serves(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
-        self.saw(height);
+    async fn wait_until_serving(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
+        self.record_height(height);
         let nodes = self.directory.homes().into_keys().chain([node]).collect::<BTreeSet<_>>();
-        let has_it = |other| async move {
-            let silent = || (ClientError::Late(Arc::new(NodeError::Silent { node: other })), Again::Later);
+        let check_node = |other| async move {
+            let silent = || (ClientError::Late(Arc::new(NodeError::Silent { node: other })), Retry::Later);
             match self.try_once(other, until, Ask::Status).await {
-                Ok(Told::Status(Status { state, height: there, .. }))
-                    if there >= height && (other != node || state == State::Ready) =>
+                Ok(Told::Status(Status { state, height: node_height, .. }))
+                    if node_height >= height && (other != node || state == State::Ready) =>
                 {
                     Ok(())
                 }
@@ -299,15 +311,15 @@ impl Client {
                 Ok(_) => Err(silent()),
             }
         };
-        let mut missing = self.ask_each(nodes.into_iter(), until, has_it, |_, ()| Ok(MoreAnswers::Needed)).await;
+        let mut missing = self.ask_each(nodes.into_iter(), until, check_node, |_, ()| Ok(MoreAnswers::Needed)).await;
         match missing.remove(&node) {
             None => Ok(()),
             Some(ClientError::Late(_)) => {
-                let what = format!(
+                let text = format!(
                     "the change is settled in block {height}, but {node} does not serve customers yet: paxbank status \
                      says what it waits for"
                 );
-                Err(failed(node, FailureCode::NotReady, what))
+                Err(failed(node, FailureCode::NotReady, text))
             }
             Some(error) => Err(error),
         }
@@ -315,8 +327,8 @@ impl Client {
 
     /// Asks for a change that is not possible yet. Returns an error if it never will be: this client may lack the
     /// right.
-    async fn check_objections(&self, teller: NodeId, change: Ask) -> Result<(), ClientError> {
-        match self.try_once(teller, Instant::now() + STATUS_WITHIN, change).await {
+    async fn check_objections(&self, contact: NodeId, change: Ask) -> Result<(), ClientError> {
+        match self.try_once(contact, Instant::now() + STATUS_WITHIN, change).await {
             Err((error @ ClientError::Failed(_), _)) => Err(error),
             _ => Ok(()),
         }
@@ -326,14 +338,14 @@ impl Client {
     /// nothing else prevents it.
     async fn change(
         &self,
-        teller: NodeId,
+        contact: NodeId,
         without: &BTreeSet<NodeId>,
         until: Instant,
         ask: impl Fn(Duration) -> Ask,
     ) -> Result<(NodeId, Told), ClientError> {
         let left = || until.saturating_duration_since(Instant::now());
-        let error = match self.try_for(teller, until, until, ask(left())).await {
-            Ok(told) => return Ok((teller, told)),
+        let error = match self.try_for(contact, until, until, ask(left())).await {
+            Ok(response) => return Ok((contact, response)),
             Err((error, _)) => error,
         };
         match error.node_error().as_deref() {
@@ -345,12 +357,16 @@ impl Client {
             _ if matches!(error, ClientError::Failed(_)) => return Err(error),
             _ => {}
         }
-        self.ask_slowly(Some(teller), false, left(), left(), ask).await
+        self.ask_with_attempt_limit(Some(contact), false, left(), left(), ask).await
     }
 
     /// Returns a node that can accept the new store of `node`, and the id of that store. `None` if it is
     /// accepted already.
-    async fn newcomer(&self, node: NodeId, until: Instant) -> Result<(NodeId, Option<Incarnation>), ClientError> {
+    async fn wait_for_new_store(
+        &self,
+        node: NodeId,
+        until: Instant,
+    ) -> Result<(NodeId, Option<Incarnation>), ClientError> {
         let mut is_first = true;
         loop {
             let report = self.status().await?;
@@ -359,7 +375,7 @@ impl Client {
             if let Some(status) = others().find(|status| status.heirs.contains_key(&node)) {
                 return Err(failed(status.node, FailureCode::BadCall, name_is_used_up(node)));
             }
-            let teller = others().find(|status| status.state == State::Ready && shown(status).is_some());
+            let contact = others().find(|status| status.state == State::Ready && shown(status).is_some());
             if let Some(status) = others().find(|status| status.peers_up.contains(&node)) {
                 let members = self.members(until.saturating_duration_since(Instant::now())).await?.told;
                 if members.iter().any(|member| member.node == node && member.since > member.joined) {
@@ -368,7 +384,7 @@ impl Client {
                 let message = format!("{node} is running and has its store: there is nothing to replace");
                 return Err(failed(status.node, FailureCode::BadCall, message));
             }
-            if let Some(status) = teller {
+            if let Some(status) = contact {
                 return Ok((status.node, shown(status)));
             }
             if std::mem::take(&mut is_first)
@@ -377,7 +393,7 @@ impl Client {
                 let ask = Ask::Replace { node, store: NO_STORE, within_ms: 0 };
                 self.check_objections(other.node, ask).await?;
             }
-            if Instant::now() + LOOK_EACH >= until {
+            if Instant::now() + POLL_INTERVAL >= until {
                 let Some(status) = others().next() else {
                     return Err(ClientError::Late(Arc::new(NodeError::Silent { node })));
                 };
@@ -386,7 +402,7 @@ impl Client {
                 );
                 return Err(failed(status.node, FailureCode::NotReady, message));
             }
-            sleep(LOOK_EACH).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

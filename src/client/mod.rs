@@ -1,6 +1,12 @@
 //! The client library. It finds the nodes of a bank, sends each request to the home of its account, and retries without
 //! executing anything twice.
 //!
+//! - [`Client::new`], [`Client::with_identity`]: a client of one bank, with its [`ClientOptions`].
+//! - [`Client::transfer`], [`Client::pay`], [`Client::hold`], [`Client::open`], [`Client::cancel`]: requests to homes.
+//! - [`Client::balance`], [`Client::statement`], [`Client::find`], [`Client::log`], [`Client::chain`]: reads.
+//! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
+//! - [`Outcome`], [`Receipt`], [`Heard`], [`ClientError`]: the results of these calls.
+//!
 //! A [`Client`] gets the client addresses of some nodes, and learns those of the others from them. It has one
 //! connection with each node that it uses, for many calls at the same time. Clones share these connections. A client
 //! needs a tokio runtime of any kind.
@@ -194,7 +200,7 @@ impl Client {
     /// Generates an id for a new transfer. Uses the clocks of the nodes if they are known, and otherwise that of this
     /// machine.
     pub fn new_id(&self) -> TransferId {
-        self.draw(None)
+        self.generate_id(None)
     }
 
     /// Generates an id for a new transfer out of this account, or for its opening.
@@ -202,12 +208,12 @@ impl Client {
     /// Uses the clock of the account's home if it is known. If the clocks of the nodes differ by more than a minute,
     /// the home may reject other ids.
     pub fn new_id_for(&self, account: AccountId) -> TransferId {
-        self.draw(Some(account.home()))
+        self.generate_id(Some(account.home()))
     }
 
-    fn draw(&self, home: Option<NodeId>) -> TransferId {
+    fn generate_id(&self, home: Option<NodeId>) -> TransferId {
         let random = locked(&self.entropy).wide();
-        self.directory.clocks.draw(home, random)
+        self.directory.clocks.generate_id(home, random)
     }
 
     /// Returns the nodes that answered at the addresses that this client was given.
@@ -255,7 +261,7 @@ impl Client {
         self.directory.is_behind()
     }
 
-    fn saw(&self, height: Height) {
+    fn record_height(&self, height: Height) {
         self.seen.fetch_max(height.0, Ordering::Relaxed);
     }
 

@@ -68,16 +68,16 @@ impl LogPages {
     pub async fn next_with_extras(&mut self) -> Result<Option<(Vec<Entry>, Extras)>, ClientError> {
         let Some(from) = self.next else { return Ok(None) };
         let ask = |_| Ask::Log { from };
-        let (node, told) = self.client.ask(Some(self.node), false, self.page_within, ask).await?;
-        let (page, extras) = match told {
+        let (node, response) = self.client.ask(Some(self.node), false, self.page_within, ask).await?;
+        let (page, extras) = match response {
             Told::Log(page) => (page, Extras::default()),
             Told::Entries { entries, extras } => (entries, extras),
-            _ => return Err(self.client.no_answer(node, "its log")),
+            _ => return Err(self.client.unexpected_response(node, "its log")),
         };
         // Entries that were settled meanwhile are missing, so numbers may be skipped. They must still increase.
         let first = page.first().map_or(from, |entry| entry.0);
         if first < from || page.windows(2).any(|pair| pair[0].0 >= pair[1].0) {
-            return Err(self.client.no_answer(node, "its log in order"));
+            return Err(self.client.unexpected_response(node, "its log in order"));
         }
         self.next = page.last().map(|entry| entry.0.next());
         let page: Vec<_> = page.into_iter().map(|entry| entry.entry(node)).collect();
@@ -107,23 +107,25 @@ impl ChainPages {
             return Ok(None);
         }
         let ask = Ask::Chain { from, to };
-        let (node, told) = match self.node {
+        let (node, response) = match self.node {
             Some(node) => self.client.ask(Some(node), false, self.page_within, |_| ask.clone()).await?,
-            None => self.of_any(ask).await?,
+            None => self.ask_any_node(ask).await?,
         };
-        let Told::Chain { height, blocks } = told else { return Err(self.client.no_answer(node, "its chain")) };
+        let Told::Chain { height, blocks } = response else {
+            return Err(self.client.unexpected_response(node, "its chain"));
+        };
         self.node = Some(node);
         self.height = Some(height);
-        self.client.saw(height);
+        self.client.record_height(height);
         let mut next = from;
         for block in &blocks {
             if block.height() != next || next > to {
-                return Err(self.client.no_answer(node, "blocks in order"));
+                return Err(self.client.unexpected_response(node, "blocks in order"));
             }
             next = next.next();
         }
         if blocks.is_empty() && from <= height.min(to) {
-            return Err(self.client.no_answer(node, "blocks that it has"));
+            return Err(self.client.unexpected_response(node, "blocks that it has"));
         }
         self.next = (next <= to && !blocks.is_empty()).then_some(next);
         Ok(Some(blocks).filter(|blocks| !blocks.is_empty()))
@@ -131,7 +133,7 @@ impl ChainPages {
 
     /// Asks any node. If its chain is lower than the greatest height that this client has seen, asks each other node
     /// once.
-    async fn of_any(&self, ask: Ask) -> Result<(NodeId, Told), ClientError> {
+    async fn ask_any_node(&self, ask: Ask) -> Result<(NodeId, Told), ClientError> {
         let mut found = self.client.ask(None, true, self.page_within, |_| ask.clone()).await?;
         let first = found.0;
         for other in self.client.directory.homes().into_keys().filter(|node| *node != first) {
@@ -139,10 +141,10 @@ impl ChainPages {
                 break;
             }
             let until = Instant::now() + self.client.options.try_within.min(self.page_within);
-            if let Ok(told) = self.client.try_once(other, until, ask.clone()).await
-                && height_of(&told) > height_of(&found.1)
+            if let Ok(response) = self.client.try_once(other, until, ask.clone()).await
+                && height_of(&response) > height_of(&found.1)
             {
-                found = (other, told);
+                found = (other, response);
             }
         }
         Ok(found)
@@ -150,8 +152,8 @@ impl ChainPages {
 }
 
 /// Returns the height of the chain in an answer with blocks.
-fn height_of(told: &Told) -> Option<Height> {
-    match told {
+fn height_of(response: &Told) -> Option<Height> {
+    match response {
         Told::Chain { height, .. } => Some(*height),
         _ => None,
     }

@@ -1,4 +1,6 @@
 //! Selects the payments for a search or a cancellation, and the nodes that can have approved them.
+//!
+//! A *site* is a node at which an account can pay. A *part* is the money of the account at one site.
 
 use std::collections::BTreeSet;
 
@@ -72,6 +74,6 @@ impl Client {
     /// Returns the nodes that decide about payments of this payer. `None` stands for all nodes.
     pub(super) fn deciders(&self, payer: Payer) -> Option<BTreeSet<NodeId>> {
         let parts = (payer != Payer::Any).then(|| self.parts_of(payer))?;
-        Some(parts.into_iter().map(|part| self.directory.serving(part.home())).collect())
+        Some(parts.into_iter().map(|part| self.directory.serving_node(part.home())).collect())
     }
 }

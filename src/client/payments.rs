@@ -163,15 +163,15 @@ impl Client {
         &self,
         payments: &[Payment],
         wait: Wait,
-        terms: (Duration, bool),
+        time_limit: (Duration, bool),
     ) -> Vec<Result<Receipt, ClientError>> {
         if payments.iter().all(|payment| payment.details.is_empty()) {
             let transfers: Vec<_> = payments.iter().map(Payment::transfer).collect();
-            return self.orders(&transfers, wait, terms).await;
+            return self.orders(&transfers, wait, time_limit).await;
         }
         let described: Vec<_> =
             payments.iter().map(|payment| DescribedTransfer(payment.transfer(), &payment.details)).collect();
-        let mut receipts = self.orders(&described, wait, terms).await;
+        let mut receipts = self.orders(&described, wait, time_limit).await;
         self.add_refunds(payments, &mut receipts).await;
         receipts
     }

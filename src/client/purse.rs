@@ -1,4 +1,7 @@
 //! Accounts that several sites can spend from: the amount at each site, and one statement for all sites.
+//!
+//! A *site* is a node at which an account can pay. A *part* is the money of the account at one site, and the *purse* is
+//! all parts together.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
@@ -20,7 +23,7 @@ use crate::wire::client::{Ask, Failure, FailureCode, Told};
 const WITHIN: Duration = Duration::from_secs(1);
 
 /// Pause before all parts of a statement are read again because a block was added between them.
-const BETWEEN_TRIES: Duration = Duration::from_millis(10);
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// The settled entries of an account at all sites, the newest first. Transfers between the sites are left out.
 pub struct WholeStatement {
@@ -31,14 +34,15 @@ pub struct WholeStatement {
 }
 
 impl WholeStatement {
-    fn new(account: AccountId, begun: Vec<(StatementPages, Heard<StatementPage>)>) -> Self {
+    fn new(account: AccountId, first_pages: Vec<(StatementPages, Heard<StatementPage>)>) -> Self {
         let sum = |of: fn(&StatementPage) -> Option<Amount>| {
-            let amounts = begun.iter().filter_map(|(_, first)| of(&first.told));
+            let amounts = first_pages.iter().filter_map(|(_, first)| of(&first.told));
             amounts.reduce(|sum, amount| sum.checked_add(amount).unwrap_or(sum))
         };
-        let mut head = Heard { node: begun[0].1.node, told: StatementPage::new(account, begun[0].1.told.height) };
+        let mut head =
+            Heard { node: first_pages[0].1.node, told: StatementPage::new(account, first_pages[0].1.told.height) };
         (head.told.settled, head.told.uncovered) = (sum(|page| page.settled), sum(|page| page.uncovered));
-        let parts = begun.into_iter().map(|(pages, first)| (pages, first.told.entries.into())).collect();
+        let parts = first_pages.into_iter().map(|(pages, first)| (pages, first.told.entries.into())).collect();
         Self { purse: account, head, parts }
     }
 
@@ -61,12 +65,12 @@ impl WholeStatement {
             let heads = self.parts.iter().enumerate().filter_map(newest);
             let Some((.., part)) = heads.max() else { return Ok(None) };
             let next = self.parts[part].1.pop_front();
-            let is_own = |entry: &StatementEntry| match entry.other {
+            let is_internal = |entry: &StatementEntry| match entry.other {
                 Some(other) => self.parts.len() > 1 && other.purse() == self.purse.purse(),
                 // The site opened its share for a payment.
                 None => part > 0 && entry.credit == Amount::ZERO,
             };
-            if !next.as_ref().is_some_and(is_own) {
+            if !next.as_ref().is_some_and(is_internal) {
                 return Ok(next);
             }
         }
@@ -95,9 +99,11 @@ impl Client {
             return Err(ClientError::of(Arc::new(NodeError::Failed { node: *heir, failure })));
         }
         let ask = |within| Ask::Drain { within_ms: millis(within) };
-        let (node, told) = self.ask_slowly(Some(node), false, deadline, deadline, ask).await?;
-        let Told::Settled { height, not_heard } = told else { return Err(self.no_answer(node, "a height")) };
-        self.saw(height);
+        let (node, response) = self.ask_with_attempt_limit(Some(node), false, deadline, deadline, ask).await?;
+        let Told::Settled { height, not_heard } = response else {
+            return Err(self.unexpected_response(node, "a height"));
+        };
+        self.record_height(height);
         Ok(Heard { node, told: (height, not_heard) })
     }
 
@@ -105,15 +111,15 @@ impl Client {
     /// balance counts.
     pub async fn elsewhere(&self, account: AccountId) -> BTreeMap<NodeId, Amount> {
         let parts = self.other_parts(account, WITHIN).await.unwrap_or_default();
-        let told = parts.into_iter().map(async |(part, settled)| {
+        let amounts = parts.into_iter().map(async |(part, settled)| {
             let now = self.balance(part, ReadLevel::Local, WITHIN).await.ok();
             (part.home(), now.and_then(|now| now.told.spendable).unwrap_or(settled))
         });
         // The heir of a site that has left the bank has its share.
         let (heirs, mut elsewhere) = (self.heirs(), BTreeMap::<NodeId, Amount>::new());
-        for (site, has) in join_all(told).await.into_iter().filter(|(_, has)| *has > Amount::ZERO) {
+        for (site, amount) in join_all(amounts).await.into_iter().filter(|(_, amount)| *amount > Amount::ZERO) {
             let at = elsewhere.entry(heirs.get(&site).copied().unwrap_or(site)).or_default();
-            *at = at.checked_add(has).unwrap_or(has);
+            *at = at.checked_add(amount).unwrap_or(amount);
         }
         elsewhere
     }
@@ -131,8 +137,10 @@ impl Client {
             let ask = || Ask::Balance { account: part, read, seen: self.seen(), within_ms };
             // Any node knows this balance. Start with the home of the account, like other reads.
             match self.ask_any(Some(account.home()), ask, within).await {
-                Ok(Heard { told: Told::Balance(told), .. }) if told.account == part => Ok(Some((part, told.settled))),
-                Ok(Heard { node, .. }) => Err(self.no_answer(node, "a balance")),
+                Ok(Heard { told: Told::Balance(balance), .. }) if balance.account == part => {
+                    Ok(Some((part, balance.settled)))
+                }
+                Ok(Heard { node, .. }) => Err(self.unexpected_response(node, "a balance")),
                 Err(error) if error.code() == "unknown_account" => Ok(None),
                 Err(error) => Err(error),
             }
@@ -154,9 +162,9 @@ impl Client {
         unix_ms: u64,
         deadline: Duration,
     ) -> Result<Heard<PastBalance>, ClientError> {
-        let Heard { node, told } = self.whole_statement(account, unix_ms..unix_ms, deadline).await?.head;
-        let (settled, uncovered) = (told.settled.unwrap_or_default(), told.uncovered.unwrap_or_default());
-        Ok(Heard { node, told: PastBalance { account, settled, uncovered, height: told.height } })
+        let Heard { node, told: page } = self.whole_statement(account, unix_ms..unix_ms, deadline).await?.head;
+        let (settled, uncovered) = (page.settled.unwrap_or_default(), page.uncovered.unwrap_or_default());
+        Ok(Heard { node, told: PastBalance { account, settled, uncovered, height: page.height } })
     }
 
     /// Returns a statement like [`Client::statement`], for all sites together. For a share, it has the entries of its
@@ -174,7 +182,7 @@ impl Client {
         let begin = async |account: &AccountId| {
             let mut pages = self.statement(*account, period.clone(), page_within);
             let first = pages.next().await?;
-            first.map(|first| (pages, first)).ok_or_else(|| self.no_answer(account.home(), "a statement"))
+            first.map(|first| (pages, first)).ok_or_else(|| self.unexpected_response(account.home(), "a statement"))
         };
         let others = match account.is_share() {
             true => BTreeMap::new(),
@@ -186,16 +194,19 @@ impl Client {
         };
         let accounts: Vec<_> = [account].into_iter().chain(others.into_keys()).collect();
         loop {
-            let begun =
+            let first_pages =
                 join_all(accounts.iter().map(begin)).await.into_iter().collect::<Result<Vec<_>, ClientError>>()?;
             // A transfer between two sites must be in both parts, or in neither.
-            if begun.iter().all(|(_, first)| first.told.height == begun[0].1.told.height) {
-                return Ok(WholeStatement::new(account, begun));
+            if first_pages.iter().all(|(_, first)| first.told.height == first_pages[0].1.told.height) {
+                return Ok(WholeStatement::new(account, first_pages));
             }
             if Instant::now() >= until {
-                return Err(self.no_answer(begun[0].1.node, "all parts of the statement at one height; ask again"));
+                return Err(self.unexpected_response(
+                    first_pages[0].1.node,
+                    "all parts of the statement at one height; ask again",
+                ));
             }
-            sleep(BETWEEN_TRIES).await;
+            sleep(RETRY_PAUSE).await;
         }
     }
 }

@@ -25,33 +25,33 @@ pub struct Heard<T> {
 
 /// Time limit for the remaining nodes once an answer is certain. They may still know the block of a transfer, or
 /// another transfer with the same id.
-pub(super) const REST_WITHIN: Duration = Duration::from_millis(500);
+pub(super) const REMAINING_NODES_WITHIN: Duration = Duration::from_millis(500);
 
 /// Pauses between attempts.
 type Delays = Box<dyn Iterator<Item = Duration> + Send>;
 
-/// The value of further answers after one has arrived.
+/// Whether the answers of the other nodes are still needed after one has arrived.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum MoreAnswers {
     /// Something may be missing without the other answers.
     Needed,
     /// The other answers can add information, but not change the result.
-    Welcome,
+    Optional,
 }
 
 /// The decision whether to retry a request.
-pub(super) enum Again {
+pub(super) enum Retry {
     Later,
     Never,
 }
 
 /// The reason for a missing answer, and whether a retry can help.
-pub(super) type Missed = (ClientError, Again);
+pub(super) type Missed = (ClientError, Retry);
 
 /// Invalid answers are not requested again.
 impl From<ClientError> for Missed {
     fn from(error: ClientError) -> Self {
-        (error, Again::Never)
+        (error, Retry::Never)
     }
 }
 
@@ -70,11 +70,11 @@ impl Client {
         deadline: Duration,
     ) -> Result<Heard<Balance>, ClientError> {
         let ask = |within| Ask::Balance { account, read, seen: self.seen(), within_ms: millis(within) };
-        let elsewhere = read == ReadLevel::Settled;
-        let (node, told) = self.ask(Some(account.home()), elsewhere, deadline, ask).await?;
-        let Told::Balance(told) = told else { return Err(self.no_answer(node, "a balance")) };
-        self.saw(told.height);
-        Ok(Heard { node, told })
+        let may_ask_others = read == ReadLevel::Settled;
+        let (node, response) = self.ask(Some(account.home()), may_ask_others, deadline, ask).await?;
+        let Told::Balance(balance) = response else { return Err(self.unexpected_response(node, "a balance")) };
+        self.record_height(balance.height);
+        Ok(Heard { node, told: balance })
     }
 
     /// Returns the genesis of the bank: its nodes and opening balances.
@@ -83,13 +83,13 @@ impl Client {
     /// [`ClientError`].
     pub async fn genesis(&self, node: Option<NodeId>, deadline: Duration) -> Result<Heard<Genesis>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let (node, told) = self.ask(node, node.is_none(), deadline, |_| Ask::Genesis { after: None }).await?;
+        let (node, response) = self.ask(node, node.is_none(), deadline, |_| Ask::Genesis { after: None }).await?;
         let rest = move |after| async move {
             let left = until.saturating_duration_since(Instant::now());
-            self.ask(Some(node), false, left, |_| Ask::Genesis { after }).await.map(|(_, told)| told)
+            self.ask(Some(node), false, left, |_| Ask::Genesis { after }).await.map(|(_, response)| response)
         };
-        let told = self.whole_genesis(node, told, rest).await?;
-        Ok(Heard { node, told })
+        let genesis = self.whole_genesis(node, response, rest).await?;
+        Ok(Heard { node, told: genesis })
     }
 
     /// Completes a genesis after its first page. `ask` requests the page that follows an account.
@@ -99,7 +99,7 @@ impl Client {
         first: Told,
         ask: impl Fn(Option<AccountId>) -> F,
     ) -> Result<Genesis, E> {
-        let no_answer = || self.no_answer(node, "the genesis of its bank");
+        let no_answer = || self.unexpected_response(node, "the genesis of its bank");
         let Told::Genesis(mut pages) = first else { return Err(no_answer().into()) };
         while !pages.is_whole() {
             let Told::Genesis(next) = ask(pages.last()).await? else { return Err(no_answer().into()) };
@@ -122,9 +122,11 @@ impl Client {
         deadline: Duration,
     ) -> Result<Heard<(Height, BTreeSet<NodeId>)>, ClientError> {
         let ask = |within| Ask::Settle { within_ms: millis(within) };
-        let (node, told) = self.ask_slowly(node, node.is_none(), deadline, deadline, ask).await?;
-        let Told::Settled { height, not_heard } = told else { return Err(self.no_answer(node, "a height")) };
-        self.saw(height);
+        let (node, response) = self.ask_with_attempt_limit(node, node.is_none(), deadline, deadline, ask).await?;
+        let Told::Settled { height, not_heard } = response else {
+            return Err(self.unexpected_response(node, "a height"));
+        };
+        self.record_height(height);
         Ok(Heard { node, told: (height, not_heard) })
     }
 
@@ -138,17 +140,17 @@ impl Client {
     ) -> Result<(BTreeMap<NodeId, Genesis>, BTreeMap<NodeId, ClientError>), ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let nodes = self.nodes(deadline).await?;
-        let mut told = BTreeMap::new();
+        let mut geneses = BTreeMap::new();
         let ask = move |node| async move {
             let page = move |after| self.try_once(node, until, Ask::Genesis { after });
             self.whole_genesis(node, page(None).await?, page).await
         };
         let not_heard = self.ask_each(nodes.into_keys(), until, ask, |node, genesis| {
-            told.insert(node, genesis);
+            geneses.insert(node, genesis);
             Ok(MoreAnswers::Needed)
         });
         let not_heard = not_heard.await;
-        Ok((told, not_heard))
+        Ok((geneses, not_heard))
     }
 
     /// Asks all `nodes` at the same time, each until it answers or until the deadline.
@@ -170,9 +172,9 @@ impl Client {
             let ask = &ask;
             async move {
                 sleep_until(resume).await;
-                let told = ask(node).await;
+                let response = ask(node).await;
                 let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
-                (node, told, resume, delays)
+                (node, response, resume, delays)
             }
         };
         let nodes: Vec<NodeId> = nodes.collect();
@@ -183,22 +185,22 @@ impl Client {
         let now = Instant::now();
         let mut asking: FuturesUnordered<_> = nodes.into_iter().map(|node| ask_at(node, now, self.delays())).collect();
         while !waited_for.is_empty() {
-            let Ok(Some((node, told, resume, delays))) = timeout_at(end, asking.next()).await else { break };
-            let error = match told.and_then(|told| take(node, told).map_err(Missed::from)) {
+            let Ok(Some((node, response, resume, delays))) = timeout_at(end, asking.next()).await else { break };
+            let error = match response.and_then(|response| take(node, response).map_err(Missed::from)) {
                 Ok(more) => {
                     missing.remove(&node);
                     waited_for.remove(&node);
-                    if more == MoreAnswers::Welcome {
-                        end = end.min(Instant::now() + REST_WITHIN);
+                    if more == MoreAnswers::Optional {
+                        end = end.min(Instant::now() + REMAINING_NODES_WITHIN);
                     }
                     continue;
                 }
-                Err((error, Again::Never)) => {
+                Err((error, Retry::Never)) => {
                     waited_for.remove(&node);
                     missing.insert(node, error);
                     continue;
                 }
-                Err((error, Again::Later)) => error,
+                Err((error, Retry::Later)) => error,
             };
             match &error {
                 ClientError::NoNode(_) => waited_for.remove(&node),
@@ -218,47 +220,47 @@ impl Client {
     /// Asks `node` once, with the time limit `end` for this attempt.
     pub(super) async fn try_for(&self, node: NodeId, until: Instant, end: Instant, ask: Ask) -> Result<Told, Missed> {
         let connection = self.directory.connection(Some(node), until).await.map_err(|missing| {
-            let again = if missing.for_good { Again::Never } else { Again::Later };
-            (ClientError::of(missing.error), again)
+            let retry = if missing.is_permanent { Retry::Never } else { Retry::Later };
+            (ClientError::of(missing.error), retry)
         })?;
-        if connection.speaks() < ask.version() {
-            return Err((too_old(node), Again::Never));
+        if connection.protocol_version() < ask.version() {
+            return Err((too_old(node), Retry::Never));
         }
         connection.ask(until.min(end), |_| ask).await.map_err(|error| match ClientError::of(error) {
-            error @ ClientError::Failed(_) => (error, Again::Never),
-            error => (error, Again::Later),
+            error @ ClientError::Failed(_) => (error, Retry::Never),
+            error => (error, Retry::Later),
         })
     }
 
-    /// Asks `node` until the deadline. If it does not answer and `elsewhere` is true, asks other nodes in turn.
+    /// Asks `node` until the deadline. If it does not answer and `may_ask_others` is true, asks other nodes in turn.
     pub(super) async fn ask(
         &self,
         node: Option<NodeId>,
-        elsewhere: bool,
+        may_ask_others: bool,
         deadline: Duration,
         ask: impl Fn(Duration) -> Ask,
     ) -> Result<(NodeId, Told), ClientError> {
-        self.ask_slowly(node, elsewhere, deadline, self.options.try_within, ask).await
+        self.ask_with_attempt_limit(node, may_ask_others, deadline, self.options.try_within, ask).await
     }
 
     /// Asks a node like [`Client::ask`], with `try_within` as the time limit for one attempt.
-    pub(super) async fn ask_slowly(
+    pub(super) async fn ask_with_attempt_limit(
         &self,
         node: Option<NodeId>,
-        elsewhere: bool,
+        may_ask_others: bool,
         deadline: Duration,
         try_within: Duration,
         ask: impl Fn(Duration) -> Ask,
     ) -> Result<(NodeId, Told), ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let mut delays = self.delays();
-        let (mut wanted, mut told) = (node, None);
+        let (mut wanted, mut previous) = (node, None);
         loop {
             let error = match self.directory.connection(wanted, until).await {
                 Ok(connection) => {
                     let soon = until.min(Instant::now() + try_within);
                     match connection.ask(soon, &ask).await {
-                        Ok(told) => return Ok((connection.node(), told)),
+                        Ok(response) => return Ok((connection.node(), response)),
                         Err(error) => {
                             wanted = wanted.or(Some(connection.node()));
                             error
@@ -266,14 +268,14 @@ impl Client {
                     }
                 }
                 // Without any connection and any reachable address, a retry would not help.
-                Err(missing) if missing.for_good || self.directory.is_lonely() => {
+                Err(missing) if missing.is_permanent || self.directory.has_no_connection() => {
                     return Err(ClientError::of(missing.error));
                 }
                 Err(missing) => missing.error,
             };
             // The error of a node that was reached explains more than that of an unreachable one.
-            let last = match (ClientError::of(error), told.take()) {
-                (ClientError::NoNode(_), Some(told @ ClientError::Late(_))) => told,
+            let last = match (ClientError::of(error), previous.take()) {
+                (ClientError::NoNode(_), Some(late @ ClientError::Late(_))) => late,
                 (last, _) => last,
             };
             if matches!(last, ClientError::Failed(_)) {
@@ -283,16 +285,16 @@ impl Client {
             if resume >= until {
                 return Err(last);
             }
-            told = Some(last);
+            previous = Some(last);
             sleep_until(resume).await;
-            if elsewhere {
-                wanted = self.directory.after(wanted);
+            if may_ask_others {
+                wanted = self.directory.next_node(wanted);
             }
         }
     }
 
     /// Returns the error for an answer of the wrong kind.
-    pub(super) fn no_answer(&self, node: NodeId, expected: &str) -> ClientError {
+    pub(super) fn unexpected_response(&self, node: NodeId, expected: &str) -> ClientError {
         let why = format!("it was asked for {expected}, but returned something else");
         ClientError::Late(Arc::new(NodeError::Garbled { node, why }))
     }

@@ -6,9 +6,9 @@ use super::receipt::Receipt;
 use crate::history::{Line, Told};
 use crate::wire::client::Balance;
 
-/// Returns the line of a transfer or an opening. `asked` is the request, and `told` its outcome at the time `ret`.
-pub fn outcome_line(asked: Line, ret: u64, told: &Result<Outcome, ClientError>) -> Line {
-    match told {
+/// Returns the line of a transfer or an opening. `asked` is the request, and `result` its outcome at the time `ret`.
+pub fn outcome_line(asked: Line, ret: u64, result: &Result<Outcome, ClientError>) -> Line {
+    match result {
         Ok(Outcome::Approved(approval)) => asked.approved(ret, (approval.origin, approval.seq), approval.height),
         Ok(Outcome::Refused(reason)) => asked.refused(ret, reason),
         Err(ClientError::Conflict(_)) => asked.told(ret, Told::Conflict),
@@ -22,8 +22,8 @@ pub fn outcome_line(asked: Line, ret: u64, told: &Result<Outcome, ClientError>) 
 ///
 /// Refusals with a cause are recorded as unknown, because a history only has rules for refusals that depend on
 /// balances.
-pub fn receipt_line(asked: Line, ret: u64, told: &Result<Receipt, ClientError>) -> Line {
-    match told {
+pub fn receipt_line(asked: Line, ret: u64, result: &Result<Receipt, ClientError>) -> Line {
+    match result {
         Ok(Receipt { cause: Some(_), .. }) => asked.told(ret, Told::Unknown),
         Ok(receipt) => outcome_line(asked, ret, &Ok(receipt.outcome.clone())),
         Err(error) => outcome_line(asked, ret, &Err(error.clone())),
@@ -31,9 +31,9 @@ pub fn receipt_line(asked: Line, ret: u64, told: &Result<Receipt, ClientError>) 
 }
 
 /// Returns the line of a read with its answer at the time `ret`.
-pub fn balance_line(asked: Line, ret: u64, told: &Result<Heard<Balance>, ClientError>) -> Line {
-    match told {
-        Ok(Heard { node, told }) => asked.heard(ret, *node, told.clone()),
+pub fn balance_line(asked: Line, ret: u64, result: &Result<Heard<Balance>, ClientError>) -> Line {
+    match result {
+        Ok(Heard { node, told: balance }) => asked.heard(ret, *node, balance.clone()),
         Err(_) => asked.told(ret, Told::Unknown),
     }
 }

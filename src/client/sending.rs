@@ -11,7 +11,7 @@ use crate::ledger::Action;
 use crate::types::{NodeId, TransferId};
 
 /// Maximum number of ids for one request. The clocks are known by then.
-const DRAWN_MAX: usize = 4;
+const IDS_MAX: usize = 4;
 
 /// Time limit for reading the clocks of the nodes.
 const CLOCKS_WITHIN: Duration = Duration::from_secs(1);
@@ -19,32 +19,32 @@ const CLOCKS_WITHIN: Duration = Duration::from_secs(1);
 impl Client {
     /// Sends a request with `send`, which gets its id and the remaining time, until its home accepts the id.
     ///
-    /// If the home rejects the time in the id, the client reads the clocks of the nodes, reports them to `say`, and
-    /// generates a new id. An id that the user has `given` is never replaced.
+    /// If the home rejects the time in the id, the client reads the clocks of the nodes, passes them to
+    /// `report_clocks`, and generates a new id. An id that the user has `given` is never replaced.
     pub(crate) async fn until_taken<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
         (id, given): (&Cell<TransferId>, bool),
         order: Action,
         within: Duration,
         send: impl Fn(TransferId, Duration) -> F,
-        say: impl Fn(&BTreeMap<NodeId, ClockLead>),
+        report_clocks: impl Fn(&BTreeMap<NodeId, ClockLead>),
     ) -> Result<Receipt, ClientError> {
         let (began, account) = (Instant::now(), order.account());
-        let (mut drawn, mut left) = (1, within);
+        let (mut ids_used, mut left) = (1, within);
         loop {
-            let told = send(id.get(), left).await;
+            let result = send(id.get(), left).await;
             left = within.saturating_sub(began.elapsed());
             // A home that is not ready is asked until the deadline. An earlier error means that the home rejected the
             // time in the id.
-            let untimely = matches!(told, Err(ClientError::NotReady(_))) && !left.is_zero();
-            if !untimely || given || drawn == DRAWN_MAX {
-                let receipt = told?;
+            let is_time_rejected = matches!(result, Err(ClientError::NotReady(_))) && !left.is_zero();
+            if !is_time_rejected || given || ids_used == IDS_MAX {
+                let receipt = result?;
                 let payer = receipt.payer.unwrap_or(account);
-                return self.past_expiry(receipt, (id.get(), payer), Some(order), left).await;
+                return self.resolve_if_expired(receipt, (id.get(), payer), Some(order), left).await;
             }
-            drawn += 1;
+            ids_used += 1;
             let report = timeout(CLOCKS_WITHIN, self.status()).await;
-            say(&report.map_or_else(|_| BTreeMap::new(), |report| report.unwrap_or_default().clocks));
+            report_clocks(&report.map_or_else(|_| BTreeMap::new(), |report| report.unwrap_or_default().clocks));
             // By the clock of the home that rejected the id. For a payment out of a hold, that may be another site.
             id.set(self.new_id());
             left = within.saturating_sub(began.elapsed());

@@ -1,6 +1,6 @@
 //! Statements and past balances.
 //!
-//! Any node can return them that has an index, and all blocks that this client has seen.
+//! A node can return them if it has an index, and all blocks that this client has seen.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use super::error::{ClientError, NodeError};
-use super::reads::{Again, MoreAnswers, too_old};
+use super::reads::{MoreAnswers, Retry, too_old};
 use super::{Client, Findings, Heard, moment_after};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{
@@ -66,7 +66,7 @@ impl Client {
     ) -> Result<Heard<PastBalance>, ClientError> {
         let query = StatementQuery { to_ms: unix_ms, count: 0, ..StatementQuery::new(account) };
         let Heard { node, told: page } = self.statement_page(&query, deadline).await?;
-        let Some(settled) = page.settled else { return Err(self.no_answer(node, "a balance")) };
+        let Some(settled) = page.settled else { return Err(self.unexpected_response(node, "a balance")) };
         let (uncovered, height) = (page.uncovered.unwrap_or_default(), page.height);
         Ok(Heard { node, told: PastBalance { account, settled, uncovered, height } })
     }
@@ -95,15 +95,17 @@ impl Client {
         let mut found: BTreeMap<(AccountId, TransferId), Referred> = BTreeMap::new();
         let mut heard = BTreeSet::new();
         let ask = move |node| async move {
-            let told = self.try_once(node, until, Ask::Refer { reference: reference.into() }).await;
-            told.map_err(|(error, again)| match error.node_error() {
-                Some(error) if is_without_index(&error) => (ClientError::Failed(error), Again::Never),
-                _ => (error, again),
+            let response = self.try_once(node, until, Ask::Refer { reference: reference.into() }).await;
+            response.map_err(|(error, retry)| match error.node_error() {
+                Some(error) if is_without_index(&error) => (ClientError::Failed(error), Retry::Never),
+                _ => (error, retry),
             })
         };
-        let take = |node, told| {
-            let Told::Referred(told) = told else { return Err(self.no_answer(node, "payments with a reference")) };
-            for payment in told {
+        let take = |node, response| {
+            let Told::Referred(payments) = response else {
+                return Err(self.unexpected_response(node, "payments with a reference"));
+            };
+            for payment in payments {
                 // A settled payment has more information than an unsettled one, and the index of a later block knows
                 // more refunds.
                 let known = found.entry((payment.from, payment.id)).or_insert_with(|| payment.clone());
@@ -116,15 +118,20 @@ impl Client {
         };
         let not_heard = self.ask_each(nodes.into_keys(), until, ask, take).await;
         // Nodes without an index accept no references, so none of their payments are missing.
-        let is_blind = |error: &ClientError| error.node_error().is_some_and(|error| is_without_index(&error));
-        let (blind, mut not_heard): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            not_heard.into_iter().partition(|(_, error)| is_blind(error));
+        let lacks_index = |error: &ClientError| error.node_error().is_some_and(|error| is_without_index(&error));
+        let (without_index, mut not_heard): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            not_heard.into_iter().partition(|(_, error)| lacks_index(error));
         if heard.is_empty() {
-            let error = not_heard.into_values().chain(blind.into_values()).next();
+            let error = not_heard.into_values().chain(without_index.into_values()).next();
             return Err(error.unwrap_or_else(|| ClientError::Late(Arc::new(NodeError::Nobody { failed: Vec::new() }))));
         }
         for node in &heard {
-            if self.directory.connection(Some(*node), until).await.is_ok_and(|at| at.speaks() < REFERS_TO_LOGS) {
+            if self
+                .directory
+                .connection(Some(*node), until)
+                .await
+                .is_ok_and(|at| at.protocol_version() < REFERS_TO_LOGS)
+            {
                 not_heard.insert(*node, too_old(*node));
             }
         }
@@ -142,9 +149,11 @@ impl Client {
         deadline: Duration,
     ) -> Result<Heard<Vec<Referred>>, ClientError> {
         let ask = || Ask::Refer { reference: reference.into() };
-        let Heard { node, told } = self.ask_any(node, ask, deadline).await?;
-        let Told::Referred(told) = told else { return Err(self.no_answer(node, "payments with a reference")) };
-        Ok(Heard { node, told })
+        let Heard { node, told: response } = self.ask_any(node, ask, deadline).await?;
+        let Told::Referred(payments) = response else {
+            return Err(self.unexpected_response(node, "payments with a reference"));
+        };
+        Ok(Heard { node, told: payments })
     }
 
     /// Returns one page of a statement.
@@ -154,9 +163,9 @@ impl Client {
         within: Duration,
     ) -> Result<Heard<StatementPage>, ClientError> {
         let ask = || Ask::Statement(StatementQuery { seen: self.seen(), ..query.clone() });
-        let Heard { node, told } = self.ask_any(Some(query.account.home()), ask, within).await?;
-        let Told::Statement(page) = told else { return Err(self.no_answer(node, "a statement")) };
-        self.saw(page.height);
+        let Heard { node, told: response } = self.ask_any(Some(query.account.home()), ask, within).await?;
+        let Told::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
+        self.record_height(page.height);
         Ok(Heard { node, told: page })
     }
 
@@ -174,24 +183,24 @@ impl Client {
         order.sort_by_key(|node| Some(*node) != home);
         let mut delays = self.delays();
         loop {
-            let (mut lasting, mut passing) = (None, None);
+            let (mut permanent_error, mut temporary_error) = (None, None);
             for node in &order {
                 // Leave half of the remaining time to the other nodes.
                 let soon = until.min(Instant::now() + until.saturating_duration_since(Instant::now()) / 2);
                 let error = match self.try_once(*node, soon, ask()).await {
-                    Ok(told) => return Ok(Heard { node: *node, told }),
+                    Ok(response) => return Ok(Heard { node: *node, told: response }),
                     Err((error, _)) => error,
                 };
                 match error.node_error() {
-                    Some(error) if is_without_index(&error) => lasting = Some(ClientError::Failed(error)),
+                    Some(error) if is_without_index(&error) => permanent_error = Some(ClientError::Failed(error)),
                     // Another node may know an account that this one has not heard of yet.
                     _ if matches!(error, ClientError::Failed(_)) && Some(*node) == home => return Err(error),
-                    _ if matches!(error, ClientError::Failed(_)) => lasting = Some(error),
-                    _ => passing = Some(error),
+                    _ if matches!(error, ClientError::Failed(_)) => permanent_error = Some(error),
+                    _ => temporary_error = Some(error),
                 }
             }
             let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
-            match (passing, lasting) {
+            match (temporary_error, permanent_error) {
                 (Some(error), _) if resume >= until => return Err(error),
                 (Some(_), _) => sleep_until(resume).await,
                 (None, Some(error)) => return Err(error),
@@ -227,7 +236,7 @@ impl StatementPages {
             let numbers = || [before].into_iter().chain(page.entries.iter().map(|entry| entry.number));
             let is_in_order = numbers().zip(numbers().skip(1)).all(|(newer, older)| newer > older);
             if !is_in_order || page.next.is_some_and(|next| next >= before) {
-                return Err(self.client.no_answer(heard.node, "entries in order"));
+                return Err(self.client.unexpected_response(heard.node, "entries in order"));
             }
             let is_first = query.before.is_none();
             self.height.get_or_insert(page.height);

@@ -47,11 +47,12 @@ pub struct ClockLead {
 }
 
 impl ClockLead {
-    /// Computes the lead of a clock that showed `told_ms`. The request was sent at `asked_ms`, and the answer arrived
-    /// at `answered_ms`, by this machine's clock.
-    fn new(told_ms: u64, asked_ms: u64, answered_ms: u64) -> Self {
-        let [told, asked, answered] = [told_ms, asked_ms, answered_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
-        let (one, other) = (told.saturating_sub(asked), told.saturating_sub(answered));
+    /// Computes the lead of a clock that showed `reported_ms`. The request was sent at `asked_ms`, and the answer
+    /// arrived at `answered_ms`, by this machine's clock.
+    fn new(reported_ms: u64, asked_ms: u64, answered_ms: u64) -> Self {
+        let [reported, asked, answered] =
+            [reported_ms, asked_ms, answered_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
+        let (one, other) = (reported.saturating_sub(asked), reported.saturating_sub(answered));
         // If this machine's clock was set back in between, the bounds are in reverse order.
         Self { least_ms: one.min(other), most_ms: one.max(other) }
     }
@@ -73,27 +74,27 @@ impl Client {
         let (mut asked, mut answered) = (BTreeSet::new(), BTreeSet::new());
         let mut asking = FuturesUnordered::new();
         let ask = |address: String, expected| async move {
-            let told = self.status_at(&address, expected).await;
-            (address, told)
+            let response = self.status_at(&address, expected).await;
+            (address, response)
         };
         for address in self.directory.given() {
             if asked.insert(address.clone()) {
                 asking.push(ask(address.clone(), None));
             }
         }
-        while let Ok(Some((address, told))) = timeout_at(until, asking.next()).await {
+        while let Ok(Some((address, response))) = timeout_at(until, asking.next()).await {
             answered.insert(address.clone());
-            let (status, clock) = match told {
-                Ok(told) => told,
+            let (status, clock) = match response {
+                Ok(response) => response,
                 Err(error) => {
                     report.failed.insert(address, error);
                     continue;
                 }
             };
-            self.saw(status.height);
+            self.record_height(status.height);
             for (node, address) in &status.homes {
-                let heard = report.nodes.entry(*node).or_default().is_some();
-                let Some(address) = address.clone().filter(|_| !heard && *node != status.node) else { continue };
+                let has_answered = report.nodes.entry(*node).or_default().is_some();
+                let Some(address) = address.clone().filter(|_| !has_answered && *node != status.node) else { continue };
                 if asked.insert(address.clone()) {
                     asking.push(ask(address, Some(*node)));
                 }
@@ -137,9 +138,11 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn sent_by(&self, node: NodeId, after: u64, deadline: Duration) -> Result<Vec<SentMessage>, ClientError> {
-        let (node, told) = self.ask(Some(node), false, deadline, |_| Ask::Sent { after }).await?;
-        let Told::Sent(told) = told else { return Err(self.no_answer(node, "the messages that it sent")) };
-        Ok(told)
+        let (node, response) = self.ask(Some(node), false, deadline, |_| Ask::Sent { after }).await?;
+        let Told::Sent(messages) = response else {
+            return Err(self.unexpected_response(node, "the messages that it sent"));
+        };
+        Ok(messages)
     }
 
     async fn status_at(
@@ -158,7 +161,7 @@ impl Client {
         match connection.ask(until, |_| Ask::Status).await {
             Ok(Told::Status(status)) if status.node == node => {
                 self.directory.clocks.learn(&status);
-                let clock = status.clock_ms.map(|told_ms| ClockLead::new(told_ms, asked_ms, wall_clock_ms()));
+                let clock = status.clock_ms.map(|reported_ms| ClockLead::new(reported_ms, asked_ms, wall_clock_ms()));
                 Ok((status, clock))
             }
             Ok(_) => Err(NodeError::Garbled { node, why: "it did not report its status".to_owned() }),
@@ -172,9 +175,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_is_apart_only_by_what_no_delay_explains() {
-        // Told, asked, answered: the node's clock and this one's are read somewhere within.
-        for (told, asked, answered, least_ms, most_ms, apart_ms) in [
+    fn clocks_differ_only_by_the_part_that_network_delay_cannot_explain() {
+        // The node reads its clock at some time between `asked` and `answered`.
+        for (reported, asked, answered, least_ms, most_ms, apart_ms) in [
             (1_000, 1_000, 1_000, 0, 0, 0),
             (1_400, 1_000, 2_000, -600, 400, 0),
             (9_000, 1_000, 2_000, 7_000, 8_000, 7_000),
@@ -182,11 +185,11 @@ mod tests {
             (1_000, 2_000, 500, -1_000, 500, 0),
             (u64::MAX, 0, 0, i64::MAX, i64::MAX, i64::MAX.unsigned_abs()),
         ] {
-            let lead = ClockLead::new(told, asked, answered);
+            let lead = ClockLead::new(reported, asked, answered);
             assert_eq!(
                 (lead, lead.apart_ms()),
                 (ClockLead { least_ms, most_ms }, apart_ms),
-                "{told} {asked} {answered}"
+                "{reported} {asked} {answered}"
             );
         }
     }

@@ -26,7 +26,7 @@ pub(super) use orders::{Cancelling, ClientOrder, DescribedTransfer, NewAccount, 
 
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]
-struct Open {
+struct OpenRequest {
     /// True if the home may have received the request.
     sent: bool,
     /// True if the home has rejected an attempt because it was not ready. It has not processed that attempt.
@@ -54,22 +54,23 @@ struct RequestQueue<'a, T> {
     orders: &'a [T],
     deadline: Duration,
     until: Instant,
-    /// True if the home should also enforce the deadline. `is_bound` is true if it can. Its answers then arrive a
-    /// little after the deadline.
-    binds: bool,
-    is_bound: bool,
+    /// True if the home should also enforce the deadline.
+    wants_enforcement: bool,
+    /// True if the home does enforce the deadline. Its answers then arrive a little after it.
+    is_enforced: bool,
     /// Indexes of the requests to send, in their order.
     waiting: VecDeque<usize>,
-    open: BTreeMap<usize, Open>,
+    open: BTreeMap<usize, OpenRequest>,
     decided: Vec<(usize, Result<Receipt, ClientError>)>,
     /// Maximum number of requests in the next call.
     per_call: usize,
     /// Time of the next attempt. Nothing is sent before.
     resume: Instant,
     delays: Box<dyn Iterator<Item = Duration> + Send>,
+    /// Error of the last attempt.
     last: Option<Arc<NodeError>>,
     /// True if the home's clock may explain why it has rejected requests.
-    ask_clock: bool,
+    needs_clock_check: bool,
     /// True if the home has reported that it is ready. Before that, it rejects ids without checking if it knows them.
     was_ready: bool,
 }
@@ -123,13 +124,13 @@ impl Client {
         receipts.into_iter().map(|receipt| Ok(receipt?.outcome)).collect()
     }
 
-    /// Sends requests to their homes. With `binds`, the homes refuse requests that they have not decided by the
-    /// deadline.
+    /// Sends requests to their homes. With `wants_enforcement`, the homes refuse requests that they have not decided by
+    /// the deadline.
     pub(super) async fn orders<T: ClientOrder>(
         &self,
         orders: &[T],
         wait: Wait,
-        (deadline, binds): (Duration, bool),
+        (deadline, wants_enforcement): (Duration, bool),
     ) -> Vec<Result<Receipt, ClientError>> {
         let began = Instant::now();
         let (clocks, mut homes): (_, BTreeMap<NodeId, VecDeque<usize>>) = (&self.directory.clocks, BTreeMap::new());
@@ -138,7 +139,7 @@ impl Client {
             homes.entry(order.home()).or_default().push_back(index);
         }
         let queues = homes.into_iter().map(|(home, waiting)| {
-            let open = waiting.iter().map(|index| (*index, Open::default())).collect();
+            let open = waiting.iter().map(|index| (*index, OpenRequest::default())).collect();
             let (until, delays) = (moment_after(began, deadline), self.delays());
             let (decided, last) = (Vec::with_capacity(waiting.len()), None);
             let queue = RequestQueue {
@@ -148,8 +149,8 @@ impl Client {
                 orders,
                 deadline,
                 until,
-                binds,
-                is_bound: binds && deadline.is_zero(),
+                wants_enforcement,
+                is_enforced: wants_enforcement && deadline.is_zero(),
                 waiting,
                 open,
                 decided,
@@ -157,7 +158,7 @@ impl Client {
                 resume: began,
                 delays,
                 last,
-                ask_clock: false,
+                needs_clock_check: false,
                 was_ready: false,
             };
             queue.run()
@@ -181,36 +182,36 @@ impl Client {
 impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Returns the time at which the client stops asking.
     fn end(&self) -> Instant {
-        if self.is_bound { self.until + PAST_DEADLINE } else { self.until }
+        if self.is_enforced { self.until + PAST_DEADLINE } else { self.until }
     }
 
     /// Returns true if the deadline had passed before anything was sent. The home is then asked to refuse the requests,
     /// so that a retry with the same id gets the same answer.
     fn is_too_late(&self) -> bool {
-        self.binds && self.deadline.is_zero()
+        self.wants_enforcement && self.deadline.is_zero()
     }
 
     /// Drops requests that must not be sent after the deadline. Requests that a home may have received stay, because a
     /// home that enforces the deadline can still report its decision.
     fn drop_late(&mut self) {
         let (open, is_too_late) = (&self.open, self.is_too_late());
-        let is_asked = |open: &Open| (open.sent || is_too_late) && open.approved.is_none();
+        let is_asked = |open: &OpenRequest| (open.sent || is_too_late) && open.approved.is_none();
         self.waiting.retain(|index| open.get(index).is_some_and(is_asked));
     }
 
     /// Sends the requests until all are decided, or until the deadline.
     async fn run(mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
-        let mut flying = FuturesUnordered::new();
-        let needs = self.waiting.iter().map(|index| self.orders[*index].needs()).max();
+        let mut in_flight = FuturesUnordered::new();
+        let needs = self.waiting.iter().map(|index| self.orders[*index].required_version()).max();
         let (needed, too_old) = needs.unwrap_or((T::VERSION, T::TOO_OLD));
         let needed = if self.is_too_late() { needed.max(KEEPS_DEADLINES) } else { needed };
         loop {
             if Instant::now() >= self.until {
                 self.drop_late();
             }
-            while flying.len() < self.client.options.calls_in_flight && self.may_send() {
+            while in_flight.len() < self.client.options.calls_in_flight && self.may_send() {
                 let Some(connection) = self.connection().await else { break };
-                if connection.speaks() < needed {
+                if connection.protocol_version() < needed {
                     self.give_up(
                         NodeError::Version { address: connection.address().to_owned(), why: too_old.into() }.into(),
                     );
@@ -220,27 +221,27 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 let per_call = options.min(T::PER_CALL_MAX);
                 let count = self.waiting.len().min(per_call).min(self.per_call);
                 let chunk: Vec<usize> = self.waiting.drain(..count).collect();
-                self.is_bound = self.binds && connection.speaks() >= KEEPS_DEADLINES;
-                flying.push(self.submit(connection, chunk));
+                self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
+                in_flight.push(self.submit(connection, chunk));
             }
-            let over = Instant::now() >= self.end();
-            if flying.is_empty() && (over || self.waiting.is_empty()) {
+            let is_over = Instant::now() >= self.end();
+            if in_flight.is_empty() && (is_over || self.waiting.is_empty()) {
                 break;
             }
-            let room = flying.len() < self.client.options.calls_in_flight;
+            let has_room = in_flight.len() < self.client.options.calls_in_flight;
             let resume = self.resume.min(self.end());
             tokio::select! {
                 biased;
-                Some((chunk, batch)) = flying.next() => {
-                    self.note(chunk, batch);
-                    if std::mem::take(&mut self.ask_clock) {
-                        self.look_at_clock().await;
+                Some((chunk, batch)) = in_flight.next() => {
+                    self.handle_batch(chunk, batch);
+                    if std::mem::take(&mut self.needs_clock_check) {
+                        self.check_home_clock().await;
                     }
                 }
-                () = sleep_until(resume), if room && !over && !self.waiting.is_empty() => {}
+                () = sleep_until(resume), if has_room && !is_over && !self.waiting.is_empty() => {}
             }
         }
-        drop(flying);
+        drop(in_flight);
         self.finish()
     }
 
@@ -259,7 +260,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         match self.client.directory.connection(Some(self.home), self.end()).await {
             Ok(connection) => Some(connection),
             Err(missing) => {
-                if missing.for_good {
+                if missing.is_permanent {
                     self.give_up(missing.error);
                 } else {
                     self.last = Some(missing.error);
@@ -278,13 +279,13 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<T> {
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
         let soon = self.end().min(Instant::now() + self.client.options.try_within);
-        let (wait, until, is_bound) = (self.wait, self.until, self.is_bound);
+        let (wait, until, is_enforced) = (self.wait, self.until, self.is_enforced);
         async move {
-            let until_ms = if is_bound { Some(connection.deadline(until).await) } else { None };
+            let until_ms = if is_enforced { Some(connection.deadline(until).await) } else { None };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
                 let left = until.saturating_duration_since(Instant::now()) + SOON_AFTER;
-                let within = if is_bound && wait == Wait::Settled { within.min(left) } else { within };
+                let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
                 T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms })
             };
             let batch = connection.submit(soon, orders.len(), ask).await;
@@ -293,7 +294,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     }
 
     /// Processes the result of one call.
-    fn note(&mut self, chunk: Vec<usize>, batch: BatchResult) {
+    fn handle_batch(&mut self, chunk: Vec<usize>, batch: BatchResult) {
         let BatchResult { answers, sent, error } = batch;
         let final_failure = error.as_ref().filter(|error| match &***error {
             NodeError::Failed { failure, .. } => !failure.code.may_be_retried(),
@@ -301,22 +302,22 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         });
         // Nodes accept or reject a call as a whole. One invalid request must not fail the others, so send them in
         // smaller calls.
-        let is_mixed = !T::TOGETHER
+        let must_split = !T::TOGETHER
             && chunk.len() > 1
             && final_failure.is_some_and(|error| error.code() == FailureCode::BadCall.name());
-        self.per_call = if is_mixed { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
-        let mut again = Vec::new();
-        let mut pauses = None;
+        self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
+        let mut to_retry = Vec::new();
+        let mut retry_reason = None;
         for (index, answer) in chunk.into_iter().zip(answers) {
             match (answer, final_failure) {
                 (Some(answer), _) => match self.decide(index, answer) {
                     Ok(()) => continue,
-                    Err(why) => pauses = Some(why),
+                    Err(why) => retry_reason = Some(why),
                 },
                 // The node rejected this call, but it may have accepted an earlier one with the same request.
-                (None, Some(_)) if is_mixed => {}
+                (None, Some(_)) if must_split => {}
                 (None, Some(error)) if !self.open[&index].sent => {
-                    self.put(index, Err(ClientError::of(error.clone())));
+                    self.set_result(index, Err(ClientError::of(error.clone())));
                     continue;
                 }
                 (None, _) => {
@@ -326,42 +327,44 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                     }
                 }
             }
-            again.push(index);
+            to_retry.push(index);
         }
-        self.last =
-            error.or_else(|| pauses.map(|(code, why)| NodeError::undecided(self.home, code, why))).or(self.last.take());
-        if again.is_empty() {
+        self.last = error
+            .or_else(|| retry_reason.map(|(code, why)| NodeError::undecided(self.home, code, why)))
+            .or(self.last.take());
+        if to_retry.is_empty() {
             self.delays = self.client.delays();
         } else {
-            if !is_mixed {
+            if !must_split {
                 self.pause();
             }
             // Keep the original order.
-            again.into_iter().rev().for_each(|index| self.waiting.push_front(index));
+            to_retry.into_iter().rev().for_each(|index| self.waiting.push_front(index));
         }
     }
 
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
-    fn decide(&mut self, index: usize, heard: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
-        let HomeAnswer { answer, cause } = heard;
+    fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
+        let HomeAnswer { answer, cause } = home_answer;
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
         // itself names another node, the account is a share, and only the home of the whole account can change its
         // state.
         let answer = match answer {
-            Answer::Refused(Reason::NotHome { .. }) if self.client.directory.serving(self.home) != self.home => {
+            Answer::Refused(Reason::NotHome { .. }) if self.client.directory.serving_node(self.home) != self.home => {
                 Answer::NotReady
             }
             answer => answer,
         };
         let result = match answer {
             Answer::Approved(approval) if approval.height.is_none() && self.wait == Wait::Settled => {
-                let open = Open { sent: true, undecided: true, approved: Some(approval), ..Open::default() };
+                let open =
+                    OpenRequest { sent: true, undecided: true, approved: Some(approval), ..OpenRequest::default() };
                 self.open.insert(index, open);
                 return Err((FailureCode::TimedOut, "it is approved, and not settled yet"));
             }
             Answer::Approved(approval) => {
-                self.client.saw(approval.height.unwrap_or_default());
+                self.client.record_height(approval.height.unwrap_or_default());
                 Ok(Outcome::Approved(approval))
             }
             Answer::NotReady => {
@@ -370,7 +373,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 if let Some(open) = self.open.get_mut(&index) {
                     open.turned_away = true;
                 }
-                self.ask_clock = true;
+                self.needs_clock_check = true;
                 return Err((FailureCode::NotReady, NOT_READY));
             }
             Answer::Refused(reason) => {
@@ -378,27 +381,27 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 | Reason::UnknownAccount { height, .. }
                 | Reason::AccountExists { height, .. } = &reason
                 {
-                    self.client.saw(*height);
+                    self.client.record_height(*height);
                 }
                 Ok(Outcome::Refused(reason))
             }
             Answer::Conflict => Err(ClientError::Conflict(id)),
             Answer::Expired => self.decide_expired(index, id),
             Answer::Busy => {
-                return self.undecided(index, FailureCode::Busy, "it is overloaded, nothing is decided");
+                return self.keep_for_retry(index, FailureCode::Busy, "it is overloaded, nothing is decided");
             }
             Answer::Pending => {
                 if let Some(open) = self.open.get_mut(&index) {
                     open.undecided = true;
                 }
-                return self.undecided(
+                return self.keep_for_retry(
                     index,
                     FailureCode::TimedOut,
                     "the decision needs a settlement, which has not finished yet",
                 );
             }
         };
-        self.put(index, result.map(|outcome| Receipt::new(outcome, cause)));
+        self.set_result(index, result.map(|outcome| Receipt::new(outcome, cause)));
         Ok(())
     }
 
@@ -407,8 +410,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         let open = self.open.get(&index);
         // This client sent the id for the first time, and no earlier attempt can have been decided.
         if open.is_some_and(|open| !open.undecided) && self.client.directory.clocks.is_first(id) {
-            self.client.directory.clocks.complain(self.home);
-            self.ask_clock = true;
+            self.client.directory.clocks.record_rejection(self.home);
+            self.needs_clock_check = true;
             let why = format!(
                 "it has already forgotten ids that are newer than {id}, nothing is decided; set the clocks (NTP), and \
                  generate a new id"
@@ -421,7 +424,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         })
     }
 
-    fn undecided(
+    fn keep_for_retry(
         &mut self,
         index: usize,
         code: FailureCode,
@@ -433,7 +436,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         Err((code, why))
     }
 
-    fn put(&mut self, index: usize, result: Result<Receipt, ClientError>) {
+    fn set_result(&mut self, index: usize, result: Result<Receipt, ClientError>) {
         self.open.remove(&index);
         self.decided.push((index, result));
     }
@@ -446,14 +449,14 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Stops sending because of an error that a retry does not resolve.
     fn give_up(&mut self, error: Arc<NodeError>) {
         self.last = Some(error);
-        (self.until, self.is_bound) = (Instant::now(), false);
+        (self.until, self.is_enforced) = (Instant::now(), false);
     }
 
     /// Returns all results, with the best known outcome of the requests that are not decided.
     fn finish(mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
         let within = self.deadline;
         let never_ready = self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready"));
-        for (index, Open { sent, turned_away, approved, .. }) in std::mem::take(&mut self.open) {
+        for (index, OpenRequest { sent, turned_away, approved, .. }) in std::mem::take(&mut self.open) {
             let result = match (approved, &self.last) {
                 (Some(approval), _) => Ok(Outcome::Approved(approval)),
                 // The home accepted nothing before it became unreachable, so the outcome is certain.

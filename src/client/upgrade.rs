@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-use super::directory::unknown;
+use super::directory::unknown_node;
 use super::error::{ClientError, NodeError};
 use super::greeting::greeting;
-use super::reads::{Again, Heard, Missed, MoreAnswers, too_old};
+use super::reads::{Heard, Missed, MoreAnswers, Retry, too_old};
 use super::{Client, millis, moment_after};
 use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::level::program_for;
@@ -36,15 +36,18 @@ impl Client {
         let wanted = self.node_for_upgrade(without).await?;
         let connection =
             self.directory.connection(wanted, until).await.map_err(|missing| ClientError::of(missing.error))?;
-        if connection.speaks() < ask(deadline).version() {
+        if connection.protocol_version() < ask(deadline).version() {
             return Err(too_old(connection.node()));
         }
         let homes = self.directory.homes();
         if let Some(stranger) = without.iter().find(|node| !homes.contains_key(node)) {
-            return Err(ClientError::of(unknown(*stranger, &homes).error));
+            return Err(ClientError::of(unknown_node(*stranger, &homes).error));
         }
-        let (node, told) = self.ask_slowly(Some(connection.node()), false, deadline, deadline, ask).await?;
-        let Told::Upgraded { level, height } = told else { return Err(self.no_answer(node, "a format level")) };
+        let (node, response) =
+            self.ask_with_attempt_limit(Some(connection.node()), false, deadline, deadline, ask).await?;
+        let Told::Upgraded { level, height } = response else {
+            return Err(self.unexpected_response(node, "a format level"));
+        };
         if level < LEVEL_NEWEST {
             let program = program_for(LEVEL_NEWEST);
             let message = format!(
@@ -53,10 +56,11 @@ impl Client {
             let failure = Failure { code: FailureCode::Version, message };
             return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
         }
-        self.saw(height);
+        self.record_height(height);
         let others = homes.into_keys().filter(|other| *other != node && !without.contains(other));
         let has_level = |levels: &Levels| levels.chain >= level;
-        self.ask_each(others, until, |node| self.has(node, until, has_level), |_, ()| Ok(MoreAnswers::Needed)).await;
+        self.ask_each(others, until, |node| self.check_levels(node, until, has_level), |_, ()| Ok(MoreAnswers::Needed))
+            .await;
         Ok(Heard { node, told: (level, height) })
     }
 
@@ -74,7 +78,7 @@ impl Client {
     /// [`ClientError`]; [`ClientError::NotReady`] if no node has caught up.
     pub async fn unit(&self, deadline: Duration) -> Result<Unit, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        if self.directory.is_lonely() {
+        if self.directory.has_no_connection() {
             self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
         }
         let (mut wanted, mut delays, mut not_ready) = (None, self.delays(), None);
@@ -83,13 +87,13 @@ impl Client {
                 return Ok(unit);
             }
             let left = until.saturating_duration_since(Instant::now());
-            let (node, told) = match (self.ask(wanted, true, left, |_| greeting(None)).await, not_ready) {
+            let (node, response) = match (self.ask(wanted, true, left, |_| greeting(None)).await, not_ready) {
                 // The error of a node that was reached explains more than that of an unreachable one.
                 (Err(ClientError::NoNode(_)), Some(node)) => return Err(self.not_ready(node).await),
                 (asked, _) => asked?,
             };
-            let Told::Welcome(welcome) = told else { return Err(self.no_answer(node, "its unit")) };
-            self.directory.hear_unit(welcome.unit);
+            let Told::Welcome(welcome) = response else { return Err(self.unexpected_response(node, "its unit")) };
+            self.directory.learn_unit(welcome.unit);
             if let Some(unit) = welcome.unit {
                 return Ok(unit);
             }
@@ -99,7 +103,7 @@ impl Client {
             }
             not_ready = Some(node);
             sleep_until(resume).await;
-            wanted = self.directory.after(Some(node));
+            wanted = self.directory.next_node(Some(node));
         }
     }
 
@@ -107,7 +111,7 @@ impl Client {
     #[cfg(feature = "cli")]
     #[must_use]
     pub(crate) fn speaking_its_unit(self) -> Self {
-        self.directory.speaks_unit.store(true, Ordering::Relaxed);
+        self.directory.sets_process_unit.store(true, Ordering::Relaxed);
         self
     }
 
@@ -142,27 +146,39 @@ impl Client {
         &self,
         deadline: Duration,
         ask: impl Fn(Duration) -> Ask,
-        is_there: impl Fn(&Levels) -> bool,
+        is_reached: impl Fn(&Levels) -> bool,
     ) -> Result<Heard<Height>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let connection =
             self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
-        if connection.speaks() < ask(deadline).version() {
+        if connection.protocol_version() < ask(deadline).version() {
             return Err(too_old(connection.node()));
         }
-        let (node, told) = self.ask_slowly(Some(connection.node()), true, deadline, deadline, ask).await?;
-        let Told::Settled { height, .. } = told else { return Err(self.no_answer(node, "a height")) };
-        self.saw(height);
+        let (node, response) =
+            self.ask_with_attempt_limit(Some(connection.node()), true, deadline, deadline, ask).await?;
+        let Told::Settled { height, .. } = response else { return Err(self.unexpected_response(node, "a height")) };
+        self.record_height(height);
         let others = self.directory.homes().into_keys().filter(|other| *other != node);
-        self.ask_each(others, until, |node| self.has(node, until, &is_there), |_, ()| Ok(MoreAnswers::Needed)).await;
+        self.ask_each(
+            others,
+            until,
+            |node| self.check_levels(node, until, &is_reached),
+            |_, ()| Ok(MoreAnswers::Needed),
+        )
+        .await;
         Ok(Heard { node, told: height })
     }
 
     /// Returns an error with [`Again::Later`] unless the chain of this node has reached the wanted state.
-    async fn has(&self, node: NodeId, until: Instant, is_there: impl Fn(&Levels) -> bool) -> Result<(), Missed> {
+    async fn check_levels(
+        &self,
+        node: NodeId,
+        until: Instant,
+        is_reached: impl Fn(&Levels) -> bool,
+    ) -> Result<(), Missed> {
         match self.try_once(node, until, Ask::Status).await? {
-            Told::Status(Status { levels: Some(levels), .. }) if is_there(&levels) => Ok(()),
-            _ => Err((ClientError::Late(Arc::new(NodeError::Silent { node })), Again::Later)),
+            Told::Status(Status { levels: Some(levels), .. }) if is_reached(&levels) => Ok(()),
+            _ => Err((ClientError::Late(Arc::new(NodeError::Silent { node })), Retry::Later)),
         }
     }
 }

@@ -15,7 +15,7 @@ const CLOCK_WITHIN: Duration = Duration::from_secs(1);
 impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Reads the clock of the home, and gives up the orders whose ids it will not accept in time. New ids are generated
     /// by that clock.
-    pub(super) async fn look_at_clock(&mut self) {
+    pub(super) async fn check_home_clock(&mut self) {
         // After the deadline the home accepts no new orders.
         if Instant::now() >= self.until {
             return;
@@ -27,28 +27,28 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         }
         let was_ready = std::mem::replace(&mut self.was_ready, true);
         let left_ms = millis(self.until.saturating_duration_since(Instant::now()));
-        let never = |index: &usize| {
-            let after_ms = clocks.taken_after_ms(self.home, self.orders[*index].id())?;
+        let too_far_ahead = |index: &usize| {
+            let after_ms = clocks.accepted_after_ms(self.home, self.orders[*index].id())?;
             let open = self.open.get(index)?;
-            let first = clocks.is_first(self.orders[*index].id());
-            (after_ms > left_ms && open.turned_away && !open.undecided && (first || was_ready))
-                .then_some((*index, first))
+            let is_first = clocks.is_first(self.orders[*index].id());
+            (after_ms > left_ms && open.turned_away && !open.undecided && (is_first || was_ready))
+                .then_some((*index, is_first))
         };
-        let never: BTreeMap<usize, bool> = self.waiting.iter().filter_map(never).collect();
-        if never.is_empty() {
+        let rejected: BTreeMap<usize, bool> = self.waiting.iter().filter_map(too_far_ahead).collect();
+        if rejected.is_empty() {
             return;
         }
-        clocks.complain(self.home);
-        self.waiting.retain(|index| !never.contains_key(index));
-        for (index, first) in never {
+        clocks.record_rejection(self.home);
+        self.waiting.retain(|index| !rejected.contains_key(index));
+        for (index, is_first) in rejected {
             let id = self.orders[index].id();
             // If the id was sent before, perhaps by another process, the order may have been executed.
-            let advice = if first { ", and generate a new id" } else { "" };
+            let advice = if is_first { ", and generate a new id" } else { "" };
             let why = format!(
                 "it does not accept the id {id}, which is more than a minute ahead of its clock; set the clocks \
                  (NTP){advice}"
             );
-            self.put(index, Err(self.not_ready(&why)));
+            self.set_result(index, Err(self.not_ready(&why)));
         }
     }
 }

@@ -34,7 +34,7 @@ pub(in crate::client) trait ClientOrder: Copy {
     fn home(&self) -> NodeId;
 
     /// Returns the version of the protocol that this request needs, and advice for a home that does not support it.
-    fn needs(&self) -> (u32, &'static str) {
+    fn required_version(&self) -> (u32, &'static str) {
         (Self::VERSION, Self::TOO_OLD)
     }
 
@@ -72,7 +72,7 @@ impl ClientOrder for DescribedTransfer<'_> {
     const TOO_OLD: &'static str =
         "it does not support references, notes and refunds; run a later version of paxbank there";
 
-    fn needs(&self) -> (u32, &'static str) {
+    fn required_version(&self) -> (u32, &'static str) {
         match self.1.has_terms() {
             true => (5, "it does not support holds; run a later version of paxbank there"),
             false => (Self::VERSION, Self::TOO_OLD),
