@@ -16,9 +16,9 @@ pub struct Chain {
     balances: BTreeMap<AccountId, Vec<(Height, Amount)>>,
     /// Accounts on which money was ever held for a payee.
     holders: BTreeSet<AccountId>,
-    /// For each origin, its entries in order, with their heights.
+    /// For each origin (the home that approved them), its entries in order, with their heights.
     settled: BTreeMap<NodeId, Vec<(Seq, Height)>>,
-    /// For each origin, its watermark at each height at which it rose.
+    /// For each origin, its *watermark*, the highest settled seq, at each height at which it rose.
     watermarks: BTreeMap<NodeId, Vec<(Height, Seq)>>,
 }
 
@@ -161,12 +161,12 @@ impl Settled<'_> {
     /// Returns what an account can spend at this height, after its home has approved more entries: the settled balance,
     /// minus its debits, plus credits from the same home. `None` if this is negative.
     pub fn spendable(&self, account: AccountId, unsettled: impl Iterator<Item = Entry>) -> Option<Amount> {
-        unsettled.fold(self.balance(account), |sum, entry| moved(sum?, account, &entry))
+        unsettled.fold(self.balance(account), |sum, entry| balance_after(sum?, account, &entry))
     }
 }
 
 /// Returns the balance after an entry.
-pub(super) fn moved(sum: Amount, account: AccountId, entry: &Entry) -> Option<Amount> {
+pub(super) fn balance_after(sum: Amount, account: AccountId, entry: &Entry) -> Option<Amount> {
     match entry.operation.action {
         Action::Transfer { from, amount, .. } if from == account => sum.checked_sub(amount),
         Action::Transfer { to, amount, .. } if to == account => sum.checked_add(amount),

@@ -226,22 +226,22 @@ impl Line {
         match self.op {
             Op::Balance => self.enter_balance(history),
             Op::Transfer => {
-                let identity = (need(self.from, "from")?, need(self.id, "id")?);
-                let content = (need(self.to, "to")?, need(self.amount, "amount")?);
-                lacks(self.account.is_some(), "account")?;
+                let identity = (require(self.from, "from")?, require(self.id, "id")?);
+                let content = (require(self.to, "to")?, require(self.amount, "amount")?);
+                forbid(self.account.is_some(), "account")?;
                 self.enter_request(history, identity, content)
             }
             Op::Open => {
-                let account = need(self.account, "account")?;
-                lacks(self.from.is_some() || self.to.is_some() || self.amount.is_some(), "from, to or amount")?;
-                let identity = (account, need(self.id, "id")?);
+                let account = require(self.account, "account")?;
+                forbid(self.from.is_some() || self.to.is_some() || self.amount.is_some(), "from, to or amount")?;
+                let identity = (account, require(self.id, "id")?);
                 self.enter_request(history, identity, (account, Amount::ZERO))
             }
         }
     }
 
     fn enter_request(self, history: &mut History, identity: Identity, content: Content) -> Result<(), String> {
-        lacks(self.read.is_some() || self.seen.is_some() || self.settled.is_some(), "read, seen or settled")?;
+        forbid(self.read.is_some() || self.seen.is_some() || self.settled.is_some(), "read, seen or settled")?;
         if self.result != Told::NotSent {
             history.asked(identity, content, self.call);
             if self.again {
@@ -253,7 +253,7 @@ impl Line {
         match self.result {
             Told::Balance => return Err("only a balance query can have a balance as its result".to_owned()),
             Told::Approved => {
-                let outcome = Outcome::Approved(need(self.origin, "origin")?, need(self.seq, "seq")?);
+                let outcome = Outcome::Approved(require(self.origin, "origin")?, require(self.seq, "seq")?);
                 if let Some(height) = self.height {
                     history.settled_at(identity, height, ret);
                 }
@@ -262,12 +262,12 @@ impl Line {
             }
             Told::Refused => {
                 let reason = self.reason(identity, content)?;
-                let by_form = matches!(reason, Reason::AmountZero | Reason::SameAccount | Reason::NotHome { .. });
-                let held: Result<(), Violation> = match by_form {
+                let is_malformed = matches!(reason, Reason::AmountZero | Reason::SameAccount | Reason::NotHome { .. });
+                let checked: Result<(), Violation> = match is_malformed {
                     true => History::refused_by_form(identity, content, &reason),
                     false => history.decided(identity, content, Outcome::Refused(reason), ret).map(drop),
                 };
-                history.violations.extend(held.err());
+                history.violations.extend(checked.err());
             }
             Told::Conflict => history.conflict(identity, content),
             Told::Expired => history.expired(identity, ret),
@@ -279,32 +279,32 @@ impl Line {
 
     /// Builds the reason of a refusal from the fields of the line.
     fn reason(self, (from, _): Identity, (to, _): Content) -> Result<Reason, String> {
-        let reason = need(self.reason, "reason")?;
+        let reason = require(self.reason, "reason")?;
         Ok(match reason.as_str() {
             "insufficient_funds" => Reason::InsufficientFunds {
-                height: need(self.height, "height")?,
-                spendable: need(self.spendable, "spendable")?,
-                not_heard: need(self.not_heard, "not_heard")?,
+                height: require(self.height, "height")?,
+                spendable: require(self.spendable, "spendable")?,
+                not_heard: require(self.not_heard, "not_heard")?,
             },
             "unknown_account" => {
-                let account = need(self.unknown_account, "unknown_account")?;
+                let account = require(self.unknown_account, "unknown_account")?;
                 if account != from && account != to {
                     return Err(format!("unknown_account is {account}, which is not in the request"));
                 }
-                Reason::UnknownAccount { height: need(self.height, "height")?, account }
+                Reason::UnknownAccount { height: require(self.height, "height")?, account }
             }
-            "account_exists" => Reason::AccountExists { height: need(self.height, "height")?, account: from },
+            "account_exists" => Reason::AccountExists { height: require(self.height, "height")?, account: from },
             "amount_zero" => Reason::AmountZero,
             "same_account" => Reason::SameAccount,
-            "not_home" => Reason::NotHome { home: need(self.node, "node")? },
+            "not_home" => Reason::NotHome { home: require(self.node, "node")? },
             other => return Err(format!("{other:?} is not a valid reason; docs/client-history.md lists them")),
         })
     }
 
     fn enter_balance(self, history: &mut History) -> Result<(), String> {
-        let account = need(self.account, "account")?;
-        let read = need(self.read, "read")?;
-        lacks(self.id.is_some() || self.from.is_some() || self.to.is_some() || self.again, "id, from, to or again")?;
+        let account = require(self.account, "account")?;
+        let read = require(self.read, "read")?;
+        forbid(self.id.is_some() || self.from.is_some() || self.to.is_some() || self.again, "id, from, to or again")?;
         match self.result {
             Told::Unknown | Told::NotSent => return Ok(()),
             Told::Balance => {}
@@ -313,34 +313,34 @@ impl Line {
             }
         }
         let fresh = read == ReadLevel::Fresh;
-        let not_heard = if fresh { need(self.not_heard, "not_heard")? } else { self.not_heard.unwrap_or_default() };
+        let not_heard = if fresh { require(self.not_heard, "not_heard")? } else { self.not_heard.unwrap_or_default() };
         let balance = Balance {
             account,
             spendable: self.spendable,
-            settled: need(self.settled, "settled")?,
-            height: need(self.height, "height")?,
+            settled: require(self.settled, "settled")?,
+            height: require(self.height, "height")?,
             not_heard,
             state: AccountState::default(),
         };
         history.reads.push(BalanceRead {
             called: self.call,
-            returned: need(self.ret, "ret")?,
+            returned: require(self.ret, "ret")?,
             fresh,
             seen: self.seen.unwrap_or_default(),
-            node: need(self.node, "node")?,
+            node: require(self.node, "node")?,
             balance,
         });
         Ok(())
     }
 }
 
-fn need<T>(field: Option<T>, name: &str) -> Result<T, String> {
+fn require<T>(field: Option<T>, name: &str) -> Result<T, String> {
     field.ok_or_else(|| format!("{name} is missing"))
 }
 
-/// Returns an error if the line `has` the fields `names`, which its `op` does not allow.
-fn lacks(has: bool, names: &str) -> Result<(), String> {
-    if has { Err(format!("{names} does not belong to this op")) } else { Ok(()) }
+/// Returns an error if one of the fields `names`, which the `op` of the line does not allow, is present.
+fn forbid(is_present: bool, names: &str) -> Result<(), String> {
+    if is_present { Err(format!("{names} does not belong to this op")) } else { Ok(()) }
 }
 
 /// Reads a file into `history`, line by line. Returns the number of calls.

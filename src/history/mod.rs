@@ -84,7 +84,7 @@ impl Story {
 
     /// Returns true if the identity was also used with another content.
     pub fn has_other_content(&self, content: Content) -> bool {
-        self.asked.iter().any(|(_, with)| *with != content)
+        self.asked.iter().any(|(_, other)| *other != content)
     }
 }
 
@@ -145,13 +145,15 @@ impl History {
                 story.outcome = Some((outcome, content, when));
                 Ok(false)
             }
-            Some((before, with, heard)) if (&*before, &*with) == (&outcome, &content) => {
-                *heard = when.min(*heard);
+            Some((before, earlier_content, first_answered))
+                if (&*before, &*earlier_content) == (&outcome, &content) =>
+            {
+                *first_answered = when.min(*first_answered);
                 Ok(true)
             }
-            Some((before, with, _)) => {
+            Some((before, earlier_content, _)) => {
                 let (before, now) =
-                    (violation::outcome_text(before, *with), violation::outcome_text(&outcome, content));
+                    (violation::outcome_text(before, *earlier_content), violation::outcome_text(&outcome, content));
                 Err(Violation::of(Rule::OneOutcome, identity, format!("{before}, and {now}")))
             }
         }
@@ -159,8 +161,8 @@ impl History {
 
     /// Adds the height at which a client was told that the request is settled.
     pub fn settled_at(&mut self, identity: Identity, height: Height, when: u64) {
-        let heard = self.story(identity).heights.entry(height).or_insert(when);
-        *heard = when.min(*heard);
+        let first_answered = self.story(identity).heights.entry(height).or_insert(when);
+        *first_answered = when.min(*first_answered);
     }
 
     /// Adds an answer `expired`.
@@ -186,7 +188,7 @@ impl History {
     pub fn refused_by_form(identity: Identity, content: Content, reason: &Reason) -> Result<(), Violation> {
         let ((from, _), (to, amount)) = (identity, content);
         let opens = matches!(Action::of_parts(from, to, amount), Action::Open { .. });
-        let right = match reason {
+        let is_correct = match reason {
             // After a node has left the bank, another one is the home of its accounts.
             Reason::NotHome { .. } => true,
             Reason::AmountZero => amount == Amount::ZERO,
@@ -194,6 +196,6 @@ impl History {
             Reason::InsufficientFunds { .. } | Reason::UnknownAccount { .. } | Reason::AccountExists { .. } => true,
         };
         let what = || format!("{} is refused as {}", violation::content_text(from, content), reason.code());
-        if right { Ok(()) } else { Err(Violation::of(Rule::TrueReason, identity, what())) }
+        if is_correct { Ok(()) } else { Err(Violation::of(Rule::TrueReason, identity, what())) }
     }
 }

@@ -11,16 +11,16 @@ pub(super) struct EntryTimes {
     /// The height at which the entry is settled.
     pub(super) height: Option<Height>,
     /// The time of the first request, and the time at which a client first learned of the approval.
-    pub(super) asked: u64,
-    pub(super) heard: Option<u64>,
+    pub(super) requested: u64,
+    pub(super) confirmed: Option<u64>,
 }
 
 #[derive(Default)]
 struct HomeTimes {
     /// For each time at which a client learned of an approval: the greatest seq known until then.
-    heard: Vec<(u64, Seq)>,
+    confirmed: Vec<(u64, Seq)>,
     /// For each time of a request: the smallest seq requested from then on.
-    asked: Vec<(u64, Seq)>,
+    requested: Vec<(u64, Seq)>,
 }
 
 /// The time at which a client learned of a credit, the height at which it is settled, and its seq.
@@ -41,26 +41,26 @@ pub(super) struct TimeIndex {
 impl TimeIndex {
     pub(super) fn new(moments: &[EntryTimes]) -> Self {
         let mut sorted = Self::default();
-        for EntryTimes { entry, height, asked, heard } in moments {
+        for EntryTimes { entry, height, requested, confirmed } in moments {
             let home = sorted.homes.entry(entry.origin).or_default();
-            home.asked.push((*asked, entry.seq));
-            let Some(heard) = *heard else { continue };
-            home.heard.push((heard, entry.seq));
+            home.requested.push((*requested, entry.seq));
+            let Some(confirmed) = *confirmed else { continue };
+            home.confirmed.push((confirmed, entry.seq));
             if let Action::Transfer { to, .. } = entry.operation.action {
-                let credit = (heard, height.unwrap_or(UNSETTLED), entry.seq);
+                let credit = (confirmed, height.unwrap_or(UNSETTLED), entry.seq);
                 sorted.credits.entry((to, entry.origin)).or_default().push(credit);
             }
         }
         for home in sorted.homes.values_mut() {
-            home.heard.sort_unstable();
+            home.confirmed.sort_unstable();
             let mut greatest = Seq(0);
-            for (_, seq) in &mut home.heard {
+            for (_, seq) in &mut home.confirmed {
                 greatest = greatest.max(*seq);
                 *seq = greatest;
             }
-            home.asked.sort_unstable();
+            home.requested.sort_unstable();
             let mut least = Seq(u64::MAX);
-            for (_, seq) in home.asked.iter_mut().rev() {
+            for (_, seq) in home.requested.iter_mut().rev() {
                 least = least.min(*seq);
                 *seq = least;
             }
@@ -77,21 +77,21 @@ impl TimeIndex {
     }
 
     /// Returns the last entry of a home that a client knew before `when`.
-    pub(super) fn heard_before(&self, home: NodeId, when: u64) -> Seq {
-        let heard = self.homes.get(&home).map_or(&[][..], |home| &home.heard);
-        let count = heard.partition_point(|(moment, _)| *moment < when);
-        count.checked_sub(1).map_or(Seq(0), |last| heard[last].1)
+    pub(super) fn last_confirmed_before(&self, home: NodeId, when: u64) -> Seq {
+        let confirmed = self.homes.get(&home).map_or(&[][..], |home| &home.confirmed);
+        let count = confirmed.partition_point(|(moment, _)| *moment < when);
+        count.checked_sub(1).map_or(Seq(0), |last| confirmed[last].1)
     }
 
     /// Returns the first entry of a home that was only requested after `when`.
-    pub(super) fn asked_after(&self, home: NodeId, when: u64) -> Option<Seq> {
-        let asked = self.homes.get(&home).map_or(&[][..], |home| &home.asked);
-        asked.get(asked.partition_point(|(moment, _)| *moment <= when)).map(|(_, seq)| *seq)
+    pub(super) fn first_requested_after(&self, home: NodeId, when: u64) -> Option<Seq> {
+        let requested = self.homes.get(&home).map_or(&[][..], |home| &home.requested);
+        requested.get(requested.partition_point(|(moment, _)| *moment <= when)).map(|(_, seq)| *seq)
     }
 
     /// Returns a credit of `account` that a client knew before `when`, and that is not settled up to `height`. Only
     /// considers origins for which `counted` returns true.
-    pub(super) fn left_out(
+    pub(super) fn missing_credit(
         &self,
         account: AccountId,
         when: u64,
@@ -100,7 +100,7 @@ impl TimeIndex {
     ) -> Option<(NodeId, Seq)> {
         for (origin, _) in self.homes.iter().filter(|(origin, _)| counted(**origin)) {
             let Some(credits) = self.credits.get(&(account, *origin)) else { continue };
-            let count = credits.partition_point(|(heard, ..)| *heard < when);
+            let count = credits.partition_point(|(confirmed, ..)| *confirmed < when);
             let Some((_, settled, seq)) = count.checked_sub(1).map(|last| credits[last]) else { continue };
             if settled > height {
                 return Some((*origin, seq));

@@ -96,7 +96,7 @@ fn a_correct_history_passes() {
 }
 
 /// Wrong answers: the text to replace in [`GOOD`], its replacement, and the violated rule.
-const LIES: [(&str, &str, Rule); 24] = [
+const WRONG_ANSWERS: [(&str, &str, Rule); 24] = [
     // A lost approval, an approval with another content, and one with the number of another entry.
     (
         r#""to":"C","amount":30,"result":"unknown""#,
@@ -179,22 +179,22 @@ const LIES: [(&str, &str, Rule); 24] = [
 
 #[test]
 fn each_wrong_answer_violates_its_rule() {
-    for (found, lie, expected) in LIES {
+    for (found, wrong_answer, expected) in WRONG_ANSWERS {
         assert_eq!(GOOD.matches(found).count(), 1, "{found}");
-        let rules = rules(&GOOD.replace(found, lie));
-        assert!(rules.contains(&expected), "{lie}: {rules:?}");
+        let rules = rules(&GOOD.replace(found, wrong_answer));
+        assert!(rules.contains(&expected), "{wrong_answer}: {rules:?}");
     }
 }
 
 #[test]
 fn a_reported_last_block_may_be_missing_only_if_a_majority_lost_their_stores() {
     // A:4 is not in a block yet.
-    let told = GOOD.replace(r#""origin":"A","seq":4,"note""#, r#""origin":"A","seq":4,"height":3,"note""#);
-    let without = |lost: &[&str]| {
+    let reported = GOOD.replace(r#""origin":"A","seq":4,"note""#, r#""origin":"A","seq":4,"height":3,"note""#);
+    let violations_after_losing = |lost: &[&str]| {
         let exempt = Exempt { destroyed: lost.iter().map(|name| node(name)).collect(), ..Exempt::default() };
-        judged(&told, &[], &exempt).violations.len()
+        judged(&reported, &[], &exempt).violations.len()
     };
-    assert_eq!([without(&["C"]), without(&["B", "C"])], [1, 0]);
+    assert_eq!([violations_after_losing(&["C"]), violations_after_losing(&["B", "C"])], [1, 0]);
 }
 
 #[test]
@@ -231,8 +231,8 @@ fn a_request_that_was_executed_twice_is_found() {
 fn answers_that_depend_on_an_unread_log_are_not_judged_but_the_chain_is_still_used() {
     let judged_without_a = judged(GOOD, &["A"], &Exempt::default());
     assert_eq!((judged_without_a.violations, judged_without_a.open), (vec![], 1), "A:4 may be in its log");
-    let lie = GOOD.replace(r#""height":0,"spendable":50"#, r#""height":0,"spendable":49"#);
-    assert_eq!(judged(&lie, &["A"], &Exempt::default()).violations.len(), 1);
+    let wrong_answer = GOOD.replace(r#""height":0,"spendable":50"#, r#""height":0,"spendable":49"#);
+    assert_eq!(judged(&wrong_answer, &["A"], &Exempt::default()).violations.len(), 1);
 }
 
 #[test]
@@ -293,7 +293,7 @@ fn the_examples_in_the_documentation_are_valid_and_it_lists_every_rule() {
     let mut history = History::default();
     assert_eq!(read(text.as_bytes(), &mut history).unwrap(), 5);
     assert_eq!((history.stories.len(), history.reads.len()), (4, 1));
-    for (.., rule) in LIES {
+    for (.., rule) in WRONG_ANSWERS {
         assert!(document.contains(&format!("`{}`", rule.code())), "{rule:?}");
     }
 }

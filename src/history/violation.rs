@@ -127,11 +127,11 @@ pub(super) fn outcome_text(outcome: &Outcome, (to, amount): Content) -> String {
 /// Describes all facts about a request.
 pub(super) fn story_text(from: AccountId, story: &Story) -> String {
     let asked = story.asked.first().map_or_else(String::new, |(_, content)| content_text(from, *content));
-    let told = match &story.outcome {
-        Some((outcome, with, heard)) => format!("{}, heard at {heard}", outcome_text(outcome, *with)),
+    let outcome_part = match &story.outcome {
+        Some((outcome, content, answered)) => format!("{}, heard at {answered}", outcome_text(outcome, *content)),
         None => "no outcome was heard".to_owned(),
     };
-    format!("{asked}, asked for {} times, first at {}: {told}", story.asked.len(), story.first_asked())
+    format!("{asked}, asked for {} times, first at {}: {outcome_part}", story.asked.len(), story.first_asked())
 }
 
 /// Describes an entry that a request has become.

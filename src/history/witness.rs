@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use super::chain::moved;
+use super::chain::balance_after;
 use super::evidence::{Evidence, Executed, Exempt, Judged};
 use super::moments::{EntryTimes, TimeIndex};
 use super::violation::{action_content, content_text, executed_text, story_text};
@@ -58,16 +58,17 @@ impl<'a> Witness<'a> {
             let identity = (account, entry.operation.id);
             executed.entry(identity).or_default().push((entry.origin, entry.seq, content, height));
             if let Some(story) = history.stories.get(&identity) {
-                let told = Outcome::Approved(entry.origin, entry.seq);
-                let heard = story.outcome.as_ref().filter(|(outcome, ..)| *outcome == told).map(|(.., heard)| *heard);
-                entries.push(EntryTimes { entry, height, asked: story.first_asked(), heard });
+                let approval = Outcome::Approved(entry.origin, entry.seq);
+                let confirmed =
+                    story.outcome.as_ref().filter(|(outcome, ..)| *outcome == approval).map(|(.., answered)| *answered);
+                entries.push(EntryTimes { entry, height, requested: story.first_asked(), confirmed });
             }
         }
         entries.sort_by_key(|moment| (moment.entry.origin, moment.entry.seq));
         let moments = TimeIndex::new(&entries);
         let opened = history.stories.iter().filter_map(|((account, _), story)| match &story.outcome {
             Some((Outcome::Approved(..), (to, Amount::ZERO), _)) if to == account => {
-                story.heights.iter().next().map(|(height, heard)| (*account, (*height, *heard)))
+                story.heights.iter().next().map(|(height, answered)| (*account, (*height, *answered)))
             }
             _ => None,
         });
@@ -85,7 +86,7 @@ impl<'a> Witness<'a> {
         let mut violations = self.history.violations.clone();
         violations.extend(self.r10_every_entry_was_requested());
         for (identity, story) in &self.history.stories {
-            let held = [
+            let results = [
                 self.r10_exactly_once(identity, story),
                 self.r10_settled_at_the_reported_height(identity, story),
                 self.r10_expired_requests_are_not_executed(identity, story),
@@ -93,22 +94,22 @@ impl<'a> Witness<'a> {
                 self.r10_conflicts_have_another_content(identity, story),
                 self.refusal_is_correct(identity, story),
             ];
-            violations.extend(held.into_iter().filter_map(Result::err));
+            violations.extend(results.into_iter().filter_map(Result::err));
         }
         violations.extend(self.r7_entries_are_in_real_time_order());
         violations.extend(self.history.reads.iter().filter_map(|read| self.balance_is_correct(read).err()));
         Judged { violations, open: self.open.get() }
     }
 
-    fn broken(&self, rule: Rule, identity: &Identity, story: &Story) -> CheckResult {
-        let there: Vec<_> = self.executed(identity).iter().map(|times| executed_text(identity.0, times)).collect();
+    fn violation(&self, rule: Rule, identity: &Identity, story: &Story) -> CheckResult {
+        let there: Vec<_> = self.executed(identity).iter().map(|entry| executed_text(identity.0, entry)).collect();
         let there = if there.is_empty() { "not there".to_owned() } else { there.join(" and ") };
         let what = format!("{}; in chain and logs it is {there}", story_text(identity.0, story));
         Err(Violation::of(rule, *identity, what))
     }
 
     /// Counts an answer that cannot be checked.
-    fn leave_open(&self) {
+    fn count_unchecked(&self) {
         self.open.set(self.open.get() + 1);
     }
 
@@ -117,16 +118,16 @@ impl<'a> Witness<'a> {
         if !self.history.complete {
             return Vec::new();
         }
-        let not_asked = |(identity, times): (&Identity, &Vec<Executed>)| {
+        let not_asked = |(identity, executions): (&Identity, &Vec<Executed>)| {
             let asked = self.history.stories.get(identity).map_or(&[][..], |story| &story.asked);
-            let is_strange = |(_, _, content, _): &&Executed| {
+            let is_unrequested = |(_, _, content, _): &&Executed| {
                 let action = Action::of_parts(identity.0, content.0, content.1);
-                !asked.iter().any(|(_, with)| with == content)
+                !asked.iter().any(|(_, requested_content)| requested_content == content)
                     && !self.evidence.chain.tip().is_within_a_purse(&action)
                     && !is_end_of_hold(&action)
             };
-            let strange = times.iter().find(is_strange)?;
-            let what = format!("nobody asked for it; it is {}", executed_text(identity.0, strange));
+            let unexplained = executions.iter().find(is_unrequested)?;
+            let what = format!("nobody asked for it; it is {}", executed_text(identity.0, unexplained));
             Some(Violation::of(Rule::AskedFor, *identity, what))
         };
         self.executed.iter().filter_map(not_asked).collect()
@@ -135,32 +136,32 @@ impl<'a> Witness<'a> {
     /// Checks that each approved request exists exactly once, as the reported entry; each refused one never; and each
     /// one without a known outcome at most once (R7, R10). A home with a lost store may lack unsettled entries.
     fn r10_exactly_once(&self, identity: &Identity, story: &Story) -> CheckResult {
-        let times = self.executed(identity);
+        let executions = self.executed(identity);
         let destroyed = self.exempt.destroyed.contains(&identity.0.home());
-        if times.len() > 1 {
-            return self.broken(Rule::AtMostOnce, identity, story);
+        if executions.len() > 1 {
+            return self.violation(Rule::AtMostOnce, identity, story);
         }
-        match (&story.outcome, times) {
-            (Some((Outcome::Approved(origin, seq), with, _)), [(found, at, content, _)]) => {
-                let as_told = (found, at, content) == (origin, seq, with);
+        match (&story.outcome, executions) {
+            (Some((Outcome::Approved(origin, seq), requested_content, _)), [(found, at, content, _)]) => {
+                let is_as_reported = (found, at, content) == (origin, seq, requested_content);
                 // The entry was lost with the store, and the client may have repeated the request.
                 let is_gone = destroyed && self.evidence.chain.entry(*origin, *seq).is_none();
-                if as_told || is_gone { Ok(()) } else { self.broken(Rule::ApprovedOnce, identity, story) }
+                if is_as_reported || is_gone { Ok(()) } else { self.violation(Rule::ApprovedOnce, identity, story) }
             }
             (Some((Outcome::Approved(origin, seq), ..)), _) => {
-                // The chain has all entries up to a home's watermark, except those that were lost with a store (R16).
+                // The chain has all entries up to a home's highest settled seq, except those lost with a store (R16).
                 let settled = self.evidence.chain.entry(*origin, *seq).is_some();
                 if !settled && destroyed {
                     return Ok(());
                 }
                 if !settled && self.evidence.not_heard.contains(origin) {
-                    self.leave_open();
+                    self.count_unchecked();
                     return Ok(());
                 }
-                self.broken(Rule::ApprovedOnce, identity, story)
+                self.violation(Rule::ApprovedOnce, identity, story)
             }
             (Some((Outcome::Refused(_), ..)), [_, ..]) if !destroyed => {
-                self.broken(Rule::RefusedNever, identity, story)
+                self.violation(Rule::RefusedNever, identity, story)
             }
             _ => Ok(()),
         }
@@ -174,13 +175,13 @@ impl<'a> Witness<'a> {
         let found = self.executed(identity).first().and_then(|(.., height)| *height);
         let home = identity.0.home();
         let nodes = self.evidence.chain.tip().watermarks().len();
-        let goes_on = 2 * self.exempt.destroyed.len() < nodes;
-        let excused = self.evidence.not_heard.contains(&home) || !goes_on;
-        let beyond = |told: &Height| *told > self.evidence.chain.height() && excused;
-        let lies = |told: &&Height| found != Some(**told) && !(found.is_none() && beyond(told));
-        match story.heights.keys().find(lies) {
-            Some(told) => {
-                let what = format!("reported as settled at height {told}; it is at {found:?}");
+        let has_majority = 2 * self.exempt.destroyed.len() < nodes;
+        let excused = self.evidence.not_heard.contains(&home) || !has_majority;
+        let is_excused = |reported: &Height| *reported > self.evidence.chain.height() && excused;
+        let is_wrong = |reported: &&Height| found != Some(**reported) && !(found.is_none() && is_excused(reported));
+        match story.heights.keys().find(is_wrong) {
+            Some(reported) => {
+                let what = format!("reported as settled at height {reported}; it is at {found:?}");
                 Err(Violation::of(Rule::ToldHeight, *identity, what))
             }
             None => Ok(()),
@@ -191,7 +192,7 @@ impl<'a> Witness<'a> {
     fn r10_expired_requests_are_not_executed(&self, identity: &Identity, story: &Story) -> CheckResult {
         match story.expired {
             Some((_, 1)) if story.asked.len() == 1 && !self.executed(identity).is_empty() => {
-                self.broken(Rule::ExpiredNever, identity, story)
+                self.violation(Rule::ExpiredNever, identity, story)
             }
             _ => Ok(()),
         }
@@ -201,15 +202,15 @@ impl<'a> Witness<'a> {
     fn r10_turned_away_requests_are_not_executed(&self, identity: &Identity, story: &Story) -> CheckResult {
         let always = !story.asked.is_empty() && story.turned_away == story.asked.len();
         if always && !self.executed(identity).is_empty() {
-            return self.broken(Rule::TurnedAwayNever, identity, story);
+            return self.violation(Rule::TurnedAwayNever, identity, story);
         }
         Ok(())
     }
 
     /// Checks that each conflict has another request with the same identity and other content (R10).
     fn r10_conflicts_have_another_content(&self, identity: &Identity, story: &Story) -> CheckResult {
-        let strange = story.conflicts.iter().find(|content| !story.has_other_content(**content));
-        match strange.filter(|_| self.history.complete) {
+        let unexplained = story.conflicts.iter().find(|content| !story.has_other_content(**content));
+        match unexplained.filter(|_| self.history.complete) {
             Some(content) => {
                 let text = content_text(identity.0, *content);
                 let what = format!("{text} is a conflict, but nobody used its id for anything else");
@@ -221,16 +222,16 @@ impl<'a> Witness<'a> {
 
     /// Checks the reason of a refusal.
     fn refusal_is_correct(&self, identity: &Identity, story: &Story) -> CheckResult {
-        let Some((Outcome::Refused(reason), (_, amount), heard)) = &story.outcome else { return Ok(()) };
+        let Some((Outcome::Refused(reason), (_, amount), answered)) = &story.outcome else { return Ok(()) };
         let (account, asked) = (identity.0, story.first_asked());
         let possible = match reason {
             Reason::InsufficientFunds { height, spendable, not_heard } => {
                 // The older of two processes may have contributed an outdated log.
-                let doubled = |origin| self.exempt.was_doubled(origin, asked, *heard);
+                let doubled = |origin| self.exempt.was_doubled(origin, asked, *answered);
                 let counted = |origin: NodeId| !not_heard.contains(&origin) && !doubled(origin);
                 self.r9_includes_earlier_approvals(account, asked, *height, counted)
                     .map_err(|what| Violation::of(Rule::CountsBefore, *identity, self.with_story(identity, &what)))?;
-                let possible = self.could_spend(account, *height, *spendable, asked, *heard);
+                let possible = self.could_spend(account, *height, *spendable, asked, *answered);
                 if *spendable < *amount && possible != Possible::No {
                     possible
                 } else if *spendable < *amount && self.is_shared(account) {
@@ -245,20 +246,20 @@ impl<'a> Witness<'a> {
             }
             Reason::UnknownAccount { height, account: unknown } => match self.evidence.chain.at(*height) {
                 Some(bank) if bank.balance(*unknown).is_some() => Possible::No,
-                _ if self.opened.get(unknown).is_some_and(|(at, heard)| at > height && *heard < asked) => {
+                _ if self.opened.get(unknown).is_some_and(|(at, answered)| at > height && *answered < asked) => {
                     let what = format!("the opening of {unknown} was already reported as settled");
                     return Err(Violation::of(Rule::CountsBefore, *identity, self.with_story(identity, &what)));
                 }
                 Some(_) => Possible::Yes,
-                None => self.beyond(account.home()),
+                None => self.judge_missing_data(account.home()),
             },
             Reason::AccountExists { account, .. } => self.was_opened(*account),
             Reason::AmountZero | Reason::SameAccount | Reason::NotHome { .. } => Possible::Yes,
         };
         match possible {
-            Possible::No => self.broken(Rule::TrueReason, identity, story),
+            Possible::No => self.violation(Rule::TrueReason, identity, story),
             Possible::Open => {
-                self.leave_open();
+                self.count_unchecked();
                 Ok(())
             }
             Possible::Yes => Ok(()),
@@ -270,10 +271,10 @@ impl<'a> Witness<'a> {
         format!("{}; {what}", story.unwrap_or_default())
     }
 
-    /// Judges an answer of a node about a height above the chain. If the node could be read, its chain would have been
-    /// used.
-    fn beyond(&self, teller: NodeId) -> Possible {
-        if self.evidence.not_heard.contains(&teller) { Possible::Open } else { Possible::No }
+    /// Judges an answer that needs data beyond the known chain and logs. It can only be correct if the node could not
+    /// be read.
+    fn judge_missing_data(&self, node: NodeId) -> Possible {
+        if self.evidence.not_heard.contains(&node) { Possible::Open } else { Possible::No }
     }
 
     fn was_opened(&self, account: AccountId) -> Possible {
@@ -283,7 +284,7 @@ impl<'a> Witness<'a> {
         if self.evidence.chain.tip().balance(account).is_some() || in_log || self.exempt.destroyed.contains(&home) {
             return Possible::Yes;
         }
-        self.beyond(home)
+        self.judge_missing_data(home)
     }
 
     /// Checks that an answer at `height` includes all credits of `account` of which a client knew before `asked` (R9).
@@ -296,7 +297,7 @@ impl<'a> Witness<'a> {
         counted: impl Fn(NodeId) -> bool,
     ) -> Result<(), String> {
         let counted = |origin: NodeId| origin != account.home() && counted(origin);
-        match self.moments.left_out(account, asked, height, counted) {
+        match self.moments.missing_credit(account, asked, height, counted) {
             Some((origin, seq)) => {
                 Err(format!("at height {height} it does not count {origin}:{seq}, which was approved before"))
             }
@@ -304,7 +305,7 @@ impl<'a> Witness<'a> {
         }
     }
 
-    /// Returns true if other sites have money of the same account.
+    /// Returns true if other nodes can spend money of the same account.
     fn is_shared(&self, account: AccountId) -> bool {
         let bank = self.evidence.chain.tip();
         bank.parts_of(account).nth(1).is_some()
@@ -316,7 +317,7 @@ impl<'a> Witness<'a> {
     fn could_spend(&self, account: AccountId, height: Height, amount: Amount, called: u64, returned: u64) -> Possible {
         let home = account.home();
         let chain = self.evidence.chain;
-        let Some(bank) = chain.at(height) else { return self.beyond(home) };
+        let Some(bank) = chain.at(height) else { return self.judge_missing_data(home) };
         let holds = |entry: &Entry| matches!(entry.operation.action, Action::Hold { from, .. } if from == account);
         // The entries do not show how much money was held at each moment.
         if chain.has_held(account) || self.evidence.logs.get(&home).into_iter().flatten().any(holds) {
@@ -327,8 +328,8 @@ impl<'a> Witness<'a> {
             return Possible::Yes;
         }
         let settled = bank.watermark(home);
-        let least = self.moments.heard_before(home, called).max(settled);
-        let too_late = self.moments.asked_after(home, returned);
+        let least = self.moments.last_confirmed_before(home, called).max(settled);
+        let too_late = self.moments.first_requested_after(home, returned);
         let in_log = self.evidence.logs.get(&home).into_iter().flatten().copied();
         let (mut sum, mut reached) = (bank.balance(account), settled);
         let mut entries = chain.entries_of(home, settled).chain(in_log);
@@ -339,11 +340,11 @@ impl<'a> Witness<'a> {
             match entries.next() {
                 Some(entry) if too_late.is_none_or(|late| entry.seq < late) => {
                     reached = entry.seq;
-                    sum = sum.and_then(|sum| moved(sum, account, &entry));
+                    sum = sum.and_then(|sum| balance_after(sum, account, &entry));
                 }
                 Some(_) => return Possible::No,
                 // Later entries may be in a log that could not be read.
-                None => return self.beyond(home),
+                None => return self.judge_missing_data(home),
             }
         }
     }
@@ -352,18 +353,18 @@ impl<'a> Witness<'a> {
     fn r7_entries_are_in_real_time_order(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
         let mut latest: BTreeMap<NodeId, (u64, Seq)> = BTreeMap::new();
-        for EntryTimes { entry: Entry { origin, seq, .. }, asked, heard, .. } in &self.entries {
-            if let (Some(heard), Some((after, earlier))) = (heard, latest.get(origin))
-                && heard < after
+        for EntryTimes { entry: Entry { origin, seq, .. }, requested, confirmed, .. } in &self.entries {
+            if let (Some(confirmed), Some((after, earlier))) = (confirmed, latest.get(origin))
+                && confirmed < after
             {
                 let what = format!(
-                    "{origin}:{seq} was confirmed at {heard}, before {origin}:{earlier} was requested at {after}"
+                    "{origin}:{seq} was confirmed at {confirmed}, before {origin}:{earlier} was requested at {after}"
                 );
                 violations.push(Violation { rule: Rule::RealTimeOrder, about: None, what });
             }
-            let latest = latest.entry(*origin).or_insert((*asked, *seq));
-            if *asked > latest.0 {
-                *latest = (*asked, *seq);
+            let latest = latest.entry(*origin).or_insert((*requested, *seq));
+            if *requested > latest.0 {
+                *latest = (*requested, *seq);
             }
         }
         violations
@@ -375,25 +376,25 @@ impl<'a> Witness<'a> {
     fn balance_is_correct(&self, read: &BalanceRead) -> CheckResult {
         let BalanceRead { called, returned, fresh, seen, node, balance } = read;
         let account = balance.account;
-        let lie = |rule, why: String| {
+        let wrong_balance = |rule, why: String| {
             let (settled, height) = (balance.settled, balance.height);
             let spendable = balance.spendable.map(|spendable| format!("can spend {spendable}; ")).unwrap_or_default();
-            let told =
+            let reported =
                 format!("{node} reported between {called} and {returned}: {account} {spendable}settled {settled}");
-            Err(Violation { rule, about: None, what: format!("{told} at height {height}; {why}") })
+            Err(Violation { rule, about: None, what: format!("{reported} at height {height}; {why}") })
         };
         if balance.height < *seen {
-            return lie(Rule::GoesBack, format!("the client had seen height {seen}"));
+            return wrong_balance(Rule::GoesBack, format!("the client had seen height {seen}"));
         }
         let Some(bank) = self.evidence.chain.at(balance.height) else {
-            if self.beyond(*node) == Possible::No {
-                return lie(Rule::TrueBalance, format!("the chain ends at {}", self.evidence.chain.height()));
+            if self.judge_missing_data(*node) == Possible::No {
+                return wrong_balance(Rule::TrueBalance, format!("the chain ends at {}", self.evidence.chain.height()));
             }
-            self.leave_open();
+            self.count_unchecked();
             return Ok(());
         };
         if bank.balance(account) != Some(balance.settled) {
-            return lie(
+            return wrong_balance(
                 Rule::TrueBalance,
                 format!("the settled balance at that height is {:?}", bank.balance(account)),
             );
@@ -403,18 +404,21 @@ impl<'a> Witness<'a> {
         if let Some(amount) = balance.spendable.filter(|_| !doubled) {
             match self.could_spend(account, balance.height, amount, *called, *returned) {
                 Possible::No => {
-                    return lie(Rule::TrueBalance, "that was never the spendable amount during the query".to_owned());
+                    return wrong_balance(
+                        Rule::TrueBalance,
+                        "that was never the spendable amount during the query".to_owned(),
+                    );
                 }
-                Possible::Open => self.leave_open(),
+                Possible::Open => self.count_unchecked(),
                 Possible::Yes => {}
             }
         }
-        let heard = |origin: NodeId| {
+        let counted = |origin: NodeId| {
             let exempt = self.exempt.destroyed.contains(&origin) || balance.not_heard.contains(&origin);
             !exempt && !self.exempt.was_doubled(origin, *called, *returned)
         };
-        if *fresh && let Err(why) = self.r9_includes_earlier_approvals(account, *called, balance.height, heard) {
-            return lie(Rule::CountsBefore, why);
+        if *fresh && let Err(why) = self.r9_includes_earlier_approvals(account, *called, balance.height, counted) {
+            return wrong_balance(Rule::CountsBefore, why);
         }
         Ok(())
     }

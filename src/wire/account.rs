@@ -31,7 +31,7 @@ pub struct Balance {
 pub struct Hold {
     /// Id of the hold, which a payment or a release names.
     pub id: TransferId,
-    /// Account whose money is held. If several sites can spend it, the account of the site that holds the money.
+    /// Account whose money is held. If several nodes can spend from it, the part at the node that has the hold.
     pub from: AccountId,
     /// The payee.
     pub to: AccountId,

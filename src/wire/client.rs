@@ -150,7 +150,7 @@ pub enum Ask {
         wait: Wait,
         /// Waiting time in milliseconds. Then the node reports the present state.
         within_ms: u64,
-        /// Deadline on the steady clock of the node: see [`Welcome::steady_ms`].
+        /// Deadline on the steady (monotonic) clock of the node: see [`Welcome::steady_ms`].
         until_ms: u64,
         /// The transfers, which are decided in this order.
         transfers: Vec<Transfer>,
@@ -235,7 +235,7 @@ pub enum Ask {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Moves the money that this node can spend of shared accounts to the other sites, because the node will be
+    /// Moves the money that this node can spend of shared accounts to the other nodes, because this one will be
     /// stopped. Answered by [`Told::Settled`]. Version 5.
     Drain {
         /// Time limit in milliseconds.
@@ -353,7 +353,7 @@ pub enum ReadLevel {
     Local,
     /// The balance in this node's chain.
     Settled,
-    /// Like `local`, after a collection that began with this call.
+    /// Like `local`, after the node has collected the logs of all homes for this call.
     Fresh,
 }
 

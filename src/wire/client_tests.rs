@@ -5,7 +5,7 @@ use crate::codec;
 use crate::ledger::{Answer, Approval, Reason};
 use crate::wire::frame::frame_of;
 
-fn back(reply: &Reply) -> Reply {
+fn round_trip(reply: &Reply) -> Reply {
     codec::decode(&frame_of(reply)[4..]).unwrap()
 }
 
@@ -15,7 +15,7 @@ fn outcomes(answers: Vec<Answer>) -> Reply {
 }
 
 #[test]
-fn every_answer_survives_the_way_to_the_client() {
+fn every_answer_survives_encoding_and_decoding() {
     let home: NodeId = "A".parse().unwrap();
     let approval = Approval { origin: home, seq: Seq(5), height: Some(Height(2)) };
     let reason = Reason::InsufficientFunds {
@@ -35,9 +35,9 @@ fn every_answer_survives_the_way_to_the_client() {
         Answer::NotReady,
         Answer::Pending,
     ];
-    let Told::Outcomes(told) = back(&outcomes(answers.clone())).told else { panic!("outcomes") };
-    let told: Vec<_> = told.into_iter().map(|outcome| outcome.answer(home).unwrap()).collect();
-    assert_eq!(told, answers);
+    let Told::Outcomes(decoded) = round_trip(&outcomes(answers.clone())).told else { panic!("outcomes") };
+    let decoded: Vec<_> = decoded.into_iter().map(|outcome| outcome.answer(home).unwrap()).collect();
+    assert_eq!(decoded, answers);
 }
 
 #[test]
@@ -51,8 +51,8 @@ fn a_full_call_of_the_longest_names_fits_its_frame() {
 }
 
 #[test]
-fn the_status_of_an_older_node_tells_neither_its_program_nor_its_clock_nor_its_writes() {
-    // As a node of 0.1.0 told it at first: docs/wire/client.md promises that a field that may be nil may be missing.
+fn the_status_of_an_older_node_decodes_without_program_clock_and_writes() {
+    // The status of an early 0.1.0 node. docs/wire/client.md promises that a field that may be nil may be missing.
     const OLDER: &str = "82 a3 74 61 67 07 a4 74 6f 6c 64 81 a6 73 74 61 74 75 73 8b a4 6e 6f 64 65 a1 41 a5 73 74 61 74 65 \
                          a5 72 65 61 64 79 a6 72 65 61 73 6f 6e c0 a6 68 65 69 67 68 74 01 a3 74 69 70 c4 20 37 4d 0d 63 \
                          df 71 92 69 f7 b5 da 7c 89 d7 e5 be 7e ce e3 42 b8 5e 02 a3 be 71 5c 7f e4 09 76 e6 a3 6c 6f 67 \
@@ -64,7 +64,7 @@ fn the_status_of_an_older_node_tells_neither_its_program_nor_its_clock_nor_its_w
 }
 
 #[test]
-fn an_outcome_of_no_known_kind_or_without_its_parts_is_no_answer() {
+fn an_outcome_of_an_unknown_kind_or_with_missing_fields_is_rejected() {
     let encode = |kind: u8| {
         let mut bytes = Vec::new();
         codec::encode_into(&mut bytes, &(0u32, kind, None::<u64>, None::<u64>, None::<u64>));
@@ -76,7 +76,7 @@ fn an_outcome_of_no_known_kind_or_without_its_parts_is_no_answer() {
 }
 
 #[test]
-fn what_a_later_version_says_ends_no_connection() {
+fn unknown_values_of_a_later_version_decode_and_a_common_version_is_found() {
     let bytes = |value: &dyn Fn(&mut Vec<u8>)| {
         let mut bytes = Vec::new();
         value(&mut bytes);

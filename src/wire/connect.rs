@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 pub const LOOKUP_WITHIN: Duration = Duration::from_secs(15);
 
 /// Time after which the next address is tried as well: the "Connection Attempt Delay" of RFC 8305, section 5.
-const NEXT_AFTER: Duration = Duration::from_millis(250);
+const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// Returns the addresses of `address`, which is `HOST:PORT`, in the order in which to try them.
 ///
@@ -60,7 +60,7 @@ pub async fn connect_any(addresses: &[SocketAddr], each: Duration) -> io::Result
                 Ok(stream) => return Ok(stream),
                 Err(error) => last = error,
             },
-            () = sleep(NEXT_AFTER), if !is_last => {}
+            () = sleep(ATTEMPT_DELAY), if !is_last => {}
         }
     }
 }
@@ -90,14 +90,14 @@ mod tests {
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let (listener, mut held) = (socket.listen(1).unwrap(), Vec::new());
         let at = listener.local_addr().unwrap();
-        while let Ok(Ok(stream)) = timeout(NEXT_AFTER, TcpStream::connect(at)).await {
+        while let Ok(Ok(stream)) = timeout(ATTEMPT_DELAY, TcpStream::connect(at)).await {
             held.push(stream);
         }
         (listener, held)
     }
 
     #[tokio::test]
-    async fn an_address_that_does_not_answer_keeps_nobody_from_the_next_one() {
+    async fn the_next_address_is_tried_while_the_first_does_not_answer() {
         let (dead, _held) = dead().await;
         let alive = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addresses = [dead.local_addr().unwrap(), alive.local_addr().unwrap()];

@@ -17,7 +17,7 @@ use crate::codec::{self, DecodeError};
 const LENGTH_BYTES: usize = 4;
 
 /// Initial size of the buffer for a frame.
-const ANNOUNCED_BYTES_MAX: usize = 1 << 13;
+const READ_BUFFER_INITIAL_BYTES: usize = 1 << 13;
 
 /// Maximum number of bytes in one read: many small frames, or the beginning of a large one.
 #[cfg(feature = "node")]
@@ -69,7 +69,7 @@ pub enum FrameError {
 pub async fn read_frame(from: &mut (impl AsyncRead + Unpin), limits: &FrameLimits) -> Result<Vec<u8>, FrameError> {
     let bytes = read_length(from, limits).await?;
     // The buffer grows with the received bytes: an announced length alone allocates little.
-    let mut frame = Vec::with_capacity(bytes.min(ANNOUNCED_BYTES_MAX));
+    let mut frame = Vec::with_capacity(bytes.min(READ_BUFFER_INITIAL_BYTES));
     let mut rest = from.take(bytes as u64);
     let finish = limits.finish;
     timeout(finish, rest.read_to_end(&mut frame)).await.map_err(|_| FrameError::Slow(finish))??;
@@ -81,8 +81,8 @@ pub async fn read_frame(from: &mut (impl AsyncRead + Unpin), limits: &FrameLimit
 
 /// Reads the bytes of the next frame from a trusted sender, however slow the connection is.
 ///
-/// The time limit [`FrameLimits::finish`] applies to each part of the frame, and not to all of it. `part` is called for
-/// each part except the last.
+/// The time limit [`FrameLimits::finish`] applies to each part of the frame, and not to all of it. `on_part` is called
+/// for each part except the last.
 ///
 /// # Errors
 /// As [`read_frame`].
@@ -90,19 +90,19 @@ pub async fn read_frame(from: &mut (impl AsyncRead + Unpin), limits: &FrameLimit
 pub(crate) async fn read_frame_in_parts(
     from: &mut (impl AsyncRead + Unpin),
     limits: &FrameLimits,
-    mut part: impl FnMut(),
+    mut on_part: impl FnMut(),
 ) -> Result<Vec<u8>, FrameError> {
     let bytes = read_length(from, limits).await?;
-    let mut frame = Vec::with_capacity(bytes.min(ANNOUNCED_BYTES_MAX));
+    let mut frame = Vec::with_capacity(bytes.min(READ_BUFFER_INITIAL_BYTES));
     let mut rest = from.take(bytes as u64);
     while frame.len() < bytes {
-        frame.reserve((bytes - frame.len()).min(frame.len().max(ANNOUNCED_BYTES_MAX)));
+        frame.reserve((bytes - frame.len()).min(frame.len().max(READ_BUFFER_INITIAL_BYTES)));
         let read = timeout(limits.finish, rest.read_buf(&mut frame)).await;
         if read.map_err(|_| FrameError::Slow(limits.finish))?? == 0 {
             return Err(FrameError::Io(io::ErrorKind::UnexpectedEof.into()));
         }
         if frame.len() < bytes {
-            part();
+            on_part();
         }
     }
     Ok(frame)
@@ -138,11 +138,11 @@ pub async fn read_value<T: DeserializeOwned>(
 }
 
 /// Initial size of the buffer for an encoded frame, which is enough for most.
-const ROOM_BYTES: usize = 128;
+const WRITE_BUFFER_INITIAL_BYTES: usize = 128;
 
 /// Returns the whole frame with `value`.
 pub fn frame_of<T: Serialize>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(ROOM_BYTES);
+    let mut bytes = Vec::with_capacity(WRITE_BUFFER_INITIAL_BYTES);
     bytes.resize(LENGTH_BYTES, 0);
     codec::encode_into(&mut bytes, value);
     let length = u32::try_from(bytes.len() - LENGTH_BYTES).expect("values are bounded far below 4 GiB");
@@ -194,7 +194,7 @@ mod tests {
 
     #[cfg(feature = "node")]
     #[tokio::test(start_paused = true)]
-    async fn over_a_thin_line_a_long_frame_takes_its_time_and_silence_ends_it() {
+    async fn a_long_frame_may_arrive_slowly_in_parts_but_a_pause_times_out() {
         let limits = FrameLimits { bytes_max: 1 << 20, ..LIMITS };
         let value = vec![7u32; 40_000];
         let (mut from, mut to) = tokio::io::duplex(1_000);

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_follow_on_each_other_and_make_the_whole() {
+    fn consecutive_pages_add_up_to_the_whole_genesis() {
         let node: NodeId = "A".parse().unwrap();
         let account = |number: usize| -> AccountId { format!("c{number}@A").parse().unwrap() };
         let opening = (0..2 * GENESIS_PAGE_MAX + 1).map(|number| (account(number), Amount::new(1)));

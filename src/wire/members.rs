@@ -38,13 +38,13 @@ pub struct MemberStatus {
     /// Height of the block that added the node; 0 if the bank began with it.
     #[serde(default)]
     pub joined: Height,
-    /// Heir of a node that has left.
+    /// Heir of a node that has left: the node that serves its customers now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heir: Option<NodeId>,
     /// The node does not belong to the bank, and has recently tried to connect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outside: bool,
-    /// State of the node as a peer. The answering node reports only the store of itself.
+    /// State of the node as a peer. About itself, the answering node reports only its store.
     pub peer: PeerStatus,
 }
 

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_approval_that_is_not_settled_is_not_what_somebody_waits_for_who_waits_for_a_block() {
+    fn an_unsettled_approval_is_not_done_for_a_client_that_waits_for_settlement() {
         let origin = "A".parse().unwrap();
         let done = |answer: Answer| {
             let outcome = Outcome::new(0, answer);

@@ -87,7 +87,7 @@ pub struct Status {
     /// State of each peer, as this node sees it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub peers: PeerStatuses,
-    /// Heir of each node that has left.
+    /// Heir of each node that has left: the node that serves its customers now.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub heirs: BTreeMap<NodeId, NodeId>,
     /// The node without a vote, if there is one.
@@ -121,8 +121,8 @@ impl Status {
 pub struct Levels {
     /// The format level of the chain.
     pub chain: u8,
-    /// The newest format level that this node and each peer can read. For a peer that is not connected, the level that its
-    /// program could read when it last was.
+    /// The newest format level that this node and each peer can read. For a peer that is not connected, the level that
+    /// it reported last.
     pub read: BTreeMap<NodeId, u8>,
     /// Level up to which the node raises the chain by itself; 0 if only an operator raises it.
     #[serde(default, skip_serializing_if = "is_zero")]

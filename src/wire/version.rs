@@ -50,29 +50,29 @@ pub fn common_version(version: u32, newest: u32) -> Option<u32> {
 /// Returns the newest version that a client speaks, from the frame of its `hello`. Clients that speak only version 2 do
 /// not send it.
 pub fn newest_in(hello: &[u8]) -> Option<u32> {
-    said_in(hello)?.newest
+    options_in(hello)?.newest
 }
 
 /// Returns the token in the frame of a client's `hello`.
 pub fn token_in(hello: &[u8]) -> Option<String> {
-    said_in(hello)?.token
+    options_in(hello)?.token
 }
 
 /// Optional fields of a client's `hello`.
 #[derive(Deserialize)]
-struct Said {
+struct HelloOptions {
     newest: Option<u32>,
     token: Option<String>,
 }
 
-fn said_in(hello: &[u8]) -> Option<Said> {
+fn options_in(hello: &[u8]) -> Option<HelloOptions> {
     #[derive(Deserialize)]
     struct First {
         ask: Greeting,
     }
     #[derive(Deserialize)]
     struct Greeting {
-        hello: Said,
+        hello: HelloOptions,
     }
     codec::decode::<First>(hello).ok().map(|first| first.ask.hello)
 }

@@ -15,8 +15,8 @@ pub struct Welcome {
     /// Newest version that the node speaks. If it is missing, the lowest one.
     #[serde(default)]
     pub newest: u32,
-    /// Time of the node's steady clock in milliseconds, from which clients compute deadlines. A restarted node has
-    /// another clock.
+    /// Time of the node's steady (monotonic) clock in milliseconds, from which clients compute deadlines. A restarted
+    /// node has another clock.
     #[serde(default)]
     pub steady_ms: u64,
     /// The node that answers.
@@ -26,7 +26,7 @@ pub struct Welcome {
     /// All nodes of the bank, each with the address of its client port if that is known.
     #[serde(deserialize_with = "homes")]
     pub homes: BTreeMap<NodeId, Option<String>>,
-    /// Heir of each node that has left.
+    /// Heir of each node that has left: the node that serves its customers now.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub heirs: BTreeMap<NodeId, NodeId>,
     /// Unit of the bank; `None` if the node has not caught up and does not know it yet.
