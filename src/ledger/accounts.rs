@@ -2,6 +2,8 @@
 //!
 //! Each transfer looks up several accounts, so they are found by a hash. Iteration is in account order, because the
 //! results of hashing, printing and comparing must be equal on all nodes.
+//!
+//! A *place* is the position of an account in the table, which never changes.
 
 use std::fmt;
 use std::hash::{BuildHasher as _, Hash, Hasher};
@@ -11,7 +13,7 @@ use std::ops::Index;
 use indexmap::IndexMap;
 use indexmap::map::RawEntryApiV1 as _;
 
-use super::prefetch::{prefetch, prefetch_behind};
+use super::prefetch::{prefetch, prefetch_after};
 use super::sorted_places::SortedPlaces;
 use crate::types::AccountId;
 
@@ -86,13 +88,13 @@ impl<V> Accounts<V> {
         let place = self.names.raw_entry_v1().index_from_hash(hash, |_| true).map(Place::new)?;
         let name = name_at(&self.names, place);
         prefetch(name);
-        prefetch_behind(name);
+        prefetch_after(name);
         Some(place)
     }
 
     /// Returns the position of an account. Checks the likely position first.
-    pub(super) fn place_from(&self, account: AccountId, should_be: Option<Place>) -> Option<Place> {
-        should_be.filter(|place| self.name_of(*place) == Some(&account)).or_else(|| self.place(account))
+    pub(super) fn place_from(&self, account: AccountId, likely: Option<Place>) -> Option<Place> {
+        likely.filter(|place| self.name_of(*place) == Some(&account)).or_else(|| self.place(account))
     }
 
     fn name_of(&self, place: Place) -> Option<&AccountId> {
@@ -126,7 +128,7 @@ impl<V> Accounts<V> {
 
     /// Sets the value of an account, and returns the previous one.
     pub fn insert(&mut self, account: AccountId, value: V) -> Option<V> {
-        let before = self.insert_anywhere(account, value);
+        let before = self.insert_unordered(account, value);
         if before.is_none() {
             self.order.insert(Place::new(self.len() - 1), in_account_order(&self.names));
         }
@@ -134,7 +136,7 @@ impl<V> Accounts<V> {
     }
 
     /// Like `insert`, but leaves a new account out of `order`.
-    fn insert_anywhere(&mut self, account: AccountId, value: V) -> Option<V> {
+    fn insert_unordered(&mut self, account: AccountId, value: V) -> Option<V> {
         let (index, before) = self.names.insert_full(account, ());
         if before.is_none() {
             self.values.push(value);
@@ -181,7 +183,7 @@ impl<V> Accounts<V> {
 impl<V> Accounts<V> {
     /// Appends an account. Returns false if it exists already.
     pub(crate) fn push(&mut self, account: AccountId, value: V) -> bool {
-        self.insert_anywhere(account, value).is_none()
+        self.insert_unordered(account, value).is_none()
     }
 
     /// Returns the number of an account.
@@ -237,11 +239,11 @@ impl<V> FromIterator<(AccountId, V)> for Accounts<V> {
         table.names.reserve(values.size_hint().0);
         table.values.reserve(values.size_hint().0);
         for (account, value) in values {
-            table.insert_anywhere(account, value);
+            table.insert_unordered(account, value);
         }
         let mut order: Vec<Place> = (0..table.len()).map(Place::new).collect();
         order.sort_unstable_by_key(|place| table.name_at(*place));
-        table.order = SortedPlaces::of(order);
+        table.order = SortedPlaces::from_sorted(order);
         table
     }
 }
@@ -283,7 +285,7 @@ mod tests {
     use crate::entropy::Entropy;
 
     #[test]
-    fn it_is_an_ordered_map_of_accounts_however_they_came() {
+    fn accounts_behave_as_an_ordered_map_in_any_insertion_order() {
         let mut entropy = Entropy::from_seed(1);
         for _ in 0..50 {
             let (mut accounts, mut expected) = (Accounts::new(), BTreeMap::new());
@@ -304,8 +306,8 @@ mod tests {
             for number in 0..110 {
                 let account = format!("a{number}@A").parse().unwrap();
                 let anywhere = (entropy.below(4) > 0).then(|| Place::new(number));
-                for should_be in [accounts.likely_place(accounts.hash_of(account)), anywhere] {
-                    assert_eq!(accounts.place_from(account, should_be), accounts.place(account));
+                for likely in [accounts.likely_place(accounts.hash_of(account)), anywhere] {
+                    assert_eq!(accounts.place_from(account, likely), accounts.place(account));
                 }
             }
         }

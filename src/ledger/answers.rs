@@ -1,4 +1,6 @@
 //! A compact list of answers. Thousands of approvals with consecutive entries need as much room as one.
+//!
+//! A *ticket* identifies a request by its batch and its index in that batch.
 
 use super::cause::{Cause, Grounds};
 use super::request::{Answer, Approval, Ticket};
@@ -31,7 +33,7 @@ impl AnswerRun {
         }
     }
 
-    fn goes_on_with(&self, number: u64, answer: &Answer) -> bool {
+    fn is_continued_by(&self, number: u64, answer: &Answer) -> bool {
         let (Answer::Approved(first), Answer::Approved(next)) = (&self.answer, answer) else { return false };
         number == self.number + self.count
             && *next == Approval { seq: first.seq.plus(self.count), ..*first }
@@ -44,7 +46,7 @@ impl Answers {
     pub fn push(&mut self, number: u64, answer: Answer) {
         self.len += 1;
         match self.runs.last_mut() {
-            Some(run) if run.goes_on_with(number, &answer) => run.count += 1,
+            Some(run) if run.is_continued_by(number, &answer) => run.count += 1,
             _ => self.runs.push(AnswerRun { number, count: 1, answer, cause: None }),
         }
     }
@@ -156,13 +158,13 @@ mod tests {
     }
 
     #[test]
-    fn approvals_that_follow_each_other_take_the_room_of_one() {
+    fn consecutive_approvals_are_stored_as_one_run() {
         let answers: Answers = (0..8_192).map(|index| (index, approved(index + 5, None))).collect();
         assert_eq!((answers.runs.len(), answers.len()), (1, 8_192));
     }
 
     #[test]
-    fn those_of_one_batch_stay_together() {
+    fn answers_are_grouped_by_batch() {
         let ticket = |batch, index| Ticket { batch, index };
         let answers = [(ticket(1, 0), Answer::Busy), (ticket(1, 2), Answer::Pending), (ticket(2, 2), Answer::Busy)];
         let expected = [(1, [(0, Answer::Busy), (2, Answer::Pending)].into()), (2, [(2, Answer::Busy)].into())];

@@ -1,4 +1,6 @@
 //! Causes of refusals, which say more than their [`Reason`].
+//!
+//! A home's *steady clock* is monotonic: unlike its wall clock, it is never set back.
 
 use std::collections::BTreeSet;
 
@@ -221,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_later_program_says_is_a_refusal_all_the_same() {
+    fn an_unknown_reason_of_a_later_version_is_read_as_a_refusal() {
         #[derive(Serialize)]
         struct Later {
             code: &'static str,

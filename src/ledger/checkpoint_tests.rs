@@ -40,7 +40,7 @@ fn whole(genesis: &Genesis, blocks: u64, after: u64) -> Checkpoint {
 }
 
 #[test]
-fn what_it_tells_is_the_state_less_the_entries_that_the_blocks_tell() {
+fn a_checkpoint_has_the_state_and_omits_the_entries_of_the_tail() {
     let genesis = genesis(3);
     let (bank, memory, _) = state(&genesis, 5);
     let mut checkpoint = whole(&genesis, 5, 5);
@@ -54,7 +54,7 @@ fn what_it_tells_is_the_state_less_the_entries_that_the_blocks_tell() {
 }
 
 #[test]
-fn what_it_tells_of_an_opening_is_an_opening() {
+fn a_checkpoint_lists_an_opening_as_an_opening() {
     let (genesis, opened) = (genesis(2), account(7));
     let (bank, mut memory, settled_at) = state(&genesis, 1);
     let opening = Operation { id: 9.into(), action: Action::Open { account: opened } };
@@ -64,7 +64,7 @@ fn what_it_tells_of_an_opening_is_an_opening() {
 }
 
 #[test]
-fn what_was_forgotten_since_is_not_remembered_again() {
+fn tidy_removes_approvals_that_were_forgotten_after_the_checkpoint() {
     let genesis = genesis(2);
     let mut checkpoint = whole(&genesis, 2, 4);
     let mut memory = Memory::new(100);
@@ -74,7 +74,7 @@ fn what_was_forgotten_since_is_not_remembered_again() {
 }
 
 #[test]
-fn a_large_one_comes_in_parts_of_bounded_size_and_only_those_of_one_fit_together() {
+fn a_large_checkpoint_has_bounded_parts_that_join_only_with_each_other() {
     let genesis = genesis(27);
     let (bank, memory, settled_at) = state(&genesis, 2);
     let parts = Checkpoint::parts(&bank, &memory, &settled_at, settled_at.last_up_to(Seq(4)), 10);
@@ -88,7 +88,7 @@ fn a_large_one_comes_in_parts_of_bounded_size_and_only_those_of_one_fit_together
 }
 
 #[test]
-fn r12_one_that_tells_of_more_or_less_money_or_of_another_bank_is_refused() {
+fn r12_a_checkpoint_with_a_wrong_total_or_of_another_bank_is_refused() {
     let genesis = genesis(3);
     let changed = |change: fn(&mut Checkpoint)| {
         let mut checkpoint = whole(&genesis, 2, 0);

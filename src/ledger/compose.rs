@@ -1,4 +1,8 @@
 //! Composes the block to propose from the results of a collection (R4).
+//!
+//! In a *collection*, the proposer gets the unsettled log of each node with its PROMISE. The *origin* of an entry is
+//! the home that approved it, a *run* is a sequence of entries of one origin, and an origin's *watermark* is the number
+//! (seq) of its last settled entry.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -74,12 +78,12 @@ struct Offer<'a> {
     operations: &'a [Operation],
     /// Times and details of the whole log, and the number of entries before the first one of this part.
     extras: &'a Extras,
-    before: usize,
+    skipped: usize,
 }
 
 impl Offer<'_> {
     /// Returns how many operations fit into this room. The unit of room is an operation without details.
-    fn within(&self, room: usize) -> usize {
+    fn count_fitting(&self, room: usize) -> usize {
         self.extras.within(self.first, self.operations.len(), room)
     }
 
@@ -88,16 +92,16 @@ impl Offer<'_> {
     }
 
     /// Returns how many of the first `count` operations remain if a group must not be cut.
-    fn up_to(&self, count: usize) -> usize {
-        let cut = self.extras.cut_by(self.first.plus(count as u64));
+    fn count_without_cut_group(&self, count: usize) -> usize {
+        let cut = self.extras.group_cut_at(self.first.plus(count as u64));
         cut.map_or(count, |(begin, _)| {
             usize::try_from(begin.0.saturating_sub(self.first.0)).unwrap_or(count).min(count)
         })
     }
 
     fn extras(&self, count: usize) -> Extras {
-        let log_first = Seq(self.first.0 - self.before as u64);
-        self.extras.of(log_first, self.before..self.before + count)
+        let log_first = Seq(self.first.0 - self.skipped as u64);
+        self.extras.of(log_first, self.skipped..self.skipped + count)
     }
 }
 
@@ -153,7 +157,7 @@ pub fn compose_unasked(
 ) -> (Composition, Option<Delta>) {
     let (mut offers, _) = offers(bank, offered.iter().map(|(node, log)| (*node, &**log)));
     let first = bank.watermark(own.origin).next();
-    offers.push(Offer { origin: own.origin, first, operations: log, extras: own.extras, before: 0 });
+    offers.push(Offer { origin: own.origin, first, operations: log, extras: own.extras, skipped: 0 });
     offers.sort_unstable_by_key(|offer| offer.origin);
     build(bank, offers, Some(own), block_bytes_max)
 }
@@ -171,8 +175,8 @@ fn offers<'a>(bank: &Bank, logs: impl Iterator<Item = (NodeId, &'a LogOffer)>) -
         if log.truncated || (settled.is_none() && !log.operations.is_empty()) {
             left_out.insert(origin);
         }
-        let before = settled.filter(|_| !operations.is_empty()).unwrap_or_default();
-        offers.push(Offer { origin, first: next, operations, extras: &log.extras, before });
+        let skipped = settled.filter(|_| !operations.is_empty()).unwrap_or_default();
+        offers.push(Offer { origin, first: next, operations, extras: &log.extras, skipped });
     }
     (offers, left_out)
 }
@@ -183,16 +187,16 @@ fn build(
     own: Option<OwnLog<'_>>,
     block_bytes_max: usize,
 ) -> (Composition, Option<Delta>) {
-    let mut halves = BTreeMap::new();
+    let mut failed_groups = BTreeMap::new();
     loop {
-        match build_whole(bank, &offers, own, block_bytes_max) {
+        match try_build(bank, &offers, own, block_bytes_max) {
             Ok((mut composition, delta)) => {
-                composition.rejected.extend(halves);
+                composition.rejected.extend(failed_groups);
                 return (composition, delta);
             }
             // A group is settled as a whole (L6), so the block is composed again without it.
             Err((origin, count, rejected)) => {
-                halves.insert(origin, rejected);
+                failed_groups.insert(origin, rejected);
                 let offer = offers.iter_mut().find(|offer| offer.origin == origin);
                 offer.into_iter().for_each(|offer| offer.operations = &offer.operations[..count]);
             }
@@ -201,37 +205,37 @@ fn build(
 }
 
 /// A group that fails in the middle: its origin, the number of entries before the group, and the entry that failed.
-type Half = (NodeId, usize, (Seq, EntryFault));
+type FailedGroup = (NodeId, usize, (Seq, EntryFault));
 
-fn build_whole(
+fn try_build(
     bank: &Bank,
     offers: &[Offer<'_>],
     own: Option<OwnLog<'_>>,
     block_bytes_max: usize,
-) -> Result<(Composition, Option<Delta>), Half> {
+) -> Result<(Composition, Option<Delta>), FailedGroup> {
     let mut left_out = BTreeSet::new();
-    let shares = shares(bank, offers, block_bytes_max);
-    let (mut trial, mut rejected) = (Trial::new(bank, shares.iter().sum()), BTreeMap::new());
+    let quotas = quotas(bank, offers, block_bytes_max);
+    let (mut trial, mut rejected) = (Trial::new(bank, quotas.iter().sum()), BTreeMap::new());
     let (mut runs, mut extras) = (Vec::new(), Vec::new());
-    for (offer, share) in offers.iter().zip(shares) {
+    for (offer, quota) in offers.iter().zip(quotas) {
         let Offer { origin, first, operations, .. } = *offer;
-        if share < operations.len() {
+        if quota < operations.len() {
             left_out.insert(origin);
         }
-        let mut operations = &operations[..share];
+        let mut operations = &operations[..quota];
         let places = own.filter(|own| own.origin == origin).into_iter().flat_map(|own| own.places).copied();
-        if let Err((passed, fault)) = trial.operations(origin, operations, places) {
-            let rejects = (first.plus(passed as u64), fault);
-            let whole = offer.up_to(passed);
+        if let Err((passed, fault)) = trial.apply_operations(origin, operations, places) {
+            let rejection = (first.plus(passed as u64), fault);
+            let whole = offer.count_without_cut_group(passed);
             if whole < passed {
-                return Err((origin, whole, rejects));
+                return Err((origin, whole, rejection));
             }
             operations = &operations[..passed];
-            rejected.insert(origin, rejects);
+            rejected.insert(origin, rejection);
         }
         if !operations.is_empty() {
             let run = Run { origin, first, operations: operations.to_vec() };
-            trial.settle(&run);
+            trial.advance_watermark(&run);
             extras.push(offer.extras(run.operations.len()));
             runs.push(run);
         }
@@ -250,20 +254,20 @@ fn build_whole(
 ///
 /// Each origin has an equal part of the block. Unused room goes to the others in turn, beginning with another origin at
 /// each height (R4).
-fn shares(bank: &Bank, offers: &[Offer<'_>], block_bytes_max: usize) -> Vec<usize> {
+fn quotas(bank: &Bank, offers: &[Offer<'_>], block_bytes_max: usize) -> Vec<usize> {
     let nodes: BTreeSet<_> = bank.nodes().collect();
     let capacity = (block_bytes_max / OPERATION_BYTES_MAX).max(nodes.len());
-    let share = capacity / nodes.len();
-    let mut shares: Vec<_> = offers.iter().map(|offer| offer.within(share)).collect();
-    let taken: usize = offers.iter().zip(&shares).map(|(offer, share)| offer.room(*share)).sum();
+    let quota = capacity / nodes.len();
+    let mut quotas: Vec<_> = offers.iter().map(|offer| offer.count_fitting(quota)).collect();
+    let taken: usize = offers.iter().zip(&quotas).map(|(offer, quota)| offer.room(*quota)).sum();
     let mut room = capacity.saturating_sub(taken);
     let start = usize::try_from(bank.height().next().0 % nodes.len() as u64).unwrap_or(0);
     for index in (0..offers.len()).cycle().skip(start).take(offers.len()) {
-        let before = offers[index].room(shares[index]);
-        shares[index] = offers[index].within(before + room).max(shares[index]);
-        room = (before + room).saturating_sub(offers[index].room(shares[index]));
+        let before = offers[index].room(quotas[index]);
+        quotas[index] = offers[index].count_fitting(before + room).max(quotas[index]);
+        room = (before + room).saturating_sub(offers[index].room(quotas[index]));
     }
-    shares
+    quotas
 }
 
 #[cfg(test)]
@@ -321,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn l6_none_of_a_group_is_in_the_block_whose_second_payment_fails() {
+    fn l6_a_group_whose_second_payment_fails_is_left_out_entirely() {
         let (a, of_a) = candidate("A", &[1, 50, 60, 2]);
         let mut log = of_a.log.clone();
         log.extras.put(Seq(2), Details { together: 2, ..Details::default() });
@@ -350,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn r4_each_origin_gets_its_share_and_the_rest_goes_round() {
+    fn r4_each_origin_gets_an_equal_quota_and_unused_room_goes_to_the_others() {
         let counts = |[a, b, c]: [usize; 3]| {
             let candidates = [candidate("A", &vec![1; a]), candidate("B", &vec![1; b]), candidate("C", &vec![1; c])];
             let (composition, _) = compose(&bank(), &candidates.into(), None, 2, 12 * OPERATION_BYTES_MAX);
@@ -373,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn r5_what_comes_along_is_what_a_check_of_the_block_finds() {
+    fn r5_the_delta_of_a_composition_equals_that_of_a_block_check() {
         let bank = bank();
         let mut candidates = BTreeMap::from([candidate("A", &[60, 50, 1]), candidate("B", &[5]), candidate("C", &[])]);
         let (composition, delta) = compose(&bank, &candidates, None, 2, 1 << 20);

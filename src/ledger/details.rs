@@ -1,4 +1,6 @@
 //! The details of an entry: its reference, its note, and its relation to other entries.
+//!
+//! *Terms* are the details that need format level 3: those of holds and groups.
 
 use std::borrow::Cow;
 
@@ -69,8 +71,8 @@ impl Details {
     ///
     /// Keeps blanks around a text. Versions of Unicode differ in what is a blank, and blocks must stay readable.
     pub(crate) fn as_stored(reference: &str, note: &str, refund_of: Option<TransferId>) -> Result<Self, DetailsError> {
-        let reference = text("reference", reference, REFERENCE_BYTES_MAX)?;
-        Ok(Self { reference, note: text("note", note, NOTE_BYTES_MAX)?, refund_of, ..Self::default() })
+        let reference = check_text("reference", reference, REFERENCE_BYTES_MAX)?;
+        Ok(Self { reference, note: check_text("note", note, NOTE_BYTES_MAX)?, refund_of, ..Self::default() })
     }
 
     /// Returns true if there are no details.
@@ -112,7 +114,7 @@ impl Details {
     }
 
     /// Returns true if the details are the same. References may be spelled differently.
-    pub(super) fn say_the_same(&self, other: &Self) -> bool {
+    pub(super) fn is_equivalent(&self, other: &Self) -> bool {
         let others = |details: &Self| (details.note.clone(), details.refund_of, Terms::of(details));
         self.reference_key() == other.reference_key() && others(self) == others(other)
     }
@@ -165,9 +167,9 @@ pub fn canonical(reference: &str) -> Cow<'_, str> {
         c if c.is_whitespace() => ' ',
         c => c,
     };
-    let seen: String = reference.chars().filter(|c| !is_invisible(*c)).map(plain).nfc().collect();
+    let visible: String = reference.chars().filter(|c| !is_invisible(*c)).map(plain).nfc().collect();
     // The rest may be an id, or end with a blank.
-    if seen.is_ascii() { canonical(&seen).into_owned().into() } else { seen.trim().to_owned().into() }
+    if visible.is_ascii() { canonical(&visible).into_owned().into() } else { visible.trim().to_owned().into() }
 }
 
 /// Unicode's `Default_Ignorable_Code_Point`: marks of direction, joiners, soft hyphens, byte order marks.
@@ -180,7 +182,7 @@ fn is_invisible(c: char) -> bool {
     )
 }
 
-fn text(name: &'static str, text: &str, max: usize) -> Result<Option<Box<str>>, DetailsError> {
+fn check_text(name: &'static str, text: &str, max: usize) -> Result<Option<Box<str>>, DetailsError> {
     if text.len() > max {
         return Err(DetailsError::TooLong { name, bytes: text.len(), max });
     }
@@ -265,11 +267,11 @@ mod tests {
         let details = |reference| Details::new(reference, "", None).unwrap();
         assert_eq!(details("\u{200b}").reference, None, "nobody sees it");
         assert_eq!(details(capital).reference.as_deref(), Some(capital), "it stays as it was written");
-        assert!(details(capital).say_the_same(&details(small)));
+        assert!(details(capital).is_equivalent(&details(small)));
     }
 
     #[test]
-    fn what_is_said_reads_back_as_it_is_and_what_cannot_be_does_not() {
+    fn valid_details_round_trip_and_invalid_ones_are_rejected() {
         let details = Details::new(" R-1042\t", "  ", Some(7.into())).unwrap();
         assert_eq!((details.reference.as_deref(), details.note.as_deref()), (Some("R-1042"), None));
         let longest = Details::new(&"x".repeat(64), &"ü".repeat(70), Some(u128::MAX.into())).unwrap();

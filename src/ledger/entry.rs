@@ -1,4 +1,7 @@
 //! Operations that a home approves, and the entries `(origin, seq)` of its log.
+//!
+//! The *origin* is the home that approved an entry, and the *seq* is the entry's number there. A home's *watermark* is
+//! its last settled seq.
 
 use serde::{Deserialize, Serialize};
 
@@ -159,7 +162,7 @@ impl Operation {
     }
 
     /// Returns true if a home ended a hold after its end time. Such an entry has no id that a client could use.
-    pub(crate) fn is_end_of_time(&self) -> bool {
+    pub(crate) fn is_hold_expiry(&self) -> bool {
         self.id == NOBODYS.into() && !self.action.is_plain()
     }
 
@@ -325,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_that_cannot_be_do_not_decode() {
+    fn invalid_operations_do_not_decode() {
         let record = |kind, amount| {
             let account: AccountId = "A".parse().unwrap();
             let record = OperationRecord(kind, 1.into(), account, account, Amount::new(amount));

@@ -1,7 +1,7 @@
 //! The times and details of entries, from [`LEVEL_WITH_EXTRAS`](super::level::LEVEL_WITH_EXTRAS) on.
 //!
 //! They are stored next to the operations of a log or a run. Most entries have only a time, which many of them share,
-//! so that a thousand entries need as much room as one.
+//! so a thousand entries need as much room as one.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -37,8 +37,8 @@ struct StoredExtras(Vec<(u32, u64)>, Vec<(Seq, Details)>);
 impl From<StoredExtras> for Extras {
     fn from(StoredExtras(times, details): StoredExtras) -> Self {
         let mut last = 0_u64;
-        let time = |(count, more)| {
-            last = last.wrapping_add(more);
+        let time = |(count, delta)| {
+            last = last.wrapping_add(delta);
             (count, last)
         };
         let timed = times.iter().fold(0_usize, |sum, (count, _)| sum.saturating_add(*count as usize));
@@ -49,8 +49,8 @@ impl From<StoredExtras> for Extras {
 impl From<Extras> for StoredExtras {
     fn from(Extras { times, details, .. }: Extras) -> Self {
         let mut last = 0;
-        let more = |(count, time): (u32, u64)| (count, time.wrapping_sub(std::mem::replace(&mut last, time)));
-        Self(times.into_iter().map(more).collect(), details.into_iter().collect())
+        let to_delta = |(count, time): (u32, u64)| (count, time.wrapping_sub(std::mem::replace(&mut last, time)));
+        Self(times.into_iter().map(to_delta).collect(), details.into_iter().collect())
     }
 }
 
@@ -85,7 +85,7 @@ impl Extras {
     }
 
     /// Returns the first entry and the size of a group if the entries before `end` are only a part of it.
-    pub(super) fn cut_by(&self, end: Seq) -> Option<(Seq, usize)> {
+    pub(super) fn group_cut_at(&self, end: Seq) -> Option<(Seq, usize)> {
         let before = self.details.range(Seq(end.0.saturating_sub(TOGETHER_MAX as u64))..end).rev();
         let (first, details) = before.into_iter().find(|(_, details)| details.together > 1)?;
         let count = details.together as usize;
@@ -137,29 +137,29 @@ impl Extras {
         if !self.details.is_empty() {
             self.details = self.details.split_off(&next);
         }
-        self.tidy();
+        self.normalize();
     }
 
     /// Returns the times and details of the entries at these positions. `first` is the entry at position 0.
     #[must_use]
     pub fn of(&self, first: Seq, places: Range<usize>) -> Self {
-        let mut some = Self::default();
+        let mut slice = Self::default();
         let mut begin = 0;
         for (count, time) in &self.times {
             let end = begin + *count as usize;
-            some.add(end.min(places.end).saturating_sub(begin.max(places.start)), *time);
+            slice.add(end.min(places.end).saturating_sub(begin.max(places.start)), *time);
             begin = end;
             if begin >= places.end {
                 break;
             }
         }
-        some.push(places.len(), 0, 0);
+        slice.push(places.len(), 0, 0);
         let seqs = first.plus(places.start as u64)..first.plus(places.end as u64);
         if seqs.start < seqs.end {
-            some.details = self.details.range(seqs).map(|(seq, details)| (*seq, details.clone())).collect();
+            slice.details = self.details.range(seqs).map(|(seq, details)| (*seq, details.clone())).collect();
         }
-        some.tidy();
-        some
+        slice.normalize();
+        slice
     }
 
     /// Appends the times and details of `count` entries that follow `before` others.
@@ -167,17 +167,17 @@ impl Extras {
         if more.times.is_empty() {
             self.push(before, count, 0);
         } else {
-            let mut behind = before;
+            let mut offset = before;
             for (count, time) in more.times {
-                self.push(behind, count as usize, time);
-                behind += count as usize;
+                self.push(offset, count as usize, time);
+                offset += count as usize;
             }
         }
         self.details.extend(more.details);
     }
 
     /// Removes the times if none is known, so that equal values have one form.
-    fn tidy(&mut self) {
+    fn normalize(&mut self) {
         if self.times.iter().all(|(_, time)| *time == 0) {
             self.times.clear();
             self.timed = 0;
@@ -188,17 +188,17 @@ impl Extras {
     /// any room.
     pub fn within(&self, first: Seq, count: usize, room: usize) -> usize {
         let mut fitting = count.min(room);
-        for (more, (seq, _)) in self.details.range(first..).enumerate() {
+        for (index, (seq, _)) in self.details.range(first..).enumerate() {
             let place = usize::try_from(seq.0 - first.0).unwrap_or(usize::MAX);
             if place >= fitting {
                 break;
             }
-            let left = room.saturating_sub((more + 1) * DETAILS_IN_ENTRIES);
+            let left = room.saturating_sub((index + 1) * DETAILS_IN_ENTRIES);
             fitting = fitting.min(left.max(place));
         }
         let fitting = fitting.max(count.min(room).min(1));
         // A group is never split, even if it needs more room.
-        match self.cut_by(first.plus(fitting as u64)) {
+        match self.group_cut_at(first.plus(fitting as u64)) {
             Some((begin, together)) if fitting < count => match begin.0.saturating_sub(first.0) {
                 0 => together.min(count),
                 before => usize::try_from(before).unwrap_or(fitting),
@@ -209,12 +209,12 @@ impl Extras {
 
     /// Returns the room that `count` entries from `first` on need.
     pub fn room(&self, first: Seq, count: usize) -> usize {
-        let said_of = if count == 0 || self.details.is_empty() {
+        let with_details = if count == 0 || self.details.is_empty() {
             0
         } else {
             self.details.range(first..first.plus(count as u64)).count()
         };
-        count + said_of * DETAILS_IN_ENTRIES
+        count + with_details * DETAILS_IN_ENTRIES
     }
 
     /// Returns true if this is the proper form for `count` entries from `first` on.

@@ -12,7 +12,7 @@ use crate::entropy::Entropy;
 #[derive(Clone, Debug)]
 pub(super) struct Fullest {
     /// The shared shelf first, then all others in the order of their places.
-    known: Vec<ShelfPosition>,
+    positions: Vec<ShelfPosition>,
     /// The shelves of each class, unsorted. Empty shelves, which are class 0, are left out.
     classes: Vec<Vec<Option<Place>>>,
     entropy: Entropy,
@@ -20,7 +20,7 @@ pub(super) struct Fullest {
 
 impl Default for Fullest {
     fn default() -> Self {
-        Self { known: Vec::new(), classes: Vec::new(), entropy: Entropy::from_seed(0) }
+        Self { positions: Vec::new(), classes: Vec::new(), entropy: Entropy::from_seed(0) }
     }
 }
 
@@ -47,45 +47,45 @@ fn class_of(size: u32) -> u8 {
 impl Fullest {
     /// Prefetches the data of a shelf.
     pub(super) fn prefetch(&self, shelf: Place) {
-        if let Some(standing) = self.known.get(index_of(Some(shelf))) {
-            prefetch(standing);
+        if let Some(position) = self.positions.get(index_of(Some(shelf))) {
+            prefetch(position);
         }
     }
 
     /// Records that a shelf has one more id.
-    pub(super) fn grew(&mut self, shelf: Option<Place>) {
+    pub(super) fn record_growth(&mut self, shelf: Option<Place>) {
         let size = self.size(shelf) + 1;
-        self.stand(shelf, size);
+        self.resize_shelf(shelf, size);
     }
 
     /// Records the size of a shelf. Returns true if its class changes. A shelf with size 0 is skipped until its next
     /// change.
-    pub(super) fn note(&mut self, shelf: Option<Place>, size: usize) -> bool {
-        self.stand(shelf, u32::try_from(size).expect("memory ends before 2^32 ids"))
+    pub(super) fn set_size(&mut self, shelf: Option<Place>, size: usize) -> bool {
+        self.resize_shelf(shelf, u32::try_from(size).expect("memory ends before 2^32 ids"))
     }
 
     /// Returns the recorded size of a shelf.
     pub(super) fn size(&self, shelf: Option<Place>) -> u32 {
-        self.known.get(index_of(shelf)).map_or(0, |standing| standing.size)
+        self.positions.get(index_of(shelf)).map_or(0, |position| position.size)
     }
 
     /// Sets the size of a shelf, and moves it to the class of that size. Returns true if its class changes.
-    fn stand(&mut self, shelf: Option<Place>, size: u32) -> bool {
+    fn resize_shelf(&mut self, shelf: Option<Place>, size: u32) -> bool {
         let index = index_of(shelf);
-        if index >= self.known.len() {
-            self.known.resize(index + 1, ShelfPosition::default());
+        if index >= self.positions.len() {
+            self.positions.resize(index + 1, ShelfPosition::default());
         }
-        let before = self.known[index];
-        let (left, class) = (class_of(before.size), class_of(size));
-        if left == class {
-            self.known[index].size = size;
+        let before = self.positions[index];
+        let (old_class, class) = (class_of(before.size), class_of(size));
+        if old_class == class {
+            self.positions[index].size = size;
             return false;
         }
-        if left > 0 {
-            let shelves = &mut self.classes[usize::from(left)];
+        if old_class > 0 {
+            let shelves = &mut self.classes[usize::from(old_class)];
             shelves.swap_remove(before.at as usize);
             if let Some(moved) = shelves.get(before.at as usize) {
-                self.known[index_of(*moved)].at = before.at;
+                self.positions[index_of(*moved)].at = before.at;
             }
         }
         let mut at = 0;
@@ -96,7 +96,7 @@ impl Fullest {
             at = u32::try_from(shelves.len()).expect("memory ends before 2^32 accounts");
             shelves.push(shelf);
         }
-        self.known[index] = ShelfPosition { size, at };
+        self.positions[index] = ShelfPosition { size, at };
         true
     }
 
@@ -107,7 +107,7 @@ impl Fullest {
 
     /// Returns a random sample of up to `count` shelves from the classes above that of `size`. If there are none,
     /// returns a shelf of the highest class.
-    pub(super) fn some_above(&mut self, size: usize, count: usize) -> Vec<Option<Place>> {
+    pub(super) fn sample_above(&mut self, size: usize, count: usize) -> Vec<Option<Place>> {
         let class = usize::from(class_of(u32::try_from(size).unwrap_or(u32::MAX)));
         let above = self.classes.get(class + 1..).unwrap_or_default();
         let all: usize = above.iter().map(Vec::len).sum();
@@ -152,27 +152,27 @@ mod tests {
     }
 
     #[test]
-    fn all_above_a_size_have_their_turn_and_where_there_is_none_one_of_the_fullest() {
+    fn sampling_covers_all_larger_shelves_and_falls_back_to_the_fullest() {
         let accounts: Accounts<()> = (0..20).map(|i| (format!("{i}@A").parse().unwrap(), ())).collect();
         let place = |i: usize| accounts.place(format!("{i}@A").parse().unwrap());
         let mut fullest = Fullest::default();
         for i in 0..20 {
-            fullest.note(place(i), 3 * i);
+            fullest.set_size(place(i), 3 * i);
         }
         let mut seen = std::collections::BTreeSet::new();
         for _ in 0..100 {
-            let some = fullest.some_above(30, 4);
+            let some = fullest.sample_above(30, 4);
             assert!(some.len() <= 4 && some.iter().collect::<std::collections::BTreeSet<_>>().len() == some.len());
             seen.extend(some);
         }
         // A class begins at size 32.
         assert_eq!(seen, (11..20).map(place).collect());
-        assert_eq!(fullest.some_above(60, 4), [place(19)]);
-        assert_eq!(Fullest::default().some_above(0, 4), []);
+        assert_eq!(fullest.sample_above(60, 4), [place(19)]);
+        assert_eq!(Fullest::default().sample_above(0, 4), []);
     }
 
     #[test]
-    fn one_of_the_fullest_is_last() {
+    fn last_returns_a_shelf_of_the_highest_class() {
         let accounts: Accounts<()> = (0..20).map(|i| (format!("{i}@A").parse().unwrap(), ())).collect();
         let shelves: Vec<_> =
             (0..20).map(|i| accounts.place(format!("{i}@A").parse().unwrap())).chain([None]).collect();
@@ -183,11 +183,11 @@ mod tests {
                 let chosen = usize::try_from(entropy.below(21)).unwrap();
                 if entropy.below(30) > 0 {
                     sizes[chosen] += 1;
-                    fullest.grew(shelves[chosen]);
+                    fullest.record_growth(shelves[chosen]);
                 } else {
                     let before = sizes[chosen];
                     sizes[chosen] = u32::try_from(entropy.below(u64::from(before) + 1)).unwrap();
-                    let moved = fullest.note(shelves[chosen], sizes[chosen] as usize);
+                    let moved = fullest.set_size(shelves[chosen], sizes[chosen] as usize);
                     assert_eq!(moved, class_of(before) != class_of(sizes[chosen]));
                 }
                 let most = class_of(*sizes.iter().max().unwrap());

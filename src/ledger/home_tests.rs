@@ -96,7 +96,7 @@ pub(super) fn from_b(id: u128, to: &str, amount: u64) -> Operation {
 }
 
 #[test]
-fn r7_the_entry_stands_before_the_answer() {
+fn r7_the_entry_is_persisted_before_the_answer() {
     let mut home = home();
     let effects = home.submit([(ticket(0), request(1, "B", 60)), (ticket(1), request(2, "C", 40))]);
     let operations = home.log().copied().collect();
@@ -111,7 +111,7 @@ fn r7_the_entry_stands_before_the_answer() {
 }
 
 #[test]
-fn a_shortage_is_parked_and_approved_once_a_block_brings_the_money() {
+fn a_request_without_funds_is_pending_until_a_block_brings_the_money() {
     let mut home = home();
     assert_eq!(submit(&mut home, request(1, "C", 130)), [Effect::Act(HomeAction::Settle(Some(1)))]);
     let block = block(&home, Some(from_b(9, "A", 30)));
@@ -142,7 +142,7 @@ fn r9_only_a_collection_that_began_after_the_request_and_left_nothing_out_refuse
 }
 
 #[test]
-fn r10_a_request_in_flight_is_joined_by_its_twin_and_answered_with_it() {
+fn r10_a_retry_joins_the_pending_request_and_is_answered_with_it() {
     let mut home = home();
     submit(&mut home, request(1, "C", 130));
     assert_eq!(home.submit([(ticket(1), request(1, "C", 130))]), []);
@@ -178,7 +178,7 @@ fn a_client_that_waits_for_settled_is_answered_by_the_block() {
 }
 
 #[test]
-fn refusals_by_form_need_no_memory_and_no_readiness() {
+fn malformed_requests_are_refused_even_before_the_home_is_ready() {
     let (mut home, _) = Home::new(node("A"), 2, HomeLimits::default(), start()).unwrap();
     let mut refused = |request| match answer(&submit(&mut home, request)) {
         Some(Answer::Refused(reason)) => reason.code(),
@@ -280,7 +280,7 @@ fn a_restart_from_the_same_records_gives_the_same_answers() {
 }
 
 #[test]
-fn r10_what_an_account_was_refused_is_not_forgotten_for_invented_ones() {
+fn r10_requests_from_unknown_accounts_do_not_evict_the_refusal_of_a_real_one() {
     let limits = HomeLimits { settle_at_entries: None, ..HomeLimits::default() };
     let start = HomeStart { memory: Memory::new(16), ..start() };
     let (mut home, _) = Home::new(node("A"), 2, limits, start).unwrap();
@@ -290,12 +290,12 @@ fn r10_what_an_account_was_refused_is_not_forgotten_for_invented_ones() {
     for id in 2..60 {
         submit(&mut home, Request { from: "ghost@A".parse().unwrap(), ..request(id, "B", 5) });
     }
-    let told = [reply(0, refused)];
-    assert_eq!(submit(&mut home, first), told, "it is remembered, and not decided again");
+    let expected = [reply(0, refused)];
+    assert_eq!(submit(&mut home, first), expected, "it is remembered, and not decided again");
 }
 
 #[test]
-fn r10_busy_decides_nothing_so_an_entry_that_stands_is_told() {
+fn r10_an_approved_request_is_never_answered_busy_when_too_many_clients_wait() {
     let mut home = home_with(HomeLimits { settling_max: 1, settle_at_entries: None, ..HomeLimits::default() });
     submit(&mut home, request(1, "B", 500));
     let settled = |id| Request { wait: Wait::Settled, ..request(id, "B", 10) };
@@ -321,7 +321,7 @@ fn r5_an_own_entry_that_a_peer_cannot_apply_halts_unless_it_is_settled_since() {
 }
 
 #[test]
-fn r5_a_proposed_block_is_tried_and_trying_it_changes_nothing() {
+fn r5_checking_a_proposed_block_changes_no_state() {
     let mut home = home();
     let before = home.clone();
     let good = block(&home, Some(from_b(1, "A", 100)));
@@ -333,7 +333,7 @@ fn r5_a_proposed_block_is_tried_and_trying_it_changes_nothing() {
 }
 
 #[test]
-fn r4_what_others_offered_and_the_own_log_make_one_block_whose_runs_stand_in_the_order_of_names() {
+fn r4_offered_logs_and_the_own_log_form_one_block_sorted_by_origin() {
     let mut home = Home::new(node("B"), 2, HomeLimits::default(), start()).unwrap().0;
     home.set_ready();
     submit(&mut home, Request { from: "B".parse().unwrap(), ..request(1, "A", 5) });
@@ -356,7 +356,7 @@ fn r4_what_others_offered_and_the_own_log_make_one_block_whose_runs_stand_in_the
 }
 
 #[test]
-fn a_promise_offers_as_much_of_the_log_as_a_block_holds_and_says_so() {
+fn a_promise_offers_as_much_log_as_fits_a_block_and_reports_truncation() {
     for (room, offered) in
         [(3 * OPERATION_BYTES_MAX, 3), (4 * OPERATION_BYTES_MAX, 4), (9 * OPERATION_BYTES_MAX, 4), (0, 1)]
     {
@@ -379,7 +379,7 @@ fn a_home_settles_once_its_log_has_grown_to_the_limit() {
 }
 
 #[test]
-fn what_waits_is_neither_approved_over_the_bound_of_the_log_nor_refused_for_it() {
+fn a_covered_pending_request_stays_pending_while_the_log_is_full() {
     let mut home = home_with(HomeLimits { log_entries_max: 1, settle_at_entries: None, ..HomeLimits::default() });
     submit(&mut home, request(1, "C", 130));
     submit(&mut home, request(2, "B", 20));
@@ -393,7 +393,7 @@ fn what_waits_is_neither_approved_over_the_bound_of_the_log_nor_refused_for_it()
 }
 
 #[test]
-fn a_halted_ledger_applies_no_block_and_believes_none_that_it_knows_already() {
+fn a_halted_ledger_applies_no_block_and_no_block_is_applied_twice() {
     let mut home = home();
     let first = block(&home, Some(from_b(9, "A", 30)));
     let mut halted = home.clone();

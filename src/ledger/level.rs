@@ -45,7 +45,7 @@ pub const fn program_for(level: u8) -> &'static str {
 #[non_exhaustive]
 pub enum Change {
     /// Raises the chain to this level, from the next block on.
-    Level(#[serde(deserialize_with = "known")] u8),
+    Level(#[serde(deserialize_with = "supported_level")] u8),
     /// Gives a node a new store.
     Replace(Replacement),
     /// Adds a node.
@@ -123,7 +123,7 @@ impl Change {
         }
     }
 
-    /// Returns the level that a program must be able to read to read this change.
+    /// Returns the level that a program must support in order to read this change.
     pub(super) fn read_up_to(&self) -> u8 {
         if let Self::Level(level) = self { *level } else { self.level() }
     }
@@ -143,7 +143,7 @@ impl Change {
 
 /// Rejects a level that this program cannot read. The whole block is unreadable then, which is no judgement on its
 /// validity.
-fn known<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
+fn supported_level<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u8, D::Error> {
     let level = u8::deserialize(deserializer)?;
     if (LEVEL_WITH_EXTRAS..=LEVEL_NEWEST).contains(&level) {
         return Ok(level);

@@ -3,6 +3,9 @@
 //!
 //! An *incarnation* identifies one store of a node. A *seq* numbers an entry in a home's log, and the *watermark* of a
 //! home is its last settled seq. A *founder* is a node that the bank began with.
+//!
+//! A *horizon* is the last id that a lost store, or a node that left, may have decided. An *heir* takes over the
+//! accounts of a node that leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -165,7 +168,7 @@ impl Member {
         Self { incarnation, since, joined, lost_after, horizon, before }
     }
 
-    fn had(&self, incarnation: Incarnation) -> bool {
+    fn has_or_had(&self, incarnation: Incarnation) -> bool {
         self.incarnation == incarnation || self.before.contains(&incarnation)
     }
 }
@@ -258,13 +261,13 @@ impl Members {
     }
 
     /// Returns the number of skipped seqs of all nodes together.
-    pub(super) fn left_out(&self) -> u64 {
+    pub(super) fn skipped_seqs(&self) -> u64 {
         let replaced = self.nodes.values().map(|member| member.before.len() as u64);
         replaced.fold(0, |sum, replaced| sum.saturating_add(replaced.saturating_mul(SEQS_LEFT_OUT)))
     }
 
     /// Returns a copy for a change at `height`. Nodes without a recorded store get theirs from `known`.
-    fn naming(&self, known: &BTreeMap<NodeId, Incarnation>, height: Height) -> Self {
+    fn with_known_stores(&self, known: &BTreeMap<NodeId, Incarnation>, height: Height) -> Self {
         let mut next = Self { changed: height, ..self.clone() };
         for (node, incarnation) in known {
             next.nodes.entry(*node).or_insert_with(|| Member::new(*incarnation));
@@ -274,13 +277,13 @@ impl Members {
 
     /// Returns `self`, or `None` if any node has or had this store. This keeps an old disk from rejoining.
     fn unless_used(self, store: Incarnation) -> Option<Self> {
-        (!self.nodes.values().any(|member| member.had(store))).then_some(self)
+        (!self.nodes.values().any(|member| member.has_or_had(store))).then_some(self)
     }
 
     /// Returns the nodes after an addition at `height`. `nodes` is their number before. Returns `None` if any node has
     /// or had the new store.
-    pub(crate) fn with(&self, change: &Addition, height: Height, nodes: usize) -> Option<Self> {
-        let mut next = self.naming(&change.known, height).unless_used(change.incarnation)?;
+    pub(crate) fn after_addition(&self, change: &Addition, height: Height, nodes: usize) -> Option<Self> {
+        let mut next = self.with_known_stores(&change.known, height).unless_used(change.incarnation)?;
         let member = Member { since: height, joined: height, ..Member::new(change.incarnation) };
         next.nodes.insert(change.node, member);
         next.voteless = (nodes + 1).is_multiple_of(2).then_some(change.node);
@@ -291,8 +294,8 @@ impl Members {
     ///
     /// All remaining nodes have a vote. If one had none before, their number is odd now. Otherwise it is even, and a
     /// majority is as large as before.
-    pub(crate) fn without(&self, change: &Removal, height: Height) -> Self {
-        let mut next = self.naming(&change.known, height);
+    pub(crate) fn after_removal(&self, change: &Removal, height: Height) -> Self {
+        let mut next = self.with_known_stores(&change.known, height);
         next.voteless = None;
         let (node, above) = (change.heir, change.horizon);
         next.heirs.insert(change.node, Heir { node, above });
@@ -303,10 +306,10 @@ impl Members {
         next
     }
 
-    /// Returns the nodes after a new store at `height`. `lost_after` is the watermark of its node. Returns `None` if
+    /// Returns the nodes after a store is replaced at `height`. `lost_after` is its node's watermark. Returns `None` if
     /// any node has or had the new store.
     pub(crate) fn after(&self, change: &Replacement, height: Height, lost_after: Seq) -> Option<Self> {
-        let mut next = self.naming(&change.known, height).unless_used(change.incarnation)?;
+        let mut next = self.with_known_stores(&change.known, height).unless_used(change.incarnation)?;
         // If no node knows the incarnation of the lost store, 0 stands for it.
         let before = next.nodes.remove(&change.node);
         let mut ended = before.as_ref().map_or_else(|| [Incarnation(0)].into(), |member| member.before.clone());
@@ -356,15 +359,15 @@ mod tests {
     }
 
     #[test]
-    fn the_first_change_names_the_stores_of_all_and_later_ones_only_what_they_change() {
+    fn the_first_change_records_all_stores_and_later_changes_only_their_own() {
         let first =
             Members::default().after(&replace("C", 4, &[("A", 1), ("B", 2), ("C", 3)]), Height(9), Seq(3)).unwrap();
-        assert_eq!((first.changed(), first.left_out()), (Height(9), SEQS_LEFT_OUT));
+        assert_eq!((first.changed(), first.skipped_seqs()), (Height(9), SEQS_LEFT_OUT));
         let stores = ["A", "B", "C", "D"].map(|name| first.store_of(node(name)).map(|incarnation| incarnation.0));
         assert_eq!(stores, [Some(1), Some(2), Some(4), None]);
         let second = first.after(&replace("B", 5, &[("A", 77), ("C", 78)]), Height(12), Seq(5)).unwrap();
         assert_eq!(second.store_of(node("A")), Some(Incarnation(1)), "the chain knows better");
-        assert_eq!(second.left_out(), 2 * SEQS_LEFT_OUT);
+        assert_eq!(second.skipped_seqs(), 2 * SEQS_LEFT_OUT);
         assert_eq!((second.nodes()[&node("B")].since, second.nodes()[&node("C")].since), (Height(12), Height(9)));
     }
 
@@ -373,10 +376,10 @@ mod tests {
         let add = |name: &str, store: u64| {
             Addition::new(node(name), Incarnation(store), [(node("A"), Incarnation(1))].into())
         };
-        let with_d = Members::default().with(&add("D", 4), Height(9), 3).unwrap();
+        let with_d = Members::default().after_addition(&add("D", 4), Height(9), 3).unwrap();
         assert_eq!((with_d.joined(node("D")), with_d.joined(node("A"))), (Height(9), Height(0)));
-        assert_eq!(with_d.with(&add("E", 4), Height(10), 4), None);
-        let with_e = with_d.with(&add("E", 5), Height(10), 4).unwrap();
+        assert_eq!(with_d.after_addition(&add("E", 4), Height(10), 4), None);
+        let with_e = with_d.after_addition(&add("E", 5), Height(10), 4).unwrap();
         let replaced = with_e.after(&replace("D", 6, &[]), Height(11), Seq(3)).unwrap();
         assert_eq!((replaced.joined(node("D")), replaced.voteless()), (Height(9), None));
         assert_eq!(with_d.voteless(), Some(node("D")));
@@ -386,19 +389,19 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_has_an_heir_who_may_leave_too() {
+    fn accounts_pass_to_the_next_heir_when_their_heir_leaves_too() {
         let remove = |name: &str, heir: &str, horizon: u128| {
             Removal::new(node(name), node(heir), horizon.into(), BTreeMap::new())
         };
-        let without_c = Members::default().without(&remove("C", "B", 7), Height(9));
+        let without_c = Members::default().after_removal(&remove("C", "B", 7), Height(9));
         assert_eq!((without_c.home_of(node("C")), without_c.home_of(node("A"))), (node("B"), node("A")));
-        let without_b = without_c.without(&remove("B", "A", 9), Height(10));
+        let without_b = without_c.after_removal(&remove("B", "A", 9), Height(10));
         assert_eq!(["A", "B", "C"].map(|name| without_b.home_of(node(name))), [node("A"); 3]);
         assert_eq!(without_b.heirs()[&node("C")].above, 9.into(), "B had decided for its accounts, too");
     }
 
     #[test]
-    fn a_store_is_that_of_one_node_once() {
+    fn a_store_that_any_node_has_used_cannot_be_used_again() {
         let known = &[("A", 1), ("C", 3)];
         let members = Members::default().after(&replace("C", 4, known), Height(9), Seq(3)).unwrap();
         for used in [1, 3, 4] {

@@ -69,7 +69,7 @@ fn r10_a_refusal_that_was_forgotten_is_not_remembered_again_by_a_restart() {
 }
 
 #[test]
-fn r10_what_is_in_the_local_log_is_never_forgotten() {
+fn r10_approvals_in_the_local_log_are_never_forgotten() {
     let mut memory = Memory::new(16);
     for id in 1..=40 {
         approve(&mut memory, id, "A", id as u64);
@@ -120,7 +120,7 @@ fn one_old_refusal_does_not_keep_a_long_tail_of_records() {
 }
 
 #[test]
-fn r10_what_the_shared_shelf_knows_of_an_account_moves_when_it_is_opened() {
+fn r10_outcomes_move_from_the_shared_shelf_when_their_account_is_opened() {
     let mut memory = Memory::new(16);
     let opened = account("new@A");
     let opening = Operation { id: 5.into(), action: Action::Open { account: opened } };
@@ -250,7 +250,7 @@ fn r10_only_as_much_is_forgotten_as_is_needed() {
 
 /// Ten customers pay in turn, and then one account makes many payments.
 #[test]
-fn r10_who_pays_many_at_once_forgets_none_of_that_while_others_remember_what_is_older() {
+fn r10_a_burst_of_one_account_evicts_older_ids_of_others_first() {
     const SHARE: usize = 1_000 / 2 / 12;
     let mut memory = Memory::new(1_000);
     let customers: Vec<_> = (0..10).map(|number| format!("{number}@A")).collect();
@@ -285,7 +285,7 @@ fn r10_who_pays_many_at_once_forgets_none_of_that_while_others_remember_what_is_
 }
 
 #[test]
-fn the_numbers_of_records_go_on_where_they_were() {
+fn record_numbers_continue_after_loaded_records_and_never_fall() {
     let mut memory = Memory::new(16);
     assert_eq!([memory.close_record(), memory.close_record()], [1, 2]);
     memory.load_record(7, &[refusal(1, "A")], |_| true);
@@ -311,7 +311,7 @@ fn leading_records_without_a_live_refusal_are_dropped_and_the_first_that_stays_i
 }
 
 #[test]
-fn no_refusal_is_carried_over_while_the_records_are_few_for_what_they_hold() {
+fn refusals_are_carried_over_only_when_records_far_outnumber_them() {
     let mut memory = Memory::new(1_000);
     let mut refuse = |id: u64| {
         memory.refused(&refusal(id.into(), "A"), true);

@@ -1,4 +1,6 @@
 //! The uses and the outcomes of ids, as the memory of a home has them.
+//!
+//! The *horizon* of an account is the largest id that the home has forgotten for it.
 
 use serde::{Deserialize, Serialize};
 

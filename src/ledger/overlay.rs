@@ -1,4 +1,6 @@
 //! Changes of an account table that are not applied yet.
+//!
+//! A *place* is the position of an account in the base table.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +27,7 @@ struct Row<V> {
 }
 
 impl<V: Copy + Default> Row<V> {
-    fn of(length: usize) -> Self {
+    fn with_len(length: usize) -> Self {
         Self { values: vec![V::default(); length], is_set: vec![0; length.div_ceil(64)] }
     }
 
@@ -69,7 +71,7 @@ const fn are_few(changes: usize, accounts: usize) -> bool {
 /// A table with changes on top that are not applied yet.
 #[derive(Clone, Debug)]
 pub(super) struct Overlay<'a, V> {
-    below: &'a Accounts<V>,
+    base: &'a Accounts<V>,
     changed: Changed<V>,
     added: BTreeMap<AccountId, V>,
 }
@@ -82,29 +84,29 @@ pub(super) struct Changes<V> {
 }
 
 impl<'a, V: Copy + Default> Overlay<'a, V> {
-    /// Creates an overlay over `below` with room for this number of changes.
-    pub(super) fn new(below: &'a Accounts<V>, changes: usize) -> Self {
-        let changed = if are_few(changes, below.len()) {
+    /// Creates an overlay over `base` with room for this number of changes.
+    pub(super) fn new(base: &'a Accounts<V>, changes: usize) -> Self {
+        let changed = if are_few(changes, base.len()) {
             let mut few = Few::default();
             few.reserve(changes);
             Changed::Few(few)
         } else {
-            Changed::Many(Row::of(below.len()))
+            Changed::Many(Row::with_len(base.len()))
         };
-        Self { below, changed, added: BTreeMap::new() }
+        Self { base, changed, added: BTreeMap::new() }
     }
 
-    /// Returns the likely position of an account in the table, to be checked by [`Overlay::below`].
-    pub(super) fn likely_below(&self, account: AccountId) -> Option<Place> {
-        self.below.likely_place(self.below.hash_of(account))
+    /// Returns the likely position of an account in the table, to be checked by [`Overlay::find_place`].
+    pub(super) fn likely_place(&self, account: AccountId) -> Option<Place> {
+        self.base.likely_place(self.base.hash_of(account))
     }
 
     /// Returns the position of an account in the table, for [`Overlay::get`] and [`Overlay::set`]. Checks the likely
     /// position first.
-    pub(super) fn below(&self, account: AccountId, should_be: Option<Place>) -> Option<Place> {
-        let place = self.below.place_from(account, should_be);
+    pub(super) fn find_place(&self, account: AccountId, likely: Option<Place>) -> Option<Place> {
+        let place = self.base.place_from(account, likely);
         if let Some(place) = place {
-            prefetch(self.below.at(place));
+            prefetch(self.base.at(place));
             if let Changed::Many(row) = &self.changed {
                 prefetch(&row.values[place.index()]);
             }
@@ -112,30 +114,30 @@ impl<'a, V: Copy + Default> Overlay<'a, V> {
         place
     }
 
-    pub(super) fn get(&self, account: AccountId, below: Option<Place>) -> Option<V> {
-        match below {
-            Some(place) => Some(self.changed.get(place).unwrap_or_else(|| *self.below.at(place))),
+    pub(super) fn get(&self, account: AccountId, place: Option<Place>) -> Option<V> {
+        match place {
+            Some(place) => Some(self.changed.get(place).unwrap_or_else(|| *self.base.at(place))),
             None => self.added.get(&account).copied(),
         }
     }
 
-    pub(super) fn set(&mut self, account: AccountId, below: Option<Place>, value: V) {
-        match below {
+    pub(super) fn set(&mut self, account: AccountId, place: Option<Place>, value: V) {
+        match place {
             Some(place) => self.changed.set(place, value),
             None => drop(self.added.insert(account, value)),
         }
     }
 
     pub(super) fn finish(self) -> Changes<V> {
-        let Self { below, changed, added } = self;
-        let entry = |(place, value): (Place, V)| (below.name_at(place), value, Some(place));
+        let Self { base, changed, added } = self;
+        let entry = |(place, value): (Place, V)| (base.name_at(place), value, Some(place));
         let few = matches!(changed, Changed::Few(_));
         let mut values = Vec::new();
         match changed {
             Changed::Few(changed) => values.extend(changed.into_iter().map(entry)),
             Changed::Many(changed) => {
                 values.reserve_exact(changed.count());
-                let in_order = below.in_order().filter_map(|place| Some((place, changed.get(place)?)));
+                let in_order = base.in_order().filter_map(|place| Some((place, changed.get(place)?)));
                 values.extend(in_order.map(entry));
             }
         }
@@ -154,11 +156,11 @@ impl<V: Copy> Changes<V> {
     }
 
     /// Applies the changes to the table of the overlay.
-    pub(super) fn apply(self, below: &mut Accounts<V>) {
+    pub(super) fn apply(self, base: &mut Accounts<V>) {
         for (account, value, place) in self.values {
             match place {
-                Some(place) => *below.at_mut(place) = value,
-                None => drop(below.insert(account, value)),
+                Some(place) => *base.at_mut(place) = value,
+                None => drop(base.insert(account, value)),
             }
         }
     }
@@ -170,7 +172,7 @@ mod tests {
     use crate::entropy::Entropy;
 
     #[test]
-    fn changes_come_in_account_order_and_hold_what_was_set_whether_they_are_few_or_many() {
+    fn few_or_many_changes_keep_their_values_and_come_in_account_order() {
         assert!(are_few(0, 64) && !are_few(1, 64) && are_few(14, 1_000) && !are_few(15, 1_000));
         let account = |number: u64| -> AccountId { format!("a{number}@A").parse().unwrap() };
         let mut entropy = Entropy::from_seed(2);
@@ -187,10 +189,10 @@ mod tests {
             for change in 0..changes + added {
                 let number = if change < changes { entropy.below(200) } else { 200 + change as u64 };
                 let (account, value) = (account(number), entropy.below(1_000));
-                let below = overlay.below(account, None);
-                assert_eq!(overlay.get(account, below), expected.get(&account).copied());
-                overlay.set(account, below, value);
-                assert_eq!(overlay.get(account, below), Some(value));
+                let place = overlay.find_place(account, None);
+                assert_eq!(overlay.get(account, place), expected.get(&account).copied());
+                overlay.set(account, place, value);
+                assert_eq!(overlay.get(account, place), Some(value));
                 set.insert(account, value);
                 expected.insert(account, value);
             }
@@ -202,13 +204,13 @@ mod tests {
     }
 
     #[test]
-    fn an_account_is_looked_for_unless_it_is_where_it_should_be() {
+    fn an_account_is_found_even_if_its_likely_position_is_wrong() {
         let table: Accounts<()> = ["x@A", "y@A"].map(|name| (name.parse().unwrap(), ())).into_iter().collect();
         let overlay = Overlay::new(&table, 0);
         let [x, y, z] = ["x@A", "y@A", "z@A"].map(|name| name.parse::<AccountId>().unwrap());
-        for should_be in [None, table.place(x), table.place(y), Some(Place::new(2))] {
-            assert_eq!(overlay.below(x, should_be), table.place(x));
-            assert_eq!(overlay.below(z, should_be), None);
+        for likely in [None, table.place(x), table.place(y), Some(Place::new(2))] {
+            assert_eq!(overlay.find_place(x, likely), table.place(x));
+            assert_eq!(overlay.find_place(z, likely), None);
         }
     }
 }

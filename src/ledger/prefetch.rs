@@ -9,6 +9,6 @@ pub(super) fn prefetch<T>(value: &T) {
 }
 
 /// Prefetches the cache line at the end of `value`.
-pub(super) fn prefetch_behind<T>(value: &T) {
+pub(super) fn prefetch_after<T>(value: &T) {
     prefetch_index(std::slice::from_ref(value), 1);
 }

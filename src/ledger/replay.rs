@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn r5_a_chain_is_told_as_far_as_it_is_sound() {
+    fn r5_a_replay_rejects_invalid_blocks_and_keeps_the_valid_prefix() {
         let mut replay = Replay::new(&genesis());
         let (first, foreign) = (block(&replay, 30), block(&replay, 40));
         assert_eq!(replay.apply(&first), Ok(()));
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn two_histories_differ_from_the_height_on_at_which_they_part() {
+    fn differs_from_returns_the_first_height_with_different_blocks() {
         assert_eq!(chain(&[1, 2, 3]).differs_from(&chain(&[1, 5, 3])), Some(2));
         assert_eq!(chain(&[1]).differs_from(&chain(&[2])), Some(1));
         for length in 0..=3 {

@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_heights_of_the_last_blocks_are_told_and_those_of_older_ones_are_not_guessed() {
+    fn heights_of_recent_blocks_are_returned_and_forgotten_ones_are_unknown() {
         let mut settled_at = SettledAt::bounded(2);
         let heights = |settled_at: &SettledAt| (1..=8).map(|seq| settled_at.height_of(Seq(seq))).collect::<Vec<_>>();
         let (four, six, nine) = (Some(Height(4)), Some(Height(6)), Some(Height(9)));
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_it_begins_behind_a_block_or_before_the_first_that_is_known() {
+    fn last_up_to_returns_a_block_end_or_the_position_before_the_first_known_block() {
         let mut settled_at = SettledAt::bounded(2);
         assert_eq!(settled_at.last_up_to(Seq(9)), (Seq(0), Height(0)));
         settled_at.note(Seq(3), Height(4));

@@ -8,30 +8,30 @@ fn existing() -> Existing {
 }
 
 /// Returns the approvals up to a seq in the order of their ids, read in several steps.
-fn walked_bit_by_bit(
+fn walk_in_steps(
     shelf: &Shelf,
     account: AccountId,
     seq: Seq,
     entropy: &mut Entropy,
 ) -> Vec<(Seq, TransferId, Content)> {
-    let (mut walked, mut approvals) = (Walked::default(), Vec::new());
+    let (mut cursor, mut approvals) = (ShelfCursor::default(), Vec::new());
     loop {
         let mut rows = 1 + usize::try_from(entropy.below(20)).unwrap();
-        let show = |seq, id, content| approvals.push((seq, id, content));
-        if shelf.walk(account, &existing(), &mut walked, seq, &mut rows, show) {
+        let visit = |seq, id, content| approvals.push((seq, id, content));
+        if shelf.walk(account, &existing(), &mut cursor, seq, &mut rows, visit) {
             break;
         }
         assert_eq!(rows, 0);
     }
-    assert_eq!(walked, Walked::default(), "ready for the next shelf");
+    assert_eq!(cursor, ShelfCursor::default(), "ready for the next shelf");
     approvals.sort_unstable_by_key(|(_, id, _)| *id);
     approvals
 }
 
 /// Inserts and forgets outcomes at random, and compares the shelf with a single ordered map.
-fn is_a_map_that_forgets_its_smallest_ids(accounts: &[&str]) {
+fn assert_matches_ordered_map(accounts: &[&str]) {
     let accounts: Vec<AccountId> = accounts.iter().map(|account| account.parse().unwrap()).collect();
-    let (of_one, existing) = (accounts.len() == 1, existing());
+    let (is_single_account, existing) = (accounts.len() == 1, existing());
     // The home never approves a payment to an unknown account, but a shelf can remember one.
     let credited: [AccountId; 4] = ["z@A", "A", "B", "unknown@B"].map(|name| name.parse().unwrap());
     for seed in 0..40 {
@@ -50,7 +50,7 @@ fn is_a_map_that_forgets_its_smallest_ids(accounts: &[&str]) {
                     0 => Outcome::Refused(Box::new(Reason::AmountZero.into()), seq),
                     _ => Outcome::Approved(Seq(seq)),
                 };
-                let place = existing.place(to).filter(|_| of_one);
+                let place = existing.place(to).filter(|_| is_single_account);
                 let before = shelf.insert(key, content, place, outcome.clone());
                 assert_eq!(before, expected.insert(key, (content, outcome)).map(|(_, outcome)| outcome));
             } else {
@@ -70,12 +70,12 @@ fn is_a_map_that_forgets_its_smallest_ids(accounts: &[&str]) {
                 assert!(smallest.iter().all(|key| shelf.get(key, &existing).is_none()));
             }
             assert_eq!((shelf.len(), shelf.get(&key, &existing)), (expected.len(), expected.get(&key).cloned()));
-            if of_one {
+            if is_single_account {
                 let bound = Seq(entropy.below(300));
                 let expected = expected.iter().map(|((id, _), known)| (*id, known));
                 let expected = expected.filter_map(|(id, (content, outcome))| Some((outcome.seq()?, id, *content)));
                 let expected: Vec<_> = expected.filter(|(seq, ..)| *seq <= bound).collect();
-                assert_eq!(walked_bit_by_bit(&shelf, account, bound, &mut entropy), expected);
+                assert_eq!(walk_in_steps(&shelf, account, bound, &mut entropy), expected);
             }
         }
         assert!(expected.iter().all(|(key, known)| shelf.get(key, &existing).as_ref() == Some(known)));
@@ -84,12 +84,12 @@ fn is_a_map_that_forgets_its_smallest_ids(accounts: &[&str]) {
 
 #[test]
 fn r10_the_shelf_of_an_account_forgets_its_smallest_ids_first_and_none_of_the_local_log() {
-    is_a_map_that_forgets_its_smallest_ids(&["A"]);
+    assert_matches_ordered_map(&["A"]);
 }
 
 #[test]
-fn r10_so_does_the_shelf_that_accounts_share() {
-    is_a_map_that_forgets_its_smallest_ids(&["x@A", "y@A", "z@A"]);
+fn r10_the_shared_shelf_forgets_its_smallest_ids_first_and_none_of_the_local_log() {
+    assert_matches_ordered_map(&["x@A", "y@A", "z@A"]);
 }
 
 #[test]

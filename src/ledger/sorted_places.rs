@@ -1,4 +1,6 @@
 //! A sorted list of table positions that grows one by one.
+//!
+//! A *place* is the position of an account in a table.
 
 use super::accounts::Place;
 
@@ -10,15 +12,15 @@ const RECENT_MAX: usize = 1_024;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SortedPlaces {
     /// The main list, sorted.
-    most: Vec<Place>,
+    main: Vec<Place>,
     /// Recent positions, sorted.
     recent: Vec<Place>,
 }
 
 impl SortedPlaces {
     /// Creates the list from sorted positions.
-    pub(super) fn of(places: Vec<Place>) -> Self {
-        Self { most: places, recent: Vec::new() }
+    pub(super) fn from_sorted(places: Vec<Place>) -> Self {
+        Self { main: places, recent: Vec::new() }
     }
 
     /// Inserts a new position.
@@ -26,15 +28,15 @@ impl SortedPlaces {
         let at = self.recent.partition_point(|other| is_before(*other, place));
         self.recent.insert(at, place);
         if self.recent.len() == RECENT_MAX {
-            self.most = self.iter(is_before).collect();
+            self.main = self.iter(is_before).collect();
             self.recent.clear();
         }
     }
 
     /// Returns all positions, sorted.
     pub(super) fn iter<F: Fn(Place, Place) -> bool>(&self, is_before: F) -> InOrder<'_, F> {
-        let mut places = InOrder { most: &self.most, recent: &self.recent, before_recent: 0, is_before };
-        places.look();
+        let mut places = InOrder { main: &self.main, recent: &self.recent, before_recent: 0, is_before };
+        places.count_before_recent();
         places
     }
 }
@@ -42,18 +44,18 @@ impl SortedPlaces {
 /// Iterator that merges the two lists of [`SortedPlaces`].
 #[derive(Clone)]
 pub(super) struct InOrder<'a, F> {
-    most: &'a [Place],
+    main: &'a [Place],
     recent: &'a [Place],
-    /// Number of positions in `most` that come before the first one in `recent`.
+    /// Number of positions in `main` that come before the first one in `recent`.
     before_recent: usize,
     is_before: F,
 }
 
 impl<F: Fn(Place, Place) -> bool> InOrder<'_, F> {
-    fn look(&mut self) {
+    fn count_before_recent(&mut self) {
         self.before_recent = match self.recent.first() {
-            Some(next) => self.most.partition_point(|place| (self.is_before)(*place, *next)),
-            None => self.most.len(),
+            Some(next) => self.main.partition_point(|place| (self.is_before)(*place, *next)),
+            None => self.main.len(),
         };
     }
 }
@@ -64,17 +66,17 @@ impl<F: Fn(Place, Place) -> bool> Iterator for InOrder<'_, F> {
     fn next(&mut self) -> Option<Place> {
         if self.before_recent > 0 {
             self.before_recent -= 1;
-            return self.most.split_off_first().copied();
+            return self.main.split_off_first().copied();
         }
         let place = self.recent.split_off_first().copied();
         if place.is_some() {
-            self.look();
+            self.count_before_recent();
         }
         place
     }
 
     fn size_hint(&self) -> (usize, Option<usize>) {
-        let count = self.most.len() + self.recent.len();
+        let count = self.main.len() + self.recent.len();
         (count, Some(count))
     }
 }
@@ -87,16 +89,16 @@ mod tests {
     use crate::entropy::Entropy;
 
     #[test]
-    fn places_are_in_order_however_many_came_and_however_they_came() {
+    fn places_stay_sorted_across_insertions_and_merges() {
         let mut entropy = Entropy::from_seed(1);
         // The value at each position.
         let values: Vec<u64> = (0..4 * RECENT_MAX).map(|_| entropy.number()).collect();
         let is_before = |one: Place, other: Place| values[one.index()] < values[other.index()];
-        let begun = 700;
-        let mut places: Vec<Place> = (0..begun).map(Place::new).collect();
+        let initial = 700;
+        let mut places: Vec<Place> = (0..initial).map(Place::new).collect();
         places.sort_unstable_by_key(|place| values[place.index()]);
-        let mut order = SortedPlaces::of(places);
-        for count in begun..values.len() {
+        let mut order = SortedPlaces::from_sorted(places);
+        for count in initial..values.len() {
             if entropy.below(100) == 0 || count % RECENT_MAX < 2 {
                 let mut expected = values[..count].to_vec();
                 expected.sort_unstable();

@@ -6,7 +6,7 @@ use crate::ledger::{Answer, Ticket, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height};
 
 /// Submits a transfer with a deadline.
-fn until(home: &mut Home, request: Request, until: u64) -> Vec<Effect<HomeAction>> {
+fn submit_until(home: &mut Home, request: Request, until: u64) -> Vec<Effect<HomeAction>> {
     home.submit_until([(ticket(0), request, Deadline(until))])
 }
 
@@ -29,14 +29,18 @@ fn account() -> AccountId {
 }
 
 #[test]
-fn what_comes_after_its_deadline_is_refused_for_good() {
+fn a_request_that_arrives_after_its_deadline_is_refused_for_good() {
     let mut home = home_with(HomeLimits { settle_at_entries: None, log_entries_max: 1, ..HomeLimits::default() });
     home.set_now(Deadline(50));
-    assert_eq!(answer(&until(&mut home, request(1, "B", 1), 51)), Some(approved(1, None)), "in time");
-    assert_eq!(answer(&until(&mut home, request(1, "B", 1), 10)), Some(approved(1, None)), "R10: it was approved");
+    assert_eq!(answer(&submit_until(&mut home, request(1, "B", 1), 51)), Some(approved(1, None)), "in time");
+    assert_eq!(
+        answer(&submit_until(&mut home, request(1, "B", 1), 10)),
+        Some(approved(1, None)),
+        "R10: it was approved"
+    );
     // If the log is full, new requests are not decided, except for those after their deadline.
-    assert_eq!(answer(&until(&mut home, request(2, "B", 1), 51)), Some(Answer::Busy));
-    let effects = until(&mut home, request(2, "B", 1), 50);
+    assert_eq!(answer(&submit_until(&mut home, request(2, "B", 1), 51)), Some(Answer::Busy));
+    let effects = submit_until(&mut home, request(2, "B", 1), 50);
     assert!(is_durable(&effects));
     assert_eq!(causes(&effects), [Some(Cause::TooLate)]);
     assert_eq!(causes(&submit(&mut home, request(2, "B", 1))), [Some(Cause::TooLate)], "also without a deadline");
@@ -46,7 +50,7 @@ fn what_comes_after_its_deadline_is_refused_for_good() {
 #[test]
 fn a_block_that_brings_the_money_after_the_deadline_changes_nothing() {
     let mut home = home();
-    let _ = until(&mut home, request(1, "C", 130), 100);
+    let _ = submit_until(&mut home, request(1, "C", 130), 100);
     assert_eq!(home.next_deadline(), Some(Deadline(100)));
     home.set_now(Deadline(100));
     let settled = block(&home, Some(from_b(9, "A", 30)));
@@ -57,7 +61,7 @@ fn a_block_that_brings_the_money_after_the_deadline_changes_nothing() {
 }
 
 #[test]
-fn of_several_copies_the_earliest_deadline_holds_and_all_are_answered() {
+fn the_earliest_deadline_of_several_copies_applies_and_all_are_answered() {
     let mut home = home();
     let _ = home.submit([(ticket(0), request(1, "C", 130))]);
     for (index, until) in [(1, 300), (2, 200), (3, 250)] {
@@ -73,7 +77,7 @@ fn of_several_copies_the_earliest_deadline_holds_and_all_are_answered() {
     assert_eq!(home.next_deadline(), Some(Deadline(201)));
     // The clock never goes back.
     home.set_now(Deadline(0));
-    assert_eq!(causes(&until(&mut home, request(3, "C", 1), 200)), [Some(Cause::TooLate)]);
+    assert_eq!(causes(&submit_until(&mut home, request(3, "C", 1), 200)), [Some(Cause::TooLate)]);
 }
 
 #[test]
@@ -83,7 +87,7 @@ fn a_cancelled_id_is_refused_whatever_it_is_used_for_unless_it_was_approved() {
     let _ = submit(&mut home, request(1, "B", 10));
     assert_eq!(answer(&cancel(&mut home, 1)), Some(approved(1, None)));
     // This request waits for money. Its cancellation is reported to all its clients.
-    let _ = until(&mut home, request(2, "B", 500), 1_000);
+    let _ = submit_until(&mut home, request(2, "B", 500), 1_000);
     let effects = cancel(&mut home, 2);
     assert!(is_durable(&effects));
     assert_eq!(causes(&effects), vec![Some(Cause::Cancelled); 2]);
@@ -109,7 +113,7 @@ fn only_a_home_that_serves_its_account_cancels() {
 }
 
 #[test]
-fn a_refusal_by_time_or_hand_tells_what_could_have_been_spent_to_those_who_know_no_cause() {
+fn a_late_request_is_refused_as_insufficient_funds_for_clients_without_causes() {
     let mut home = home();
     home.set_now(Deadline(5));
     let expected = Reason::InsufficientFunds {
@@ -117,11 +121,11 @@ fn a_refusal_by_time_or_hand_tells_what_could_have_been_spent_to_those_who_know_
         spendable: Amount::new(100),
         not_heard: ["B", "C"].map(node).into(),
     };
-    assert_eq!(answer(&until(&mut home, request(1, "B", 1), 5)), Some(Answer::Refused(expected)));
+    assert_eq!(answer(&submit_until(&mut home, request(1, "B", 1), 5)), Some(Answer::Refused(expected)));
 }
 
 #[test]
-fn a_batch_that_stops_waiting_leaves_its_deadline_behind() {
+fn a_deadline_still_applies_after_its_batch_stops_waiting() {
     let mut home = home();
     let ticket = Ticket { batch: 7, index: 0 };
     let _ = home.submit_until([(ticket, Request { wait: Wait::Settled, ..request(1, "C", 130) }, Deadline(100))]);
@@ -132,9 +136,9 @@ fn a_batch_that_stops_waiting_leaves_its_deadline_behind() {
 }
 
 #[test]
-fn a_copy_that_is_turned_away_still_brings_its_deadline() {
+fn a_copy_that_is_answered_busy_still_sets_its_deadline() {
     let mut home = home_with(HomeLimits { settle_at_entries: None, waiting_max: 1, ..HomeLimits::default() });
     let _ = home.submit([(ticket(0), request(1, "C", 130))]);
-    assert_eq!(answer(&until(&mut home, request(1, "C", 130), 70)), Some(Answer::Busy));
+    assert_eq!(answer(&submit_until(&mut home, request(1, "C", 130), 70)), Some(Answer::Busy));
     assert_eq!(home.next_deadline(), Some(Deadline(70)));
 }

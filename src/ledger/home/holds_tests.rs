@@ -10,7 +10,7 @@ fn account(text: &str) -> AccountId {
 }
 
 /// Returns a home where the account x has this amount.
-fn with(amount: u64) -> Home {
+fn home_with(amount: u64) -> Home {
     let opening = [(account("x@A"), Amount::new(amount)), (account("x@B"), Amount::ZERO)];
     let genesis = Genesis::new(["A", "B", "C"].map(node), opening).unwrap().in_unit("kWh:0".parse().unwrap());
     let start = HomeStart { bank: Bank::new(&genesis), ..start() };
@@ -35,24 +35,24 @@ fn together(home: &mut Home, payments: &[Described]) -> Option<Answer> {
 
 #[test]
 fn l4_nothing_ends_in_the_first_minute_after_a_start() {
-    let mut home = with(30);
-    let tell = |home: &mut Home, steady: u64, wall: u64| {
+    let mut home = home_with(30);
+    let spendable_at = |home: &mut Home, steady: u64, wall: u64| {
         home.set_now(Deadline(steady));
         home.keep_time(wall);
         drop(home.pass_deadlines());
         home.spendable(account("x@A")).unwrap().units()
     };
-    assert_eq!(tell(&mut home, 5_000, 1_000_000), 30);
+    assert_eq!(spendable_at(&mut home, 5_000, 1_000_000), 30);
     drop(home.submit_described([(ticket(0), &pay(7, 10, Details::default().held_until(1_010_000)))]));
-    assert_eq!(tell(&mut home, 20_000, 1_015_000), 20, "the clock may be corrected yet");
+    assert_eq!(spendable_at(&mut home, 20_000, 1_015_000), 20, "the clock may be corrected yet");
     assert_eq!(home.next_deadline(), Some(Deadline(65_000)));
-    assert_eq!(tell(&mut home, 65_000, 1_060_000), 30);
+    assert_eq!(spendable_at(&mut home, 65_000, 1_060_000), 30);
     assert_eq!(home.next_deadline(), None);
 }
 
 #[test]
-fn a_group_waits_for_what_waits_under_one_of_its_ids() {
-    let mut home = with(30);
+fn a_group_is_pending_while_a_request_with_one_of_its_ids_is_pending() {
+    let mut home = home_with(30);
     drop(home.submit([(ticket(0), pay(7, 31, Details::default()).request)]));
     assert_eq!(home.parked_len(), 1);
     assert_eq!(
@@ -62,7 +62,7 @@ fn a_group_waits_for_what_waits_under_one_of_its_ids() {
 }
 
 #[test]
-fn a_chain_that_has_no_room_for_it_gets_no_hold_no_group_and_no_frozen_account() {
+fn a_low_format_level_allows_no_hold_no_group_and_no_frozen_account() {
     let mut home = super::super::tests::home();
     let bank = home.bank();
     let level = Block::of_change(Height(1), bank.tip(), bank.state(), Change::Level(LEVEL_WITH_EXTRAS)).unwrap();
@@ -78,7 +78,7 @@ fn a_chain_that_has_no_room_for_it_gets_no_hold_no_group_and_no_frozen_account()
 
 #[test]
 fn r15_refunds_that_are_made_together_are_never_more_than_the_payment() {
-    let mut home = with(100);
+    let mut home = home_with(100);
     let refund = |id, amount| {
         let mut refund = pay(id, amount, Details { refund_of: Some(5.into()), ..Details::default() });
         let (by, amount) = (account("x@B"), Amount::new(30));
@@ -93,7 +93,7 @@ fn r15_refunds_that_are_made_together_are_never_more_than_the_payment() {
 
 #[test]
 fn r10_the_id_of_a_payment_charges_no_hold() {
-    let mut home = with(30);
+    let mut home = home_with(30);
     let mut ask = |payment: Described| answer(&home.submit_described([(ticket(0), &payment)]));
     ask(pay(6, 1, Details::new("", "a payment with details", None).unwrap()));
     ask(pay(7, 4, Details::default()));
@@ -107,8 +107,8 @@ fn r10_the_id_of_a_payment_charges_no_hold() {
 }
 
 #[test]
-fn l4_holds_that_are_over_at_once_end_a_thousand_at_a_time() {
-    let mut home = with(2_000);
+fn l4_holds_that_expire_together_end_a_thousand_at_a_time() {
+    let mut home = home_with(2_000);
     home.keep_time(1_000_000);
     let holds: Vec<_> = (1..=1_500).map(|id| pay(id, 1, Details::default().held_until(1_500_000))).collect();
     drop(home.submit_described((0..).map(ticket).zip(&holds)));
@@ -148,11 +148,11 @@ fn restarted(home: &Home) -> Home {
 }
 
 #[test]
-fn l8_a_block_that_opens_a_share_leaves_the_state_that_the_heir_gave_its_account() {
+fn l8_opening_a_share_keeps_the_state_that_the_heir_gave_its_account() {
     let (alice, share) = (account("alice@C"), account("alice..C@A"));
     let set = |home: &mut Home, id: u128, state| {
-        let told = answer(&home.set(ticket(0), (id.into(), alice, state), Wait::Local));
-        assert!(matches!(told, Some(Answer::Approved(_))), "{told:?}");
+        let response = answer(&home.set(ticket(0), (id.into(), alice, state), Wait::Local));
+        assert!(matches!(response, Some(Answer::Approved(_))), "{response:?}");
     };
     // Tries all combinations of steps after which the node restarts.
     for (steps_with_restart, state) in
@@ -187,9 +187,9 @@ fn l8_a_block_that_opens_a_share_leaves_the_state_that_the_heir_gave_its_account
         for (id, from) in [(13, alice), (14, share)] {
             let payment =
                 Request { id: id.into(), from, to: account("x@B"), amount: Amount::new(30), wait: Wait::Local };
-            let told = answer(&home.submit([(ticket(0), payment)]));
-            let is_paid = matches!(told, Some(Answer::Approved(_)));
-            assert_eq!(is_paid, state.is_open(), "{from}, restarts {steps_with_restart:b}: {told:?}");
+            let response = answer(&home.submit([(ticket(0), payment)]));
+            let is_paid = matches!(response, Some(Answer::Approved(_)));
+            assert_eq!(is_paid, state.is_open(), "{from}, restarts {steps_with_restart:b}: {response:?}");
         }
     }
 }

@@ -29,7 +29,7 @@ fn chain() -> Vec<Arc<Block>> {
 }
 
 #[test]
-fn r16_a_new_store_learns_what_the_lost_one_had_settled_and_goes_on_behind_it() {
+fn r16_a_new_store_learns_the_settled_entries_and_continues_after_them() {
     let mut home = home().of_store(NEW, false);
     for block in chain() {
         let effects = home.apply(&block);
@@ -45,7 +45,7 @@ fn r16_a_new_store_learns_what_the_lost_one_had_settled_and_goes_on_behind_it() 
 }
 
 #[test]
-fn r16_a_new_store_keeps_to_holds_and_frozen_accounts() {
+fn r16_a_new_store_restores_holds_and_frozen_accounts() {
     let [a, b] = ["A", "B"].map(|name| AccountId::of_node(node(name)));
     let genesis = Genesis::with_equal_openings(["A", "B", "C"].map(node), Amount::new(100)).unwrap();
     let genesis = genesis.in_unit("kWh:0".parse().unwrap());
@@ -76,7 +76,7 @@ fn r16_a_new_store_keeps_to_holds_and_frozen_accounts() {
 }
 
 #[test]
-fn r16_what_the_lost_store_still_offers_follows_on_no_chain() {
+fn r16_entries_that_the_lost_store_still_offers_are_below_the_new_watermark() {
     let mut lost = home().of_store(OLD, true);
     let mut bank = lost.bank().clone();
     submit(&mut lost, request(5, "B", 60));
@@ -107,8 +107,8 @@ fn r16_no_store_is_taken_twice() {
         let _ = home.apply(&block);
     }
     home.admit();
-    let silent = || Arc::new(Candidate { accepted: None, log: LogOffer::default() });
-    let logs = Logs::Collected(["B", "C"].map(|name| (node(name), silent())).into());
+    let empty_promise = || Arc::new(Candidate { accepted: None, log: LogOffer::default() });
+    let logs = Logs::Collected(["B", "C"].map(|name| (node(name), empty_promise())).into());
     for (store, is_taken) in [(OLD, true), (NEW, true), (Incarnation(3), false)] {
         let _ = home.replace(ticket(0), (node("B"), store), BTreeMap::new());
         let value = home.compose(&logs).value;
@@ -120,14 +120,14 @@ const NOW_MS: u64 = 1_800_000_000_000;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Returns a home whose chain has a format level that allows changes of the nodes.
-fn raised() -> Home {
+fn home_with_extras_level() -> Home {
     let mut home = home();
     let _ = home.apply(&change(&home, Change::Level(LEVEL_WITH_EXTRAS)));
     home
 }
 
 /// Returns the home after a restart with an empty log.
-fn again(home: &Home) -> Home {
+fn restarted(home: &Home) -> Home {
     let start = HomeStart { bank: home.bank().clone(), ..start() };
     let (mut again, _) = Home::new(node("A"), 2, HomeLimits::default(), start).unwrap();
     again.set_ready();
@@ -136,8 +136,8 @@ fn again(home: &Home) -> Home {
 
 /// Returns the result of a collection that finds no unsettled entries.
 fn collected() -> Logs {
-    let silent = || Arc::new(Candidate { accepted: None, log: LogOffer::default() });
-    Logs::Collected(["A", "B"].map(|name| (node(name), silent())).into())
+    let empty_promise = || Arc::new(Candidate { accepted: None, log: LogOffer::default() });
+    Logs::Collected(["A", "B"].map(|name| (node(name), empty_promise())).into())
 }
 
 /// Returns the block that the home composes for the requested change.
@@ -157,7 +157,7 @@ fn horizon(block: &Block) -> TransferId {
 
 /// Returns a home that proposes changes of the nodes. Its clock shows `wall_ms`.
 fn proposer_at(wall_ms: u64) -> Home {
-    let mut home = raised();
+    let mut home = home_with_extras_level();
     home.set_now(Deadline(10_000));
     home.keep_time(wall_ms);
     home
@@ -183,7 +183,7 @@ fn r16_a_horizon_is_a_little_ahead_of_the_clock_of_the_lost_store_and_never_fall
 }
 
 #[test]
-fn r16_the_latest_clock_and_all_settled_ids_count_if_the_clock_of_the_lost_store_is_unknown() {
+fn r16_without_the_lost_stores_clock_the_latest_clock_and_settled_ids_set_the_horizon() {
     let mut home = proposer_at(NOW_MS - HOUR_MS);
     home.hear_clocks(node("C"), &[(node("C"), NOW_MS)].into());
     assert_eq!(horizon_of_new_store(&mut home.clone(), "B", NEW).unix_ms(), NOW_MS + 3_000);
@@ -214,14 +214,14 @@ fn r18_a_node_that_leaves_in_order_has_the_last_id_that_it_decided_as_its_horizo
 }
 
 #[test]
-fn r18_an_heir_serves_once_it_is_started_again_and_knows_nothing_of_the_ids_before() {
-    let mut home = raised();
+fn r18_an_heir_serves_after_a_restart_and_treats_earlier_ids_as_expired() {
+    let mut home = home_with_extras_level();
     let removal = Removal::new(node("C"), node("A"), 7.into(), BTreeMap::new());
     let _ = home.apply(&change(&home, Change::Remove(removal)));
     let theirs: AccountId = "C".parse().unwrap();
     let pay = |id| Request { from: theirs, ..request(id, "B", 30) };
     assert_eq!(answer(&submit(&mut home, pay(8))), Some(Answer::NotReady), "C may have used its reference");
-    let mut home = again(&home);
+    let mut home = restarted(&home);
     assert_eq!(home.spendable(theirs), Some(Amount::new(100)));
     assert_eq!(answer(&home.cancel(ticket(0), theirs, 6.into())), Some(Answer::Expired), "C may have settled it");
     assert_eq!(answer(&submit(&mut home, pay(6))), Some(Answer::Expired));
@@ -251,8 +251,8 @@ fn r18_a_node_that_lacks_blocks_refuses_nothing_of_an_account_that_it_may_have_t
 }
 
 #[test]
-fn r18_a_home_that_leaves_approves_nothing_more_and_has_its_log_settled_before() {
-    let mut home = raised();
+fn r18_a_leaving_home_approves_nothing_new_and_settles_its_log_first() {
+    let mut home = home_with_extras_level();
     let _ = (submit(&mut home, request(1, "B", 10)), submit(&mut home, request(2, "B", 500)));
     let effects = home.remove(ticket(9), (node("A"), node("B")), BTreeMap::new());
     assert_eq!(answer(&effects), Some(Answer::NotReady), "what waits for money is turned away");
@@ -264,7 +264,7 @@ fn r18_a_home_that_leaves_approves_nothing_more_and_has_its_log_settled_before()
     home.check(&last).unwrap();
     // The operator stops waiting. The block may still be chosen, even if this process ends.
     home.stop_collecting(ticket(9));
-    let again = raised().having_voted_for(Some(&last));
+    let again = home_with_extras_level().having_voted_for(Some(&last));
     assert!(home.is_leaving() && again.is_leaving());
     assert_eq!(answer(&submit(&mut home, request(3, "B", 1))), Some(Answer::NotReady));
     let mut stays = home.clone();

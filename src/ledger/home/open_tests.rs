@@ -33,14 +33,14 @@ fn unknown(height: u64, name: &str) -> Answer {
 }
 
 /// A home with its store, so that it can be restarted from its records.
-struct Desk {
+struct StoredHome {
     store: MemoryStore,
     journal: Journal,
     home: Home,
     ids_max: usize,
 }
 
-impl Desk {
+impl StoredHome {
     fn new(ids_max: usize) -> Self {
         Self::on(Disk::new().open(), ids_max)
     }
@@ -57,10 +57,10 @@ impl Desk {
         let Recovered { home, journal, .. } = recover(&mut store, &options).unwrap();
         let limits = HomeLimits { settle_at_entries: None, ..HomeLimits::default() };
         let (home, effects) = Home::new(node("A"), 2, limits, home).unwrap();
-        let mut desk = Self { store, journal, home, ids_max };
-        desk.home.set_ready();
-        assert_eq!(desk.run(effects), None);
-        desk
+        let mut stored = Self { store, journal, home, ids_max };
+        stored.home.set_ready();
+        assert_eq!(stored.run(effects), None);
+        stored
     }
 
     fn restart(&mut self) {
@@ -98,7 +98,7 @@ impl Desk {
     }
 
     /// Fills the shared shelf of accounts that do not exist: one refused transfer for each id, each from another name.
-    fn ghosts(&mut self, ids: std::ops::Range<u128>) {
+    fn refuse_unknown_accounts(&mut self, ids: std::ops::Range<u128>) {
         for id in ids {
             let refused = self.transfer(id, &format!("ghost{id}@A"), "B", 1);
             assert!(matches!(refused, Answer::Refused(Reason::UnknownAccount { .. })), "{refused:?}");
@@ -165,7 +165,7 @@ fn s1_an_account_becomes_a_share_whichever_of_the_two_was_opened_first() {
 }
 
 #[test]
-fn r7_the_entry_of_an_opening_stands_before_the_answer() {
+fn r7_the_entry_of_an_opening_is_persisted_before_the_answer() {
     let mut home = home();
     assert_eq!(
         open(&mut home, opening(1, "new@A")),
@@ -179,61 +179,61 @@ fn r7_the_entry_of_an_opening_stands_before_the_answer() {
 
 #[test]
 fn r10_an_opening_is_approved_once_wherever_the_node_is_restarted() {
-    let mut desk = Desk::new(1_000);
-    assert_eq!(desk.open(1, "new@A"), approved(1, None));
+    let mut stored = StoredHome::new(1_000);
+    assert_eq!(stored.open(1, "new@A"), approved(1, None));
     for height in [None, Some(1)] {
         if height.is_some() {
-            desk.settle();
+            stored.settle();
         }
-        assert_eq!(desk.open(1, "new@A"), approved(1, height));
-        desk.restart();
-        assert_eq!(desk.open(1, "new@A"), approved(1, height));
-        assert_eq!(desk.home.last_seq(), Seq(1));
+        assert_eq!(stored.open(1, "new@A"), approved(1, height));
+        stored.restart();
+        assert_eq!(stored.open(1, "new@A"), approved(1, height));
+        assert_eq!(stored.home.last_seq(), Seq(1));
     }
-    assert_eq!(desk.home.bank().balance(account("new@A")), Some(Amount::ZERO));
+    assert_eq!(stored.home.bank().balance(account("new@A")), Some(Amount::ZERO));
 }
 
 #[test]
 fn transfers_of_an_account_wait_until_its_opening_is_settled() {
-    let mut desk = Desk::new(1_000);
-    assert_eq!(desk.transfer(1, "A", "new@A", 30), unknown(0, "new@A"));
-    assert_eq!(desk.transfer(2, "new@A", "B", 1), unknown(0, "new@A"));
-    desk.open(3, "new@A");
+    let mut stored = StoredHome::new(1_000);
+    assert_eq!(stored.transfer(1, "A", "new@A", 30), unknown(0, "new@A"));
+    assert_eq!(stored.transfer(2, "new@A", "B", 1), unknown(0, "new@A"));
+    stored.open(3, "new@A");
     for (id, from, to, amount) in [(4, "A", "new@A", 30), (5, "new@A", "B", 10)] {
-        let effects = submit(&mut desk.home, Request { from: account(from), ..request(id, to, amount) });
+        let effects = submit(&mut stored.home, Request { from: account(from), ..request(id, to, amount) });
         assert_eq!(answer(&effects), None, "{from} to {to}");
     }
-    desk.settle();
-    assert_eq!(desk.transfer(4, "A", "new@A", 30), approved(2, None));
-    assert_eq!(desk.transfer(5, "new@A", "B", 10), approved(3, None));
-    desk.restart();
-    desk.settle();
-    assert_eq!(desk.home.bank().balance(account("new@A")), Some(Amount::new(20)));
-    assert_eq!(desk.home.spendable(account("new@A")), Some(Amount::new(20)));
-    assert_eq!(desk.transfer(1, "A", "new@A", 30), unknown(0, "new@A"), "R10: a refusal is final");
-    assert_eq!(desk.transfer(2, "new@A", "B", 1), unknown(0, "new@A"), "R10: of the new account's as well");
+    stored.settle();
+    assert_eq!(stored.transfer(4, "A", "new@A", 30), approved(2, None));
+    assert_eq!(stored.transfer(5, "new@A", "B", 10), approved(3, None));
+    stored.restart();
+    stored.settle();
+    assert_eq!(stored.home.bank().balance(account("new@A")), Some(Amount::new(20)));
+    assert_eq!(stored.home.spendable(account("new@A")), Some(Amount::new(20)));
+    assert_eq!(stored.transfer(1, "A", "new@A", 30), unknown(0, "new@A"), "R10: a refusal is final");
+    assert_eq!(stored.transfer(2, "new@A", "B", 1), unknown(0, "new@A"), "R10: of the new account's as well");
 }
 
 #[test]
 fn r10_an_opening_and_a_transfer_of_the_same_identity_are_a_conflict_both_ways() {
-    let mut desk = Desk::new(1_000);
-    assert_eq!(desk.transfer(1, "new@A", "B", 5), unknown(0, "new@A"));
-    assert_eq!(desk.open(2, "new@A"), approved(1, None));
+    let mut stored = StoredHome::new(1_000);
+    assert_eq!(stored.transfer(1, "new@A", "B", 5), unknown(0, "new@A"));
+    assert_eq!(stored.open(2, "new@A"), approved(1, None));
     for settle in [false, true] {
         if settle {
-            desk.settle();
+            stored.settle();
         }
         for _ in 0..2 {
-            assert_eq!(desk.open(1, "new@A"), Answer::Conflict);
-            assert_eq!(desk.transfer(2, "new@A", "B", 5), Answer::Conflict);
-            desk.restart();
+            assert_eq!(stored.open(1, "new@A"), Answer::Conflict);
+            assert_eq!(stored.transfer(2, "new@A", "B", 5), Answer::Conflict);
+            stored.restart();
         }
     }
-    assert_eq!(desk.open(2, "other@A"), approved(2, None), "the account is part of the identity");
+    assert_eq!(stored.open(2, "other@A"), approved(2, None), "the account is part of the identity");
 }
 
 #[test]
-fn r10_an_opening_with_the_identity_of_a_parked_transfer_is_a_conflict() {
+fn r10_an_opening_with_the_identity_of_a_pending_transfer_is_a_conflict() {
     let mut home = home();
     submit(&mut home, request(1, "B", 130));
     assert_eq!(answer(&open(&mut home, opening(1, "A"))), Some(Answer::Conflict));
@@ -259,20 +259,20 @@ fn r10_an_account_that_exists_or_is_being_opened_is_refused_durably() {
             [Effect::Persist(Record::Refused { number, refusals: vec![refusal(9, name)] }), reply(0, exists(0, name)),]
         );
     }
-    let mut desk = Desk::new(1_000);
-    assert_eq!(desk.open(1, "new@A"), approved(1, None));
-    desk.restart();
-    assert_eq!(desk.open(2, "new@A"), exists(0, "new@A"), "the log says so");
-    desk.restart();
-    desk.settle();
-    desk.restart();
-    assert_eq!(desk.open(2, "new@A"), exists(0, "new@A"), "the same answer for ever");
-    assert_eq!(desk.open(3, "new@A"), exists(1, "new@A"), "the chain says so");
-    assert_eq!(desk.open(1, "new@A"), approved(1, Some(1)), "it was this one");
+    let mut stored = StoredHome::new(1_000);
+    assert_eq!(stored.open(1, "new@A"), approved(1, None));
+    stored.restart();
+    assert_eq!(stored.open(2, "new@A"), exists(0, "new@A"), "the log says so");
+    stored.restart();
+    stored.settle();
+    stored.restart();
+    assert_eq!(stored.open(2, "new@A"), exists(0, "new@A"), "the same answer for ever");
+    assert_eq!(stored.open(3, "new@A"), exists(1, "new@A"), "the chain says so");
+    assert_eq!(stored.open(1, "new@A"), approved(1, Some(1)), "it was this one");
 }
 
 #[test]
-fn openings_are_refused_by_form_and_pushed_back_as_transfers_are() {
+fn openings_get_the_same_checks_and_backpressure_as_transfers() {
     let limits = HomeLimits { log_entries_max: 1, settle_at_entries: None, ..HomeLimits::default() };
     let (mut early, _) = Home::new(node("A"), 2, limits, start()).unwrap();
     assert_eq!(answer(&open(&mut early, opening(1, "new@A"))), Some(Answer::NotReady));
@@ -291,7 +291,7 @@ fn openings_are_refused_by_form_and_pushed_back_as_transfers_are() {
 }
 
 #[test]
-fn an_opening_that_is_waited_for_is_answered_by_the_block_or_as_approved_so_far() {
+fn a_client_that_waits_for_an_opening_is_answered_on_settlement_or_when_it_stops() {
     let mut home = home();
     let settled = Opening { wait: Wait::Settled, ..opening(1, "new@A") };
     let effects = open(&mut home, settled);
@@ -305,79 +305,79 @@ fn an_opening_that_is_waited_for_is_answered_by_the_block_or_as_approved_so_far(
 }
 
 #[test]
-fn r10_what_was_decided_about_a_new_account_outlasts_the_ids_of_accounts_that_do_not_exist() {
-    let mut desk = Desk::new(16);
-    assert_eq!(desk.transfer(1, "new@A", "B", 5), unknown(0, "new@A"));
-    assert_eq!(desk.open(2, "new@A"), approved(1, None));
-    assert_eq!(desk.open(3, "new@A"), exists(0, "new@A"));
-    desk.settle();
-    desk.ghosts(100..200);
-    assert!(desk.home.memory.horizon(None) >= Some(100.into()));
+fn r10_outcomes_of_a_new_account_survive_eviction_from_the_shared_shelf() {
+    let mut stored = StoredHome::new(16);
+    assert_eq!(stored.transfer(1, "new@A", "B", 5), unknown(0, "new@A"));
+    assert_eq!(stored.open(2, "new@A"), approved(1, None));
+    assert_eq!(stored.open(3, "new@A"), exists(0, "new@A"));
+    stored.settle();
+    stored.refuse_unknown_accounts(100..200);
+    assert!(stored.home.memory.horizon(None) >= Some(100.into()));
     for _ in 0..2 {
-        assert_eq!(desk.transfer(1, "new@A", "B", 5), unknown(0, "new@A"));
-        assert_eq!(desk.open(2, "new@A"), approved(1, Some(1)));
-        assert_eq!(desk.open(3, "new@A"), exists(0, "new@A"));
-        desk.restart();
+        assert_eq!(stored.transfer(1, "new@A", "B", 5), unknown(0, "new@A"));
+        assert_eq!(stored.open(2, "new@A"), approved(1, Some(1)));
+        assert_eq!(stored.open(3, "new@A"), exists(0, "new@A"));
+        stored.restart();
     }
-    desk.ghosts(200..300);
-    assert_eq!(desk.open(2, "new@A"), approved(1, Some(1)));
-    assert_eq!(desk.home.memory.horizon(Some(account("new@A"))), None);
+    stored.refuse_unknown_accounts(200..300);
+    assert_eq!(stored.open(2, "new@A"), approved(1, Some(1)));
+    assert_eq!(stored.home.memory.horizon(Some(account("new@A"))), None);
 }
 
 #[test]
-fn r10_an_opening_that_its_account_has_forgotten_is_expired_and_no_news() {
-    let mut desk = Desk::new(16);
-    desk.open(1, "new@A");
-    desk.settle();
-    desk.transfer(2, "A", "new@A", 50);
-    desk.settle();
+fn r10_an_opening_that_its_account_has_forgotten_is_expired() {
+    let mut stored = StoredHome::new(16);
+    stored.open(1, "new@A");
+    stored.settle();
+    stored.transfer(2, "A", "new@A", 50);
+    stored.settle();
     for id in 10..40 {
-        assert!(matches!(desk.transfer(id, "new@A", "B", 1), Answer::Approved(_)));
-        desk.settle();
+        assert!(matches!(stored.transfer(id, "new@A", "B", 1), Answer::Approved(_)));
+        stored.settle();
     }
     for _ in 0..2 {
-        assert_eq!(desk.open(1, "new@A"), Answer::Expired);
-        assert_eq!(desk.open(2, "new@A"), Answer::Expired, "at or below the horizon");
-        desk.restart();
+        assert_eq!(stored.open(1, "new@A"), Answer::Expired);
+        assert_eq!(stored.open(2, "new@A"), Answer::Expired, "at or below the horizon");
+        stored.restart();
     }
-    assert_eq!(desk.open(50, "new@A"), exists(32, "new@A"));
+    assert_eq!(stored.open(50, "new@A"), exists(32, "new@A"));
 }
 
 #[test]
 fn r10_a_new_account_inherits_the_horizon_of_those_that_do_not_exist() {
-    let mut desk = Desk::new(16);
-    desk.ghosts(100..200);
-    assert_eq!(desk.open(50, "new@A"), Answer::Expired);
-    assert_eq!(desk.open(300, "new@A"), approved(1, None));
-    let horizon = desk.home.memory.horizon(None).unwrap();
-    desk.settle();
+    let mut stored = StoredHome::new(16);
+    stored.refuse_unknown_accounts(100..200);
+    assert_eq!(stored.open(50, "new@A"), Answer::Expired);
+    assert_eq!(stored.open(300, "new@A"), approved(1, None));
+    let horizon = stored.home.memory.horizon(None).unwrap();
+    stored.settle();
     for _ in 0..2 {
-        assert_eq!(desk.home.memory.horizon(Some(account("new@A"))), Some(horizon));
-        assert_eq!(desk.open(50, "new@A"), Answer::Expired);
-        assert_eq!(desk.transfer(100, "new@A", "B", 1), Answer::Expired);
-        assert_eq!(desk.open(300, "new@A"), approved(1, Some(1)));
-        desk.restart();
+        assert_eq!(stored.home.memory.horizon(Some(account("new@A"))), Some(horizon));
+        assert_eq!(stored.open(50, "new@A"), Answer::Expired);
+        assert_eq!(stored.transfer(100, "new@A", "B", 1), Answer::Expired);
+        assert_eq!(stored.open(300, "new@A"), approved(1, Some(1)));
+        stored.restart();
     }
 }
 
 #[test]
 fn r10_an_opening_in_the_log_is_known_however_much_is_forgotten_around_it() {
-    let mut desk = Desk::new(16);
-    desk.open(50, "new@A");
-    desk.ghosts(100..200);
+    let mut stored = StoredHome::new(16);
+    stored.open(50, "new@A");
+    stored.refuse_unknown_accounts(100..200);
     for _ in 0..2 {
-        assert_eq!(desk.open(50, "new@A"), approved(1, None));
-        assert_eq!(desk.open(51, "new@A"), Answer::Expired);
-        desk.restart();
+        assert_eq!(stored.open(50, "new@A"), approved(1, None));
+        assert_eq!(stored.open(51, "new@A"), Answer::Expired);
+        stored.restart();
     }
-    desk.settle();
-    assert_eq!(desk.open(50, "new@A"), approved(1, Some(1)));
-    desk.restart();
-    assert_eq!(desk.open(50, "new@A"), Answer::Expired, "below the horizon that its account inherited, and no news");
+    stored.settle();
+    assert_eq!(stored.open(50, "new@A"), approved(1, Some(1)));
+    stored.restart();
+    assert_eq!(stored.open(50, "new@A"), Answer::Expired, "below the horizon that its account inherited, and no news");
 }
 
 #[test]
-fn r13_a_log_that_opens_what_exists_is_damaged() {
+fn r13_a_log_that_opens_an_existing_or_foreign_account_is_damaged() {
     for log in [vec![operation(1, "A")], vec![operation(1, "new@B")]] {
         let damaged = crate::ledger::HomeStart { log, ..start() };
         assert_eq!(Home::new(node("A"), 2, HomeLimits::default(), damaged).unwrap_err(), Seq(1));
@@ -388,7 +388,7 @@ fn r13_a_log_that_opens_what_exists_is_damaged() {
 }
 
 #[test]
-fn an_opening_is_traced_as_what_it_is() {
+fn an_opening_is_traced_as_an_opening() {
     let mut home = home();
     open(&mut home, opening(1, "new@A"));
     open(&mut home, opening(2, "A"));

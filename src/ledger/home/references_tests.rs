@@ -15,7 +15,7 @@ struct Site {
     paid: Vec<(TransferId, Amount)>,
 }
 
-type Told = Vec<(Entry, Details)>;
+type Payments = Vec<(Entry, Details)>;
 
 fn described(block: &Block) -> impl Iterator<Item = (Entry, Details)> {
     block.entries().filter_map(|(entry, _, details)| Some((entry, details?.clone())))
@@ -48,21 +48,21 @@ impl Site {
         let behind = self.below(4).min(self.chain.len() as u64);
         let reached = Height(self.chain.len() as u64 - behind);
         let blocks = &self.chain[..usize::try_from(reached.0).unwrap()];
-        let told: Told = blocks.iter().flat_map(|block| described(block)).collect();
+        let payments: Payments = blocks.iter().flat_map(|block| described(block)).collect();
         let used = details.reference.as_ref().and_then(|reference| {
-            let is_it = |(entry, details): &&(Entry, Details)| {
+            let is_match = |(entry, details): &&(Entry, Details)| {
                 parts(entry).0 == from && details.reference.as_ref() == Some(reference)
             };
-            let (entry, _) = told.iter().find(is_it)?;
+            let (entry, _) = payments.iter().find(is_match)?;
             let (_, to, amount) = parts(entry);
             Some(Used { id: entry.operation.id, to, amount, seq: entry.seq, height: Some(Height(1)) })
         });
         let payment = details.refund_of.and_then(|payment| {
-            let is_it = |entry: &Entry| entry.operation.id == payment && parts(entry).1 == from;
-            blocks.iter().flat_map(|block| block.entries().map(|(entry, ..)| entry)).find(is_it)
+            let is_match = |entry: &Entry| entry.operation.id == payment && parts(entry).1 == from;
+            blocks.iter().flat_map(|block| block.entries().map(|(entry, ..)| entry)).find(is_match)
         });
         let paid = payment.map(|entry| {
-            let refunds = || told.iter().filter(|(_, other)| other.refund_of == details.refund_of);
+            let refunds = || payments.iter().filter(|(_, other)| other.refund_of == details.refund_of);
             let refunded = Amount::new(refunds().map(|(entry, _)| parts(entry).2.units()).sum());
             let by_this = refunds().any(|(entry, _)| entry.operation.id == id);
             Paid { by: parts(&entry).0, amount: parts(&entry).2, refunded, by_this }
@@ -75,8 +75,9 @@ impl Site {
         let described = Described { request, until: Deadline::NEVER, details, past };
         let effects = self.home.submit_described([(ticket(0), &described)]);
         let Some(Answer::Approved(approval)) = super::super::tests::answer(&effects) else { return };
-        let told = self.told();
-        let entry = told.iter().find(|(entry, _)| entry.seq == approval.seq).expect("it is in the chain or the log");
+        let payments = self.payments();
+        let entry =
+            payments.iter().find(|(entry, _)| entry.seq == approval.seq).expect("it is in the chain or the log");
         assert_eq!((parts(&entry.0).1, parts(&entry.0).2), (request.to, request.amount));
         assert_eq!(entry.1, described.details);
     }
@@ -95,9 +96,9 @@ impl Site {
             self.paid.push((id, amount));
         }
         self.apply(block);
-        let everybody = [].into();
-        let is_last_word = self.below(2) == 0;
-        let _ = self.home.collection_done(u64::MAX - 1, is_last_word.then_some(&everybody));
+        let not_heard = [].into();
+        let is_complete = self.below(2) == 0;
+        let _ = self.home.collection_done(u64::MAX - 1, is_complete.then_some(&not_heard));
     }
 
     /// Restarts the home with its chain and its log. The new process remembers few ids.
@@ -121,7 +122,7 @@ impl Site {
     }
 
     /// Returns all payments with details, settled or not.
-    fn told(&self) -> Told {
+    fn payments(&self) -> Payments {
         let extras = self.home.extras_from(Seq(0), usize::MAX);
         let log = self.home.log_from(Seq(0), usize::MAX).into_iter();
         let unsettled = log.filter_map(|entry| Some((entry, extras.details(entry.seq)?.clone())));
@@ -154,7 +155,7 @@ fn a_reference_is_paid_once_and_refunds_never_exceed_their_payment_whatever_is_f
             }
         }
         let (mut references, mut refunded) = (BTreeSet::new(), BTreeMap::<TransferId, u64>::new());
-        for (entry, details) in site.told() {
+        for (entry, details) in site.payments() {
             assert!(details.reference.is_none_or(|reference| references.insert(reference)), "seed {seed}: {entry:?}");
             if let Some(payment) = details.refund_of {
                 *refunded.entry(payment).or_default() += parts(&entry).2.units();
@@ -171,7 +172,7 @@ fn a_reference_is_paid_once_and_refunds_never_exceed_their_payment_whatever_is_f
 }
 
 #[test]
-fn the_same_reference_is_told_as_paid_before_and_another_payment_with_it_is_a_conflict() {
+fn a_repeated_reference_is_paid_before_or_a_conflict_if_the_payment_differs() {
     let mut site = Site::new(1);
     let (uuid, capital) = ("919108f7-52d1-4320-9bac-f847db4148a8", "919108F7-52D1-4320-9BAC-F847DB4148A8");
     let mut pay_for = |id, amount, reference| {
@@ -203,7 +204,7 @@ fn the_same_reference_is_told_as_paid_before_and_another_payment_with_it_is_a_co
 }
 
 #[test]
-fn a_home_that_pauses_lets_go_of_the_references_that_wait_for_money() {
+fn pausing_releases_the_references_of_pending_requests() {
     let mut site = Site::new(1);
     let pay = |home: &mut Home, id| {
         let (details, past) = (Details::new("R-1", "", None).unwrap(), Past { reached: Height(1), ..Past::default() });

@@ -57,14 +57,14 @@ impl Home {
 
     /// Judges a request after the effects of `trial`. The first rule that it breaks determines the result.
     ///
-    /// References and refunds are checked before, by [`Home::judged`], and are reserved while a request is pending.
+    /// [`Home::judge_references`] checks references and refunds before. They are reserved while a request is pending.
     pub(super) fn judge(
         &self,
         trial: &GroupTrial,
         (request, details): (&Request, Option<&Details>),
         accounts: TransferAccounts,
     ) -> Judgement {
-        if let Some(cause) = self.objection(request, details, accounts) {
+        if let Some(cause) = self.refusal_cause(request, details, accounts) {
             return Judgement::Refused(self.grounds_for(request, cause));
         }
         let hold = details.and_then(|details| details.from_hold).map(|id| (request.from, id));
@@ -102,7 +102,7 @@ impl Home {
     }
 
     /// Adds the effects of a request that passed to `trial`.
-    pub(super) fn try_out(
+    pub(super) fn add_to_trial(
         &self,
         trial: &mut GroupTrial,
         (request, details): (&Request, &Details),

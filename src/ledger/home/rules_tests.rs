@@ -103,7 +103,7 @@ fn r10_an_id_that_ended_a_hold_ends_no_other_one_after_a_restart() {
 }
 
 #[test]
-fn r10_a_refused_charge_is_that_of_its_hold() {
+fn r10_the_id_of_a_refused_charge_conflicts_with_a_charge_of_another_hold() {
     let mut home = home();
     ask(&mut home, &pay(1, 7, Details::default().held_until(1_000_000)));
     for _ in 0..2 {
@@ -182,8 +182,8 @@ fn l7_a_group_that_is_sent_again_with_other_details_is_a_conflict() {
         vec![payment, pay(8, 1, Details::default())]
     };
     for (reference, expected) in [("R-1", true), ("R-1", true), ("R-2", false)] {
-        let told = answer(&ask_together(&mut home, paid(reference)));
-        assert_eq!(matches!(told, Some(Answer::Approved(_))), expected, "{reference}: {told:?}");
+        let response = answer(&ask_together(&mut home, paid(reference)));
+        assert_eq!(matches!(response, Some(Answer::Approved(_))), expected, "{reference}: {response:?}");
     }
     assert_eq!(home.log().len(), 2);
 }
@@ -198,7 +198,7 @@ fn r15_payments_of_two_payers_with_one_id_are_refunded_together() {
         refund
     };
     for (payers, expected) in [(["x@B", "y@A"], true), (["x@B", "x@B"], false)] {
-        let told = answer(&ask_together(&mut home(), vec![refund(1, payers[0]), refund(2, payers[1])]));
-        assert_eq!(matches!(told, Some(Answer::Approved(_))), expected, "{payers:?}: {told:?}");
+        let response = answer(&ask_together(&mut home(), vec![refund(1, payers[0]), refund(2, payers[1])]));
+        assert_eq!(matches!(response, Some(Answer::Approved(_))), expected, "{payers:?}: {response:?}");
     }
 }

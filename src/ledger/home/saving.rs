@@ -42,28 +42,28 @@ impl Checkpoints {
     /// otherwise read years of other nodes' entries.
     fn tail(&mut self, now: Progress, homes: u64, ids: u64, settled_at: &SettledAt) -> (Seq, Height) {
         self.progress.push_back(now);
-        let least = now.entries.saturating_sub((homes + 1) * ids);
-        while self.progress.get(1).is_some_and(|second| second.entries < least) {
+        let entries_min = now.entries.saturating_sub((homes + 1) * ids);
+        while self.progress.get(1).is_some_and(|second| second.entries < entries_min) {
             self.progress.pop_front();
         }
         let (seq, mut height) = settled_at.last_up_to(Seq(now.own.0.saturating_sub(ids)));
-        let behind = self.progress.partition_point(|passed| passed.own <= seq);
-        let mut entries_there = 0;
-        if let Some(before) = behind.checked_sub(1).map(|index| self.progress[index]) {
-            entries_there = before.entries;
+        let next_index = self.progress.partition_point(|passed| passed.own <= seq);
+        let mut entries_at_tail = 0;
+        if let Some(before) = next_index.checked_sub(1).map(|index| self.progress[index]) {
+            entries_at_tail = before.entries;
             if before.own == seq {
                 // No entry of this node lies between the two heights.
                 height = height.max(before.height);
-            } else if let Some(after) = self.progress.get(behind) {
+            } else if let Some(after) = self.progress.get(next_index) {
                 // Estimate: the entries of all nodes are spread evenly over the entries of this node.
                 let (all, own) = (after.entries - before.entries, after.own.0 - before.own.0);
-                entries_there += (seq.0 - before.own.0) * all / own;
+                entries_at_tail += (seq.0 - before.own.0) * all / own;
             }
         }
-        if entries_there >= least {
+        if entries_at_tail >= entries_min {
             return (seq, height);
         }
-        let first = self.progress.iter().find(|passed| passed.entries >= least).unwrap_or(&now);
+        let first = self.progress.iter().find(|passed| passed.entries >= entries_min).unwrap_or(&now);
         (first.own, first.height)
     }
 }
@@ -83,13 +83,13 @@ impl Home {
         let tail = self.checkpoints.tail(now, homes, ids, &self.settled_at);
         let saving = Saving::new(&self.bank, &self.memory, &self.settled_at, tail, self.limits.checkpoint_part_rows);
         (self.checkpoints.saved, self.checkpoints.saving) = (entries, Some(saving));
-        self.go_on_saving()
+        self.continue_checkpoint()
     }
 
-    fn go_on_saving(&mut self) -> Option<Record> {
+    fn continue_checkpoint(&mut self) -> Option<Record> {
         let saving = self.checkpoints.saving.as_mut()?;
-        saving.go_on(&self.bank, &self.memory, self.limits.checkpoint_part_rows);
-        let (parts, complete) = (saving.take_parts(), saving.is_over());
+        saving.copy_rows(&self.bank, &self.memory, self.limits.checkpoint_part_rows);
+        let (parts, complete) = (saving.take_parts(), saving.is_complete());
         self.checkpoints.saving.take_if(|_| complete);
         (!parts.is_empty()).then_some(Record::Checkpoint { parts, complete })
     }
@@ -104,7 +104,7 @@ impl Home {
         if self.is_halted() {
             self.checkpoints.saving = None;
         }
-        self.go_on_saving().map(Effect::Persist).into_iter().collect()
+        self.continue_checkpoint().map(Effect::Persist).into_iter().collect()
     }
 }
 

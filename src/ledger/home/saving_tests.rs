@@ -14,7 +14,7 @@ fn checkpoint(effects: &[Effect<HomeAction>]) -> Option<(usize, Checkpoint)> {
 }
 
 #[test]
-fn a_checkpoint_is_written_behind_the_block_that_makes_it_due() {
+fn a_checkpoint_is_written_after_the_block_that_makes_it_due() {
     let mut home = home_with(HomeLimits {
         settle_at_entries: None,
         checkpoint_entries: 8,
@@ -60,7 +60,7 @@ fn tails(one_in: u64) -> Vec<(u64, usize)> {
 }
 
 #[test]
-fn a_start_need_not_read_all_that_others_settled_to_find_a_few_entries_of_this_home() {
+fn the_tail_of_a_checkpoint_is_bounded_for_a_home_with_few_entries() {
     assert!(tails(1_000).iter().all(|found| *found == (0, 0)), "it has none");
     assert_eq!(*tails(1).last().unwrap(), (10, 64 - 10), "the last ten are left to the blocks, others are listed");
     let seldom = tails(10);
@@ -81,7 +81,7 @@ fn a_checkpoint_that_is_large_is_seldom_written() {
 }
 
 #[test]
-fn a_checkpoint_is_made_bit_by_bit_and_is_of_its_height_whatever_comes_and_is_forgotten_meanwhile() {
+fn a_checkpoint_written_in_steps_matches_its_height_despite_later_changes() {
     let limits = HomeLimits {
         settle_at_entries: None,
         checkpoint_entries: 14,

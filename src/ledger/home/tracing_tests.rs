@@ -22,7 +22,7 @@ fn an_id_is_traced_wherever_it_was_used() {
 }
 
 #[test]
-fn what_is_decided_or_moves_while_many_accounts_are_looked_through_is_found_once() {
+fn outcomes_that_change_during_a_search_in_several_steps_are_found_once() {
     let customer = |number: usize| -> AccountId { format!("c{number}@A").parse().unwrap() };
     let mut opening: BTreeMap<_, _> = (0..=TRACED_AT_ONCE).map(|number| (customer(number), Amount::new(1))).collect();
     opening.extend(["A", "B", "C"].map(|name| (name.parse().unwrap(), Amount::new(100))));

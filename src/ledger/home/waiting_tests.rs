@@ -5,7 +5,7 @@ use crate::ledger::{Request, Wait};
 use crate::types::Height;
 
 #[test]
-fn a_client_that_waits_no_longer_is_told_what_is_so_far() {
+fn a_client_that_stops_waiting_gets_the_current_state_of_its_request() {
     let mut home = home();
     let settled = Request { wait: Wait::Settled, ..request(1, "B", 10) };
     let _ = home.submit([(ticket(0), settled), (ticket(1), request(2, "B", 150))]);
@@ -36,7 +36,7 @@ fn requests_that_clients_left_behind_still_count_against_the_bound() {
 }
 
 #[test]
-fn r9_who_waits_for_a_collection_hears_of_one_that_began_later_and_left_nothing_out() {
+fn r9_a_client_waits_for_a_complete_collection_that_began_after_it_arrived() {
     let mut home = home();
     assert_eq!(home.collect(ticket(0)), [Effect::Act(HomeAction::Settle(Some(1)))]);
     let nobody = BTreeSet::new();

@@ -1,4 +1,6 @@
 //! Checks whether a node can join, leave or continue with a new store (R16, R17, R18), from what one node sees.
+//!
+//! An *incarnation* identifies one store of a node. An *heir* takes over the accounts of a node that leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,14 +53,14 @@ pub(crate) enum Objection {
 }
 
 /// Returns the first objection whose condition is true.
-fn unless<const N: usize>(objections: [(bool, Objection); N]) -> Result<(), Objection> {
-    objections.into_iter().find(|(holds, _)| *holds).map_or(Ok(()), |(_, objection)| Err(objection))
+fn first_objection<const N: usize>(objections: [(bool, Objection); N]) -> Result<(), Objection> {
+    objections.into_iter().find(|(applies, _)| *applies).map_or(Ok(()), |(_, objection)| Err(objection))
 }
 
 impl View<'_> {
     /// Checks whether a node can join with this store.
     pub(crate) fn may_add(&self, node: NodeId, store: Incarnation) -> Result<(), Objection> {
-        unless([
+        first_objection([
             (self.nodes.contains(&node), Objection::Belongs),
             (self.members.heirs().contains_key(&node), Objection::HasLeft),
             (self.nodes.len() >= NODES_MAX, Objection::Full),
@@ -71,7 +73,7 @@ impl View<'_> {
     /// good.
     pub(crate) fn may_remove(&self, node: NodeId, heir: NodeId) -> Result<(), Objection> {
         let lost = self.lost_majority(node).filter(|_| node != self.me);
-        unless([
+        first_objection([
             (!self.nodes.contains(&node), Objection::Unknown(node)),
             (!self.nodes.contains(&heir), Objection::Unknown(heir)),
             (node == heir, Objection::OwnHeir),
@@ -85,7 +87,7 @@ impl View<'_> {
     /// Checks whether a node can continue with this new store.
     pub(crate) fn may_replace(&self, node: NodeId, store: Incarnation) -> Result<(), Objection> {
         let lost = self.lost_majority(node);
-        unless([
+        first_objection([
             (self.members.heirs().contains_key(&node), Objection::HasLeft),
             (node == self.me || !self.nodes.contains(&node), Objection::NoPeer),
             (self.up.contains(&node), Objection::HasItsStore),
@@ -117,56 +119,56 @@ mod tests {
     }
 
     /// Asks A, in a bank that E has left.
-    fn seen<T>(nodes: &str, up: &str, newcomers: &str, ask: impl Fn(&View<'_>) -> T) -> T {
+    fn ask_view<T>(nodes: &str, up: &str, newcomers: &str, ask: impl Fn(&View<'_>) -> T) -> T {
         let each = |names: &str| names.split_terminator(' ').map(node).collect::<BTreeSet<_>>();
         let members =
-            Members::default().without(&Removal::new(node("E"), node("A"), 7.into(), BTreeMap::new()), Height(1));
+            Members::default().after_removal(&Removal::new(node("E"), node("A"), 7.into(), BTreeMap::new()), Height(1));
         let newcomers = each(newcomers).into_iter().map(|node| (node, Incarnation(9))).collect();
         ask(&View { me: node("A"), nodes: each(nodes), members: &members, up: &each(up), newcomers, has_room: true })
     }
 
     #[test]
-    fn a_node_joins_that_shows_itself_while_there_is_a_place() {
+    fn a_node_can_join_if_it_has_connected_and_the_bank_is_not_full() {
         let add = |name: &'static str| move |view: &View<'_>| view.may_add(node(name), Incarnation(9));
-        assert_eq!(seen("A B C", "B C", "D E", add("D")), Ok(()));
-        assert_eq!(seen("A B C", "B C", "D E", add("C")), Err(Objection::Belongs));
-        assert_eq!(seen("A B C", "B C", "D E", add("E")), Err(Objection::HasLeft));
-        assert_eq!(seen("A B C", "B C", "E", add("D")), Err(Objection::NotSeen));
+        assert_eq!(ask_view("A B C", "B C", "D E", add("D")), Ok(()));
+        assert_eq!(ask_view("A B C", "B C", "D E", add("C")), Err(Objection::Belongs));
+        assert_eq!(ask_view("A B C", "B C", "D E", add("E")), Err(Objection::HasLeft));
+        assert_eq!(ask_view("A B C", "B C", "E", add("D")), Err(Objection::NotSeen));
         let other_store = |view: &View<'_>| view.may_add(node("D"), Incarnation(8));
-        assert_eq!(seen("A B C", "B C", "D", other_store), Err(Objection::NotSeen));
-        assert_eq!(seen("A B C F G H I J K L M N O P Q", "B C", "D", add("D")), Err(Objection::Full));
+        assert_eq!(ask_view("A B C", "B C", "D", other_store), Err(Objection::NotSeen));
+        assert_eq!(ask_view("A B C F G H I J K L M N O P Q", "B C", "D", add("D")), Err(Objection::Full));
     }
 
     #[test]
-    fn a_node_leaves_by_itself_or_when_it_is_off_and_has_an_heir_that_is_there() {
+    fn a_node_can_be_removed_by_itself_or_while_off_if_its_heir_is_up() {
         let remove =
             |name: &'static str, heir: &'static str| move |view: &View<'_>| view.may_remove(node(name), node(heir));
-        assert_eq!(seen("A B C", "B", "", remove("A", "B")), Ok(()));
-        assert_eq!(seen("A B C", "B", "", remove("C", "A")), Ok(()));
-        assert_eq!(seen("A B C", "B", "", remove("D", "A")), Err(Objection::Unknown(node("D"))));
-        assert_eq!(seen("A B C", "B", "", remove("C", "D")), Err(Objection::Unknown(node("D"))));
-        assert_eq!(seen("A B C", "B", "", remove("C", "C")), Err(Objection::OwnHeir));
-        assert_eq!(seen("A B C", "B", "", remove("B", "A")), Err(Objection::Runs));
-        assert_eq!(seen("A B C", "B", "", remove("A", "C")), Err(Objection::HeirAway(node("C"))));
-        assert_eq!(seen("A B", "", "", remove("B", "A")), Err(Objection::MajorityLost(vec![node("B")])));
-        assert_eq!(seen("A B", "B", "", remove("A", "B")), Ok(()), "its own disk is there");
+        assert_eq!(ask_view("A B C", "B", "", remove("A", "B")), Ok(()));
+        assert_eq!(ask_view("A B C", "B", "", remove("C", "A")), Ok(()));
+        assert_eq!(ask_view("A B C", "B", "", remove("D", "A")), Err(Objection::Unknown(node("D"))));
+        assert_eq!(ask_view("A B C", "B", "", remove("C", "D")), Err(Objection::Unknown(node("D"))));
+        assert_eq!(ask_view("A B C", "B", "", remove("C", "C")), Err(Objection::OwnHeir));
+        assert_eq!(ask_view("A B C", "B", "", remove("B", "A")), Err(Objection::Runs));
+        assert_eq!(ask_view("A B C", "B", "", remove("A", "C")), Err(Objection::HeirAway(node("C"))));
+        assert_eq!(ask_view("A B", "", "", remove("B", "A")), Err(Objection::MajorityLost(vec![node("B")])));
+        assert_eq!(ask_view("A B", "B", "", remove("A", "B")), Ok(()), "its own disk is there");
     }
 
     #[test]
     fn a_lost_store_is_replaced_by_a_new_one_while_a_majority_has_its_own() {
         let replace = |name: &'static str| move |view: &View<'_>| view.may_replace(node(name), Incarnation(9));
-        assert_eq!(seen("A B C", "B", "C", replace("C")), Ok(()));
-        assert_eq!(seen("A B C", "B", "C", replace("A")), Err(Objection::NoPeer));
-        assert_eq!(seen("A B C", "B", "D", replace("D")), Err(Objection::NoPeer));
-        assert_eq!(seen("A B C", "B", "E", replace("E")), Err(Objection::HasLeft));
-        assert_eq!(seen("A B C", "B", "C", replace("B")), Err(Objection::HasItsStore));
-        assert_eq!(seen("A B C", "B", "", replace("C")), Err(Objection::NoNewStore));
+        assert_eq!(ask_view("A B C", "B", "C", replace("C")), Ok(()));
+        assert_eq!(ask_view("A B C", "B", "C", replace("A")), Err(Objection::NoPeer));
+        assert_eq!(ask_view("A B C", "B", "D", replace("D")), Err(Objection::NoPeer));
+        assert_eq!(ask_view("A B C", "B", "E", replace("E")), Err(Objection::HasLeft));
+        assert_eq!(ask_view("A B C", "B", "C", replace("B")), Err(Objection::HasItsStore));
+        assert_eq!(ask_view("A B C", "B", "", replace("C")), Err(Objection::NoNewStore));
         let lost = Objection::MajorityLost(vec![node("B"), node("C")]);
-        assert_eq!(seen("A B C", "", "B C", replace("C")), Err(lost));
+        assert_eq!(ask_view("A B C", "", "B C", replace("C")), Err(lost));
     }
 
     #[test]
-    fn a_chain_without_room_for_changes_is_the_last_objection() {
+    fn a_too_low_format_level_is_the_last_objection() {
         let without_room = |view: &View<'_>| {
             let view = View { has_room: false, nodes: view.nodes.clone(), newcomers: view.newcomers.clone(), ..*view };
             [
@@ -176,6 +178,6 @@ mod tests {
             ]
         };
         let expected = [Objection::NoRoom, Objection::NoRoom, Objection::Belongs].map(Err);
-        assert_eq!(seen("A B C", "B", "D", without_room), expected);
+        assert_eq!(ask_view("A B C", "B", "D", without_room), expected);
     }
 }
