@@ -18,13 +18,13 @@ pub struct Answers {
     requests: Vec<(u64, Request)>,
     /// Requests without an answer, each with the process that received it.
     pub unanswered: BTreeMap<u64, Process>,
-    /// Requests that the run itself sends and waits for, and not a simulated client.
-    pub asked_aside: BTreeSet<u64>,
+    /// Requests that the run itself sends and waits for, without a simulated client.
+    pub asked_directly: BTreeSet<u64>,
     /// Requests whose client stopped waiting, each with the last entry that its home had made durable by then.
     pub stopped: BTreeMap<u64, Seq>,
     /// All requests and answers, in the form in which any client could have recorded them.
     pub history: History,
-    /// Settled requests, each with the time at which a client first heard of the settlement, and the height of the
+    /// Settled requests, each with the time at which a client first learned of the settlement, and the height of the
     /// block.
     pub settled: BTreeMap<Identity, (u64, Height)>,
     /// Requests that were reported as pending to a client that no longer waits, each with the last entry that its home
@@ -33,7 +33,7 @@ pub struct Answers {
     /// The largest id that was requested for each debit account.
     pub largest_asked: BTreeMap<AccountId, TransferId>,
     /// The greatest height that each node reported to a client.
-    pub told_heights: BTreeMap<NodeId, Height>,
+    pub reported_heights: BTreeMap<NodeId, Height>,
 }
 
 impl Default for Answers {
@@ -42,13 +42,13 @@ impl Default for Answers {
             clock: 0,
             requests: Vec::new(),
             unanswered: BTreeMap::new(),
-            asked_aside: BTreeSet::new(),
+            asked_directly: BTreeSet::new(),
             stopped: BTreeMap::new(),
             history: History { complete: true, ..History::default() },
             settled: BTreeMap::new(),
             pending: BTreeMap::new(),
             largest_asked: BTreeMap::new(),
-            told_heights: BTreeMap::new(),
+            reported_heights: BTreeMap::new(),
         }
     }
 }
@@ -78,15 +78,15 @@ impl Answers {
         self.requests[usize::try_from(number).unwrap()].0
     }
 
-    /// Returns the entry of a request if a client heard before `called` that it is approved.
-    pub fn heard_approved(&self, request: &Request, called: u64) -> Option<(NodeId, Seq)> {
+    /// Returns the entry of a request if a client received its approval before `called`.
+    pub fn entry_approved_before(&self, request: &Request, called: u64) -> Option<(NodeId, Seq)> {
         match &self.history.stories.get(&identity(request))?.outcome {
             Some((Outcome::Approved(origin, seq), _, heard)) if *heard < called => Some((*origin, *seq)),
             _ => None,
         }
     }
 
-    /// Returns true if a client has heard the outcome of the request.
+    /// Returns true if a client has received the outcome of the request.
     pub fn is_decided(&self, request: &Request) -> bool {
         self.history.stories.get(&identity(request)).is_some_and(|story| {
             story.outcome.is_some() || story.expired.is_some() || story.conflicts.contains(&content(request))

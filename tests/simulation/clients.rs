@@ -20,14 +20,14 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::answers::is_opening;
 use crate::plan::{Amounts, Workload};
 use crate::properties;
-use crate::record::{Process, Shared};
+use crate::record::{Process, SharedRecord};
 use crate::world::{Access, World};
 
 /// State that all clients share: how to reach the nodes, the known accounts, and whether to go on.
-pub struct Town {
-    pub record: Shared,
+pub struct ClientContext {
+    pub record: SharedRecord,
     pub accesses: RefCell<BTreeMap<NodeId, Vec<Access>>>,
-    pub closed: Cell<bool>,
+    pub is_stopped: Cell<bool>,
     /// Accounts that exist, or that a client asked to open.
     accounts: RefCell<Vec<AccountId>>,
     homes: Vec<NodeId>,
@@ -37,12 +37,12 @@ pub struct Town {
     pub clocks_off_ms: Cell<u64>,
 }
 
-impl Town {
+impl ClientContext {
     pub fn new(world: &World, workload: Workload, opening: u64) -> Self {
         Self {
             record: world.record.clone(),
             accesses: RefCell::default(),
-            closed: Cell::new(false),
+            is_stopped: Cell::new(false),
             accounts: RefCell::new(world.genesis.opening().keys().copied().collect()),
             homes: world.nodes(),
             opening,
@@ -52,7 +52,7 @@ impl Town {
     }
 
     /// Updates the processes that clients can reach.
-    pub fn publish(&self, world: &World) {
+    pub fn update_accesses(&self, world: &World) {
         *self.accesses.borrow_mut() = world.accesses();
     }
 
@@ -64,9 +64,9 @@ impl Town {
 }
 
 /// Receives the answers to one client's requests.
-struct Ear(Shared);
+struct AnswerReceiver(SharedRecord);
 
-impl Actor for Ear {
+impl Actor for AnswerReceiver {
     type Context = Context<Self>;
 
     fn started(&mut self, ctx: &mut Context<Self>) {
@@ -74,7 +74,7 @@ impl Actor for Ear {
     }
 }
 
-impl Handler<Answers> for Ear {
+impl Handler<Answers> for AnswerReceiver {
     type Result = ();
 
     fn handle(&mut self, answers: Answers, _: &mut Context<Self>) {
@@ -85,12 +85,12 @@ impl Handler<Answers> for Ear {
 }
 
 /// Number of its own requests that a client remembers, to repeat them.
-const KEPT: usize = 64;
+const REMEMBERED_MAX: usize = 64;
 
 pub struct Client {
-    town: Rc<Town>,
+    context: Rc<ClientContext>,
     entropy: Entropy,
-    ear: Addr<Ear>,
+    receiver: Addr<AnswerReceiver>,
     started: Instant,
     clock_off_ms: u64,
     asked: Vec<Request>,
@@ -99,20 +99,20 @@ pub struct Client {
 }
 
 impl Client {
-    pub fn new(town: Rc<Town>, mut entropy: Entropy) -> Self {
-        let ear = Ear(town.record.clone()).start();
+    pub fn new(context: Rc<ClientContext>, mut entropy: Entropy) -> Self {
+        let receiver = AnswerReceiver(context.record.clone()).start();
         let years_ms = 30_000_000_000 * entropy.below(60);
-        let clock_off_ms = if town.workload.wild_clocks { years_ms } else { entropy.below(300) };
-        Self { town, entropy, ear, started: Instant::now(), clock_off_ms, asked: Vec::new(), seen: Height(0) }
+        let clock_off_ms = if context.workload.wild_clocks { years_ms } else { entropy.below(300) };
+        Self { context, entropy, receiver, started: Instant::now(), clock_off_ms, asked: Vec::new(), seen: Height(0) }
     }
 
-    /// Sends random requests until the run closes the town.
+    /// Sends random requests until the run stops the clients.
     pub async fn run(mut self) -> Self {
-        while !self.town.closed.get() {
-            sleep(Duration::from_millis(self.entropy.below(self.town.workload.pause_ms_max))).await;
+        while !self.context.is_stopped.get() {
+            sleep(Duration::from_millis(self.entropy.below(self.context.workload.pause_ms_max))).await;
             match self.entropy.below(100) {
-                0..77 => self.transfers().await,
-                77..80 => self.look().await,
+                0..77 => self.send_batch().await,
+                77..80 => self.read_node().await,
                 80..90 => self.read().await,
                 90..95 => self.trace().await,
                 _ => self.settle().await,
@@ -121,20 +121,21 @@ impl Client {
         self
     }
 
-    fn percent(&mut self, percent: u64) -> bool {
+    /// Returns true with a probability of `percent`.
+    fn chance(&mut self, percent: u64) -> bool {
         self.entropy.below(100) < percent
     }
 
     fn any_account(&mut self) -> AccountId {
-        let accounts = self.town.accounts.borrow();
+        let accounts = self.context.accounts.borrow();
         let count = accounts.len() as u64;
         let index =
-            if self.entropy.below(100) < self.town.workload.hot_percent { 0 } else { self.entropy.below(count) };
+            if self.entropy.below(100) < self.context.workload.hot_percent { 0 } else { self.entropy.below(count) };
         accounts[usize::try_from(index).unwrap()]
     }
 
     fn any_account_of(&mut self, home: NodeId) -> AccountId {
-        let accounts = self.town.accounts.borrow();
+        let accounts = self.context.accounts.borrow();
         let of_home: Vec<_> = accounts.iter().filter(|account| account.home() == home).collect();
         *of_home[usize::try_from(self.entropy.below(of_home.len() as u64)).unwrap()]
     }
@@ -142,13 +143,13 @@ impl Client {
     /// Returns an id with a time that may be wrong, and 80 random bits.
     fn new_id(&mut self) -> TransferId {
         let now = u64::try_from(self.started.elapsed().as_millis()).unwrap();
-        let now = now + self.clock_off_ms + self.town.clocks_off_ms.get();
+        let now = now + self.clock_off_ms + self.context.clocks_off_ms.get();
         TransferId::from_parts(now, self.entropy.wide())
     }
 
     fn any_amount(&mut self) -> Amount {
-        let opening = self.town.opening;
-        let units = match self.town.workload.amounts {
+        let opening = self.context.opening;
+        let units = match self.context.workload.amounts {
             Amounts::Uniform(percent) => 1 + self.entropy.below((opening * percent / 100).max(1)),
             Amounts::Skewed if self.entropy.below(6) == 0 => 1 + self.entropy.below(opening * 2),
             Amounts::Skewed => 1 + self.entropy.below(3),
@@ -159,12 +160,12 @@ impl Client {
 
     fn new_request(&mut self) -> Request {
         let id = self.new_id();
-        let wait = if self.percent(self.town.workload.settled_percent) { Wait::Settled } else { Wait::Local };
-        if self.percent(self.town.workload.opening_percent) {
-            let homes = self.town.homes.len() as u64;
-            let home = self.town.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
+        let wait = if self.chance(self.context.workload.settled_percent) { Wait::Settled } else { Wait::Local };
+        if self.chance(self.context.workload.opening_percent) {
+            let homes = self.context.homes.len() as u64;
+            let home = self.context.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
             let account = AccountId::new(&format!("new{}", self.entropy.below(2)), home).unwrap();
-            let mut accounts = self.town.accounts.borrow_mut();
+            let mut accounts = self.context.accounts.borrow_mut();
             if !accounts.contains(&account) {
                 accounts.push(account);
             }
@@ -176,11 +177,11 @@ impl Client {
             (from, to) = (self.any_account(), self.any_account());
         }
         let amount = self.any_amount();
-        if self.percent(self.town.workload.share_percent) {
+        if self.chance(self.context.workload.share_percent) {
             let site = self.any_account().home();
             from = from.at(site).unwrap_or(from);
         }
-        if self.percent(self.town.workload.ghost_percent) {
+        if self.chance(self.context.workload.ghost_percent) {
             let ghost = |home, number| AccountId::new(&format!("ghost{number}"), home).unwrap();
             match self.entropy.below(3) {
                 0 => to = ghost(to.home(), self.entropy.below(5)),
@@ -194,7 +195,7 @@ impl Client {
     fn old_request(&mut self) -> Option<Request> {
         let count = self.asked.len() as u64;
         let mut request = *self.asked.get(usize::try_from(self.entropy.below(count.max(1))).unwrap())?;
-        if self.percent(self.town.workload.other_content_percent) {
+        if self.chance(self.context.workload.other_content_percent) {
             match self.entropy.below(2) {
                 0 => request.amount = self.any_amount(),
                 _ => request.to = self.any_account(),
@@ -204,44 +205,46 @@ impl Client {
     }
 
     /// Sends a batch of requests to one home.
-    async fn transfers(&mut self) {
-        let again = self.percent(self.town.workload.again_percent);
+    async fn send_batch(&mut self) {
+        let again = self.chance(self.context.workload.repeat_percent);
         let first = again.then(|| self.old_request()).flatten();
         let first = first.unwrap_or_else(|| self.new_request());
         let mut requests = vec![first];
-        for _ in 1..1 + self.entropy.below(self.town.workload.batch_max) {
+        for _ in 1..1 + self.entropy.below(self.context.workload.batch_max) {
             let mut request = self.new_request();
             if !is_opening(&request) && request.from.home() != first.from.home() {
                 request.from = self.any_account_of(first.from.home());
             }
             // A few requests go to the wrong home, which must refuse them.
-            if request.from.home() == first.from.home() || self.percent(1) {
+            if request.from.home() == first.from.home() || self.chance(1) {
                 requests.push(request);
             }
         }
         for request in &requests {
-            if self.asked.len() < KEPT {
+            if self.asked.len() < REMEMBERED_MAX {
                 self.asked.push(*request);
             } else {
-                let index = self.entropy.below(KEPT as u64);
+                let index = self.entropy.below(REMEMBERED_MAX as u64);
                 self.asked[usize::try_from(index).unwrap()] = *request;
             }
         }
-        let stops = self.percent(10);
-        self.ask(&requests, stops).await;
+        let stops_waiting = self.chance(10);
+        self.ask(&requests, stops_waiting).await;
     }
 
     /// Sends requests to a home and returns when the home has received them. The answers arrive later.
-    async fn ask(&mut self, requests: &[Request], stops: bool) {
-        let Some(access) = self.town.access(requests[0].from.home(), &mut self.entropy) else { return };
+    ///
+    /// If `stops_waiting` is true, the client stops waiting for the answers after a random time.
+    async fn ask(&mut self, requests: &[Request], stops_waiting: bool) {
+        let Some(access) = self.context.access(requests[0].from.home(), &mut self.entropy) else { return };
         let transfers: Vec<_> = requests.iter().filter(|request| !is_opening(request)).collect();
         let openings = requests.iter().filter(|request| is_opening(request));
         let ports = &access.service.ports;
         for request in openings {
             let Request { id, from: account, wait, .. } = *request;
-            let tag = self.note_asked(*request, access.process);
+            let tag = self.record_request(*request, access.process);
             let answer = access.node.open(Opening { id, account, wait });
-            let record = self.town.record.clone();
+            let record = self.context.record.clone();
             tokio::task::spawn_local(async move {
                 if let Ok(answer) = answer.await {
                     record.borrow_mut().answered(tag, answer);
@@ -252,24 +255,25 @@ impl Client {
             return;
         }
         let home = requests[0].from.home();
-        let numbers: Vec<u64> = transfers.iter().map(|request| self.note_asked(**request, access.process)).collect();
+        let numbers: Vec<u64> =
+            transfers.iter().map(|request| self.record_request(**request, access.process)).collect();
         assert!(numbers.windows(2).all(|pair| pair[0] + 1 == pair[1]), "a batch has one tag: {numbers:?}");
         let requests = transfers.into_iter().copied().collect();
-        let reply_to = self.ear.clone().recipient();
+        let reply_to = self.receiver.clone().recipient();
         let submit = SubmitOrder {
             tag: numbers[0],
             order: Order::Transfers(requests, Deadline::NEVER),
             reply_to: reply_to.clone(),
         };
-        let Ok(Ok(())) = timeout(PATIENCE, ports.orders.send(submit)).await else {
+        let Ok(Ok(())) = timeout(TIMEOUT, ports.orders.send(submit)).await else {
             // The node did not accept the call in time. The client withdraws it, so no answer is due.
-            let mut record = self.town.record.borrow_mut();
+            let mut record = self.context.record.borrow_mut();
             record.answers.unanswered.retain(|number, _| !numbers.contains(number));
             return;
         };
-        if stops {
+        if stops_waiting {
             sleep(Duration::from_millis(self.entropy.below(400))).await;
-            let mut record = self.town.record.borrow_mut();
+            let mut record = self.context.record.borrow_mut();
             let last = record.reached.get(&home).map_or(Seq(0), |reached| reached.seq);
             record.answers.stopped.extend(numbers.iter().map(|number| (*number, last)));
             drop(record);
@@ -277,8 +281,8 @@ impl Client {
         }
     }
 
-    fn note_asked(&self, request: Request, process: Process) -> u64 {
-        let mut record = self.town.record.borrow_mut();
+    fn record_request(&self, request: Request, process: Process) -> u64 {
+        let mut record = self.context.record.borrow_mut();
         record.counts.add("transfers and openings asked for");
         let number = record.asked(request);
         record.answers.unanswered.insert(number, process);
@@ -286,11 +290,11 @@ impl Client {
     }
 
     /// Sends a query to any process of a node.
-    async fn question(&mut self, node: NodeId, ask: Ask) -> Option<Told> {
-        let access = self.town.access(node, &mut self.entropy)?;
-        let patience = Duration::from_millis(200 + self.entropy.below(4_000));
-        let told = timeout(patience, access.service.answer(ask)).await.ok()?;
-        told.ok()
+    async fn query(&mut self, node: NodeId, ask: Ask) -> Option<Told> {
+        let access = self.context.access(node, &mut self.entropy)?;
+        let time_limit = Duration::from_millis(200 + self.entropy.below(4_000));
+        let response = timeout(time_limit, access.service.answer(ask)).await.ok()?;
+        response.ok()
     }
 
     /// Reads a balance that is at least as new as the last one this client has seen.
@@ -300,21 +304,21 @@ impl Client {
             0 => (account.home(), ReadLevel::Local),
             1 => (account.home(), ReadLevel::Fresh),
             _ => {
-                let homes = self.town.homes.len() as u64;
-                (self.town.homes[usize::try_from(self.entropy.below(homes)).unwrap()], ReadLevel::Settled)
+                let homes = self.context.homes.len() as u64;
+                (self.context.homes[usize::try_from(self.entropy.below(homes)).unwrap()], ReadLevel::Settled)
             }
         };
         let (called, floor) = {
-            let mut record = self.town.record.borrow_mut();
-            let floor = record.answers.told_heights.get(&node).copied().unwrap_or_default();
+            let mut record = self.context.record.borrow_mut();
+            let floor = record.answers.reported_heights.get(&node).copied().unwrap_or_default();
             (record.answers.tick(), floor)
         };
         let seen = self.seen;
         let ask = Ask::Balance { account, read, seen, within_ms: 3_000 };
-        let Some(Told::Balance(balance)) = self.question(node, ask).await else { return };
+        let Some(Told::Balance(balance)) = self.query(node, ask).await else { return };
         let Balance { height, .. } = balance;
         self.seen = self.seen.max(height);
-        let mut record = self.town.record.borrow_mut();
+        let mut record = self.context.record.borrow_mut();
         record.counts.add(match read {
             ReadLevel::Local => "balances read: local",
             ReadLevel::Settled => "balances read: settled",
@@ -328,26 +332,26 @@ impl Client {
         if !record.was_doubled(node, called, now) && !record.exempt.destroyed.contains(&node) {
             record.report(properties::r3_heights_never_go_back(node, floor, height));
         }
-        let told = record.answers.told_heights.entry(node).or_default();
-        *told = height.max(*told);
+        let reported = record.answers.reported_heights.entry(node).or_default();
+        *reported = height.max(*reported);
         let returned = record.answers.tick();
         let fresh = read == ReadLevel::Fresh;
         record.answers.history.reads.push(BalanceRead { called, returned, fresh, seen, node, balance });
     }
 
     /// Reads the status, the chain and the log of any node.
-    async fn look(&mut self) {
-        let homes = self.town.homes.len() as u64;
-        let node = self.town.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
+    async fn read_node(&mut self) {
+        let homes = self.context.homes.len() as u64;
+        let node = self.context.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
         let (from, seq) = (Height(1 + self.entropy.below(self.seen.0 + 1)), Seq(1 + self.entropy.below(40)));
         let asks = [Ask::Status, Ask::Chain { from, to: Height(u64::MAX) }, Ask::Log { from: seq }];
         for ask in asks {
-            let Some(told) = self.question(node, ask).await else { continue };
-            let mut record = self.town.record.borrow_mut();
-            let result = match told {
+            let Some(response) = self.query(node, ask).await else { continue };
+            let mut record = self.context.record.borrow_mut();
+            let result = match response {
                 Told::Status(status) => {
                     record.counts.add("nodes asked how they are");
-                    properties::r3_a_status_tells_what_is_durable(&record, node, &status)
+                    properties::r3_a_status_is_durable(&record, node, &status)
                 }
                 Told::Chain { blocks, .. } => {
                     record.counts.add("chains read");
@@ -366,15 +370,15 @@ impl Client {
     /// Looks up the outcome of an id at its home. It must agree with all answers to the request.
     async fn trace(&mut self) {
         let Some(request) = self.old_request().filter(|request| !is_opening(request)) else { return };
-        let called = self.town.record.borrow_mut().answers.tick();
-        let Some(Told::Traces { traces, .. }) = self.question(request.from.home(), Ask::Trace { id: request.id }).await
+        let called = self.context.record.borrow_mut().answers.tick();
+        let Some(Told::Traces { traces, .. }) = self.query(request.from.home(), Ask::Trace { id: request.id }).await
         else {
             return;
         };
         {
-            let mut record = self.town.record.borrow_mut();
+            let mut record = self.context.record.borrow_mut();
             let returned = record.answers.tick();
-            let result = properties::r10_what_was_approved_is_found(&record, &request, (called, returned), &traces);
+            let result = properties::r10_approved_requests_are_found(&record, &request, (called, returned), &traces);
             record.report(result);
         }
         for Found { trace: Trace { id, from, to, amount, verdict }, .. } in traces {
@@ -386,7 +390,7 @@ impl Client {
                 Verdict::Refused(reason) => Answer::Refused(reason),
                 Verdict::Pending => continue,
             };
-            let mut record = self.town.record.borrow_mut();
+            let mut record = self.context.record.borrow_mut();
             record.counts.add("outcomes traced");
             let expired = record.answers.history.stories.get(&(from, id)).is_some_and(|story| story.expired.is_some());
             // A trace can also find in the chain what the home has forgotten, so it may differ from the answer
@@ -398,32 +402,32 @@ impl Client {
     }
 
     async fn settle(&mut self) {
-        let homes = self.town.homes.len() as u64;
-        let node = self.town.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
-        if let Some(Told::Settled { .. }) = self.question(node, Ask::Settle { within_ms: 3_000 }).await {
-            self.town.record.borrow_mut().counts.add("settlements asked for, and over");
+        let homes = self.context.homes.len() as u64;
+        let node = self.context.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
+        if let Some(Told::Settled { .. }) = self.query(node, Ask::Settle { within_ms: 3_000 }).await {
+            self.context.record.borrow_mut().counts.add("settlements asked for, and over");
         }
     }
 
     /// Returns the requests of this client whose outcome is unknown. Malformed requests are left out, because they have
     /// none.
     pub fn unknown(&self) -> Vec<Request> {
-        let record = self.town.record.borrow();
-        let formal =
+        let record = self.context.record.borrow();
+        let is_malformed =
             |request: &Request| !is_opening(request) && (request.amount == Amount::ZERO || request.from == request.to);
-        let open = |request: &&Request| !formal(request) && !record.answers.is_decided(request);
+        let open = |request: &&Request| !is_malformed(request) && !record.answers.is_decided(request);
         self.asked.iter().filter(open).copied().collect()
     }
 
     /// Repeats all requests that this client remembers.
-    pub async fn ask_for_everything(&mut self) {
+    pub async fn repeat_all(&mut self) {
         for request in self.asked.clone() {
             self.ask(&[Request { wait: Wait::Local, ..request }], false).await;
         }
     }
 
     /// Repeats the requests whose outcome is unknown.
-    pub async fn ask_for_the_unknown(&mut self) {
+    pub async fn repeat_unknown(&mut self) {
         for request in self.unknown() {
             self.ask(&[request], false).await;
         }
@@ -431,4 +435,4 @@ impl Client {
 }
 
 /// Timeout for a node to accept a call.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);

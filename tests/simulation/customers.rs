@@ -2,6 +2,10 @@
 //!
 //! They pay, hold, charge and release money at every site, alone and in groups. They repeat their orders, also with
 //! mistakes, cancel them, look them up, and have cards frozen that are in use.
+//!
+//! A site is the location of a node. The parts of an account are the account itself and its shares at other sites;
+//! together they are its purse. A charge is a payment out of a hold. The heir of a removed node takes over its
+//! accounts.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -16,20 +20,20 @@ use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use paxos_banking::wire::client::{Ask, State, Told};
 use tokio::time::{sleep, timeout};
 
-use crate::orders::{PATIENCE, order, set_state, submit};
-use crate::receipts::{Content, Heard, Receipts};
-use crate::record::{Record, Shared};
+use crate::orders::{TIMEOUT, order, set_state, submit};
+use crate::receipts::{Content, Receipts, Received};
+use crate::record::{Record, SharedRecord};
 use crate::world::{Access, World};
 
 /// The most orders that customers remember, to repeat them.
-const REMEMBERED: usize = 400;
+const REMEMBERED_MAX: usize = 400;
 
 /// How long after its last use a lost card may be frozen, in milliseconds.
-const LOST_MS: u64 = 100;
+const FREEZE_DELAY_MS_MAX: u64 = 100;
 
-struct Dice(Entropy);
+struct Random(Entropy);
 
-impl Dice {
+impl Random {
     fn any(&mut self, of: usize) -> usize {
         usize::try_from(self.0.below(of as u64)).unwrap()
     }
@@ -41,7 +45,7 @@ impl Dice {
 
 /// All customers of a bank.
 pub struct Customers {
-    dice: Dice,
+    random: Random,
     /// Wall clock from which customers take the time of their ids.
     clock: fn() -> u64,
     /// Wall clock of each node, which determines when its holds expire.
@@ -58,7 +62,7 @@ pub struct Customers {
 impl Customers {
     pub fn new(world: &World, seed: u64, clock: fn() -> u64, clocks: BTreeMap<NodeId, fn() -> u64>) -> Self {
         Self {
-            dice: Dice(Entropy::from_seed(seed ^ 0xc057_0e25)),
+            random: Random(Entropy::from_seed(seed ^ 0xc057_0e25)),
             clock,
             clocks,
             accounts: world.genesis.opening().keys().copied().collect(),
@@ -72,16 +76,16 @@ impl Customers {
     fn new_id(&mut self) -> TransferId {
         // Some ids have the time of a home whose clock is ahead. Clients do that after such a home has turned them
         // away.
-        let ahead_ms = if self.dice.any(10) == 0 { 3_600_000 } else { 0 };
-        TransferId::from_parts((self.clock)() + ahead_ms, self.dice.0.wide())
+        let ahead_ms = if self.random.any(10) == 0 { 3_600_000 } else { 0 };
+        TransferId::from_parts((self.clock)() + ahead_ms, self.random.0.wide())
     }
 
     /// Starts one random action of a customer, and does not wait for its end.
     pub fn act(&mut self, world: &World) {
-        match self.dice.any(20) {
+        match self.random.any(20) {
             0..=6 => self.order_something(world),
             7..=12 => self.repeat(world),
-            13 | 14 => self.mistake_the_hold(world),
+            13 | 14 => self.reuse_charge_id(world),
             15 | 16 => self.cancel(world),
             17 => self.look_up(world),
             18 => self.lose_card(world),
@@ -91,16 +95,16 @@ impl Customers {
 
     /// Returns the part of any account that one site can spend.
     fn any_part(&mut self) -> AccountId {
-        let account = *self.dice.pick(&self.accounts).unwrap();
-        let site = *self.dice.pick(&self.sites).unwrap();
+        let account = *self.random.pick(&self.accounts).unwrap();
+        let site = *self.random.pick(&self.sites).unwrap();
         // Most customers shop at home.
-        if self.dice.any(2) == 0 { account } else { account.at(site).unwrap_or(account) }
+        if self.random.any(2) == 0 { account } else { account.at(site).unwrap_or(account) }
     }
 
     /// Pays, holds, charges or releases money: once, or several times together.
     fn order_something(&mut self, world: &World) {
         let from = self.any_part();
-        let count = [1, 1, 1, 2, 3][self.dice.any(5)];
+        let count = [1, 1, 1, 2, 3][self.random.any(5)];
         let mut orders: Vec<_> = (0..count).map(|_| self.new_order(from)).collect();
         if let [first, _, ..] = &mut orders[..] {
             first.details.together = count;
@@ -109,7 +113,7 @@ impl Customers {
         self.submit(world, orders);
     }
 
-    /// Orders something out of the own account of a site.
+    /// Submits a random order that debits the account of a site's node.
     pub fn pay_at(&mut self, world: &World, site: NodeId) {
         let order = self.new_order(AccountId::of_node(site));
         self.remember(vec![order.clone()]);
@@ -117,26 +121,26 @@ impl Customers {
     }
 
     fn remember(&mut self, orders: Vec<Described>) {
-        if self.calls.len() < REMEMBERED {
+        if self.calls.len() < REMEMBERED_MAX {
             self.calls.push(orders);
         }
     }
 
     fn new_order(&mut self, from: AccountId) -> Described {
-        let (id, amount) = (self.new_id(), Amount::new(1 + self.dice.0.below(9)));
+        let (id, amount) = (self.new_id(), Amount::new(1 + self.random.0.below(9)));
         // There are only two payees, so that some holds differ only in their ids.
         let payees = [0, 1].map(|index| self.accounts[(index + from.name().len()) % self.accounts.len()]);
-        let to = payees[self.dice.any(2)];
+        let to = payees[self.random.any(2)];
         let details = Details::default();
         let held: Vec<_> = self.holds().filter(|hold| hold.request.from == from).cloned().collect();
-        match (self.dice.any(4), self.dice.pick(&held)) {
+        match (self.random.any(4), self.random.pick(&held)) {
             (0, _) => {
                 let now_ms = self.clocks.get(&from.home()).map_or(0, |clock| clock());
-                let ends_ms = now_ms + [100, 400, 86_400_000, 86_400_000][self.dice.any(4)];
-                order(id, from, to, [Amount::new(5), amount][self.dice.any(2)], details.held_until(ends_ms))
+                let ends_ms = now_ms + [100, 400, 86_400_000, 86_400_000][self.random.any(4)];
+                order(id, from, to, [Amount::new(5), amount][self.random.any(2)], details.held_until(ends_ms))
             }
             (1 | 2, Some(hold)) => {
-                let amount = [hold.request.amount, Amount::new(1), Amount::ZERO][self.dice.any(3)];
+                let amount = [hold.request.amount, Amount::new(1), Amount::ZERO][self.random.any(3)];
                 order(id, from, hold.request.to, amount, details.out_of(hold.request.id))
             }
             _ => order(id, from, to, amount, details),
@@ -149,16 +153,16 @@ impl Customers {
 
     /// Repeats an order: unchanged, at another site, or one order of a group alone.
     fn repeat(&mut self, world: &World) {
-        let Some(mut orders) = self.dice.pick(&self.calls).cloned() else { return };
-        match self.dice.any(6) {
+        let Some(mut orders) = self.random.pick(&self.calls).cloned() else { return };
+        match self.random.any(6) {
             0 => {
-                let site = *self.dice.pick(&self.sites).unwrap();
+                let site = *self.random.pick(&self.sites).unwrap();
                 for order in &mut orders {
                     order.request.from = order.request.from.purse().at(site).unwrap_or(order.request.from);
                 }
             }
             1 => {
-                orders = self.dice.pick(&orders).cloned().into_iter().collect();
+                orders = self.random.pick(&orders).cloned().into_iter().collect();
                 orders[0].details.together = 0;
             }
             _ => {}
@@ -167,22 +171,22 @@ impl Customers {
     }
 
     /// Reuses the id of a charge for another hold of the same customer.
-    fn mistake_the_hold(&mut self, world: &World) {
+    fn reuse_charge_id(&mut self, world: &World) {
         let charges = self.calls.iter().flatten().filter(|order| order.details.from_hold.is_some());
-        let Some(mut charge) = self.dice.pick(&charges.cloned().collect::<Vec<_>>()).cloned() else { return };
+        let Some(mut charge) = self.random.pick(&charges.cloned().collect::<Vec<_>>()).cloned() else { return };
         let is_alike = |hold: &&Described| {
             let (hold, charge) = (&hold.request, &charge.request);
             (hold.from, hold.to) == (charge.from, charge.to) && hold.amount >= charge.amount
         };
         let others: Vec<_> = self.holds().filter(is_alike).map(|hold| hold.request.id).collect();
-        let Some(other) = self.dice.pick(&others) else { return };
+        let Some(other) = self.random.pick(&others) else { return };
         charge.details.from_hold = Some(*other);
         charge.details.together = 0;
         self.remember(vec![charge.clone()]);
         self.submit(world, vec![charge]);
     }
 
-    /// Sends orders to the node that decides them, and notes the answers.
+    /// Sends orders to the node that decides them, and records the answers.
     fn submit(&mut self, world: &World, orders: Vec<Described>) {
         let Some(first) = orders.first() else { return };
         let identity = |order: &Described| (order.request.from, order.request.id);
@@ -203,16 +207,19 @@ impl Customers {
             let names_another_home = |answer: &Answer| matches!(answer, Answer::Refused(Reason::NotHome { .. }));
             if answers.iter().any(names_another_home) && is_catching_up(&access).await {
                 let what = format!("R18: {node} lacks blocks, and names another home of {from}");
-                receipts.borrow_mut().wrong(what, None);
+                receipts.borrow_mut().record_wrong(what, None);
             }
             for ((order, answer), (may_not_pay, before)) in orders.iter().zip(&answers).zip(before) {
-                note(&record, || format!("{node} says {answer:?} to {order:?}"));
+                add_note(&record, || format!("{node} says {answer:?} to {order:?}"));
                 let mut receipts = receipts.borrow_mut();
                 if may_not_pay && matches!(answer, Answer::Approved(_)) {
-                    receipts.wrong(format!("L8: {node} approved {order:?}, whose account it knew to be frozen"), None);
+                    receipts.record_wrong(
+                        format!("L8: {node} approved {order:?}, whose account it knew to be frozen"),
+                        None,
+                    );
                 }
-                let heard = Heard { answer, store: access.node.incarnation(), before };
-                receipts.hear(identity(order), Some(Content::of(order)), &heard);
+                let received = Received { answer, store: access.node.incarnation(), before };
+                receipts.record_answer(identity(order), Some(Content::of(order)), &received);
             }
         });
     }
@@ -226,21 +233,21 @@ impl Customers {
     }
 
     fn any_order(&mut self) -> Option<Described> {
-        let orders = self.dice.pick(&self.calls)?;
-        self.dice.pick(orders).cloned()
+        let orders = self.random.pick(&self.calls)?;
+        self.random.pick(orders).cloned()
     }
 
     /// Cancels an order at all sites, or at one. The order may still be on its way, and arrive later.
     fn cancel(&mut self, world: &World) {
-        if self.dice.any(2) == 0 {
+        if self.random.any(2) == 0 {
             let from = self.any_part();
             let late = self.new_order(from);
             self.remember(vec![late]);
         }
         let newest = self.calls.last().and_then(|orders| orders.first()).cloned();
-        let Some(order) = (if self.dice.any(2) == 0 { newest } else { self.any_order() }) else { return };
+        let Some(order) = (if self.random.any(2) == 0 { newest } else { self.any_order() }) else { return };
         let (id, account) = (order.request.id, order.request.from.purse());
-        let is_everywhere = self.dice.any(4) > 0;
+        let is_everywhere = self.random.any(4) > 0;
         let parts = if is_everywhere { parts_at(account, self.sites.clone()) } else { [order.request.from].into() };
         let all_parts = self.sites.iter().filter_map(|site| account.at(*site).ok()).chain([account]).collect();
         let asked = parts.into_iter().map(|part| {
@@ -251,10 +258,10 @@ impl Customers {
         tokio::task::spawn_local(async move {
             let answers = join_all(asked.iter().map(async |(part, node, access)| {
                 let access = access.as_ref()?;
-                let answer = timeout(PATIENCE, access.node.cancel(id, *part)).await.ok()?.ok()?;
-                note(&record, || format!("{node} says {answer:?} to the end of {id} out of {part}"));
-                let heard = Heard { answer: &answer, store: access.node.incarnation(), before: None };
-                receipts.borrow_mut().hear((*part, id), None, &heard);
+                let answer = timeout(TIMEOUT, access.node.cancel(id, *part)).await.ok()?.ok()?;
+                add_note(&record, || format!("{node} says {answer:?} to the end of {id} out of {part}"));
+                let received = Received { answer: &answer, store: access.node.incarnation(), before: None };
+                receipts.borrow_mut().record_answer((*part, id), None, &received);
                 match answer {
                     Answer::Approved(_) => Some(true),
                     Answer::Refused(reason) if !matches!(reason, Reason::NotHome { .. }) => Some(false),
@@ -276,21 +283,21 @@ impl Customers {
         let (receipts, record, nodes) = (self.receipts.clone(), world.record.clone(), nodes.collect::<Vec<_>>());
         tokio::task::spawn_local(async move {
             for access in nodes {
-                let asked = timeout(PATIENCE, access.service.answer(Ask::Trace { id })).await;
+                let asked = timeout(TIMEOUT, access.service.answer(Ask::Trace { id })).await;
                 let Ok(Ok(Told::Traces { traces, .. })) = asked else { continue };
                 for found in traces.into_iter().filter(|found| found.from == part) {
                     let is_home = home_of(&record.borrow(), part) == access.node.id();
                     let answer = match &found.verdict {
                         Verdict::Approved(approval) => Answer::Approved(*approval),
-                        // A forgotten id is not executed any more. It may have been before, which other nodes tell.
+                        // A forgotten id is not executed any more. Other nodes report if it was executed before.
                         Verdict::Refused(reason) if is_home && found.cause != Some(Cause::Expired) => {
                             Answer::Refused(reason.clone())
                         }
                         Verdict::Refused(_) | Verdict::Pending => continue,
                     };
-                    note(&record, || format!("{} finds {found:?}", access.node.id()));
-                    let heard = Heard { answer: &answer, store: access.node.incarnation(), before: None };
-                    receipts.borrow_mut().hear((part, id), None, &heard);
+                    add_note(&record, || format!("{} finds {found:?}", access.node.id()));
+                    let received = Received { answer: &answer, store: access.node.incarnation(), before: None };
+                    receipts.borrow_mut().record_answer((part, id), None, &received);
                 }
             }
         });
@@ -300,12 +307,12 @@ impl Customers {
     fn lose_card(&mut self, world: &World) {
         let cards: Vec<_> =
             self.accounts.iter().copied().filter(|account| account.name().starts_with("card")).collect();
-        let Some(mut card) = self.dice.pick(&cards).copied() else { return };
-        let mut site = *self.dice.pick(&self.sites).unwrap();
+        let Some(mut card) = self.random.pick(&cards).copied() else { return };
+        let mut site = *self.random.pick(&self.sites).unwrap();
         let heirs = heirs(&world.record.borrow());
         // An heir decides about the cards of the node that left, and about their shares.
-        if let Some((gone, heir)) = self.dice.pick(&heirs)
-            && self.dice.any(4) > 0
+        if let Some((gone, heir)) = self.random.pick(&heirs)
+            && self.random.any(4) > 0
         {
             site = *heir;
             card = AccountId::new(card.name(), *gone).unwrap();
@@ -313,7 +320,7 @@ impl Customers {
         let used = self.new_order(card.at(site).unwrap_or(card));
         self.submit(world, vec![used]);
         self.lost_cards.push(card);
-        let (id, after) = (self.new_id(), Duration::from_millis(self.dice.0.below(LOST_MS)));
+        let (id, after) = (self.new_id(), Duration::from_millis(self.random.0.below(FREEZE_DELAY_MS_MAX)));
         self.receipts.borrow_mut().asked((card, id));
         let Some(access) = access(world, home_of(&world.record.borrow(), card)) else { return };
         tokio::task::spawn_local(async move {
@@ -324,7 +331,7 @@ impl Customers {
 
     /// Opens an account with the name `tips`, which makes other accounts look like parts of it.
     fn open(&mut self, world: &World) {
-        let Some(site) = self.dice.pick(&self.sites).copied() else { return };
+        let Some(site) = self.random.pick(&self.sites).copied() else { return };
         let account = AccountId::new("tips", site).unwrap();
         if !self.accounts.contains(&account) {
             self.accounts.push(account);
@@ -333,12 +340,12 @@ impl Customers {
         self.receipts.borrow_mut().asked((account, id));
         if let Some(access) = access(world, home_of(&world.record.borrow(), account)) {
             let opened = access.node.open(Opening { id, account, wait: Wait::Local });
-            tokio::task::spawn_local(timeout(PATIENCE, opened));
+            tokio::task::spawn_local(timeout(TIMEOUT, opened));
         }
     }
 
     /// Repeats everything that was ever ordered, and uses each lost card at each site.
-    pub fn ask_for_everything(&mut self, world: &World) {
+    pub fn repeat_all(&mut self, world: &World) {
         for orders in self.calls.clone() {
             self.submit(world, orders);
         }
@@ -366,10 +373,10 @@ fn access(world: &World, node: NodeId) -> Option<Access> {
 }
 
 async fn is_catching_up(access: &Access) -> bool {
-    let status = timeout(PATIENCE, access.service.answer(Ask::Status)).await;
+    let status = timeout(TIMEOUT, access.service.answer(Ask::Status)).await;
     matches!(status, Ok(Ok(Told::Status(status))) if matches!(status.state, State::Baby | State::Zombie))
 }
 
-fn note(record: &Shared, what: impl FnOnce() -> String) {
-    record.borrow_mut().note(what());
+fn add_note(record: &SharedRecord, what: impl FnOnce() -> String) {
+    record.borrow_mut().add_note(what());
 }

@@ -14,7 +14,7 @@ use paxos_banking::node::{Node, Timing};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::network::{Set, Weather};
+use crate::network::{NetworkQuality, Set};
 use crate::world::{Setup, World, simulate};
 
 thread_local! {
@@ -30,7 +30,7 @@ fn now_ms() -> u64 {
     u64::try_from(passed.as_millis()).unwrap() + SLEPT.get()
 }
 
-/// Returns a running node, with the clock of its machine.
+/// Returns a running node. Its steady clock, which measures deadlines, is set to the clock of its machine.
 fn home(world: &World, id: NodeId) -> Option<Node> {
     let mut node = world.node(id)?;
     node.use_steady_clock(SteadyClock::of_machine(now_ms));
@@ -39,13 +39,13 @@ fn home(world: &World, id: NodeId) -> Option<Node> {
 
 /// Payments that were reported to clients as approved or refused.
 #[derive(Default)]
-struct Told {
+struct Outcomes {
     approved: BTreeSet<TransferId>,
     refused: BTreeSet<TransferId>,
 }
 
-impl Told {
-    fn hear(&mut self, id: TransferId, answer: &Answer) {
+impl Outcomes {
+    fn record_answer(&mut self, id: TransferId, answer: &Answer) {
         match answer {
             Answer::Approved(_) => drop(self.approved.insert(id)),
             Answer::Refused(_) => drop(self.refused.insert(id)),
@@ -56,7 +56,7 @@ impl Told {
 
 /// Number of payments with each outcome.
 #[derive(Debug, Default)]
-struct Ran {
+struct RunStats {
     approved: usize,
     refused: usize,
     cancelled: usize,
@@ -64,15 +64,15 @@ struct Ran {
 
 /// Returns the ids of all payments that a home has approved, settled or not, as they are on its disk.
 async fn executed(node: &Node) -> Option<BTreeSet<TransferId>> {
-    let patience = Duration::from_secs(1);
-    let view = timeout(patience, node.bank()).await.ok()?.ok()?;
-    // Operations within one account's shares are left out: homes start them without a client.
+    let time_limit = Duration::from_secs(1);
+    let view = timeout(time_limit, node.bank()).await.ok()?.ok()?;
+    // Operations within a purse (an account and its shares) are left out: homes start them without a client.
     let asked = |operation: &&Operation| !operation.action.is_within_a_purse();
     let log = view.log.iter().map(|entry| &entry.operation).filter(asked);
     let mut ids: BTreeSet<_> = log.map(|operation| operation.id).collect();
     let mut next = Height(1);
     while next <= view.height {
-        let blocks = timeout(patience, node.blocks(next, view.height, usize::MAX)).await.ok()?.ok()?.ok()?;
+        let blocks = timeout(time_limit, node.blocks(next, view.height, usize::MAX)).await.ok()?.ok()?.ok()?;
         next = blocks.last()?.height().next();
         let own = blocks.iter().filter_map(|block| block.run_of(node.id()));
         ids.extend(own.flat_map(|run| run.operations.iter().filter(asked).map(|operation| operation.id)));
@@ -82,15 +82,15 @@ async fn executed(node: &Node) -> Option<BTreeSet<TransferId>> {
 
 /// Checks that a home executes no payment that it had not approved by the deadline.
 #[derive(Default)]
-struct Watch {
+struct DeadlineChecker {
     /// The earliest deadline of each payment.
     due: BTreeMap<TransferId, u64>,
     /// Payments that each home had approved when it was last checked, with the time of that check.
     seen: BTreeMap<NodeId, (u64, BTreeSet<TransferId>)>,
 }
 
-impl Watch {
-    async fn look(&mut self, world: &World) {
+impl DeadlineChecker {
+    async fn check(&mut self, world: &World) {
         for home in world.nodes() {
             let began = now_ms();
             let Some(node) = world.node(home) else { continue };
@@ -104,63 +104,86 @@ impl Watch {
     }
 }
 
-async fn go_on(world: &mut World) {
+async fn resume_all(world: &mut World) {
     for node in world.nodes() {
         world.pause(node, false);
         world.revive(node).await;
     }
 }
 
-async fn run(seed: u64) -> Ran {
-    let (weather, timing, limits) = (Weather::REORDERING, Timing::default(), HomeLimits::default());
+/// Injects or ends a random fault. `any` returns a random number below its argument.
+async fn inject_fault(world: &mut World, nodes: &[NodeId], any: &mut impl FnMut(usize) -> usize) {
+    match any(10) {
+        0 => {
+            let alone = nodes[any(3)];
+            let others = nodes.iter().filter(|other| **other != alone);
+            world.set(Set::Cut(others.flat_map(|other| [(alone, *other), (*other, alone)]).collect())).await;
+        }
+        1 | 2 => world.set(Set::Cut(BTreeSet::new())).await,
+        3 => world.kill(nodes[any(3)]).await,
+        // After the pause, the money may arrive before the node checks the time.
+        4 => world.pause(nodes[any(3)], true),
+        5 => SLEPT.set(SLEPT.get() + any(5_000) as u64),
+        _ => {}
+    }
+    if any(3) == 0 {
+        resume_all(world).await;
+    }
+}
+
+fn random_request(nodes: &[NodeId], number: u128, any: &mut impl FnMut(usize) -> usize) -> Request {
+    let (from, to) = (any(3), any(2) + 1);
+    Request {
+        id: (number + 1).into(),
+        // Some payments come out of the share of another site.
+        from: AccountId::of_node(nodes[from]).at(nodes[if any(3) == 0 { any(3) } else { from }]).unwrap(),
+        to: AccountId::of_node(nodes[(from + to) % 3]),
+        amount: Amount::new(1 + any(60) as u64),
+        wait: Wait::Local,
+    }
+}
+
+/// Cancels each payment, like a client that got no answer. Then sends the payment again, like a delayed copy.
+async fn cancel_and_repeat_all(world: &World, requests: &[Request], outcomes: &RefCell<Outcomes>) {
+    for request in requests {
+        let home = home(world, request.from.home()).unwrap();
+        for answer in [home.cancel(request.id, request.from).await, home.transfer(*request).await] {
+            let answer = answer.unwrap();
+            if !matches!(answer, Answer::Approved(_) | Answer::Refused(_)) {
+                world.fail(&format!("{request:?} has no end: {answer:?}"));
+            }
+            outcomes.borrow_mut().record_answer(request.id, &answer);
+        }
+    }
+}
+
+async fn run(seed: u64) -> RunStats {
+    let (network_quality, timing, limits) = (NetworkQuality::REORDERING, Timing::default(), HomeLimits::default());
     let mut world =
-        World::start(Setup { seed, size: 3, opening: 30, more_accounts: &[], weather, timing, limits }).await;
-    world.all_ready(Duration::from_secs(30)).await;
+        World::start(Setup { seed, size: 3, opening: 30, more_accounts: &[], network_quality, timing, limits }).await;
+    world.wait_until_ready(Duration::from_secs(30)).await;
     let nodes = world.nodes();
     BEGAN.set(Some(Instant::now()));
     SLEPT.set(0);
-    let (mut random, mut watch) = (Entropy::from_seed(!seed), Watch::default());
-    let told = Rc::new(RefCell::new(Told::default()));
+    let (mut random, mut checker) = (Entropy::from_seed(!seed), DeadlineChecker::default());
+    let outcomes = Rc::new(RefCell::new(Outcomes::default()));
     let mut requests: Vec<Request> = Vec::new();
-    let mut ran = Ran::default();
+    let mut stats = RunStats::default();
     for number in 0..50u128 {
         let mut any = |of: usize| usize::try_from(random.below(of as u64)).unwrap();
-        match any(10) {
-            0 => {
-                let alone = nodes[any(3)];
-                let others = nodes.iter().filter(|other| **other != alone);
-                world.set(Set::Cut(others.flat_map(|other| [(alone, *other), (*other, alone)]).collect())).await;
-            }
-            1 | 2 => world.set(Set::Cut(BTreeSet::new())).await,
-            3 => world.kill(nodes[any(3)]).await,
-            // After the pause, the money may arrive before the node checks the time.
-            4 => world.pause(nodes[any(3)], true),
-            5 => SLEPT.set(SLEPT.get() + any(5_000) as u64),
-            _ => {}
-        }
-        if any(3) == 0 {
-            go_on(&mut world).await;
-        }
-        let (from, to) = (any(3), any(2) + 1);
-        let request = Request {
-            id: (number + 1).into(),
-            // Some payments come out of the share of another site.
-            from: AccountId::of_node(nodes[from]).at(nodes[if any(3) == 0 { any(3) } else { from }]).unwrap(),
-            to: AccountId::of_node(nodes[(from + to) % 3]),
-            amount: Amount::new(1 + any(60) as u64),
-            wait: Wait::Local,
-        };
+        inject_fault(&mut world, &nodes, &mut any).await;
+        let request = random_request(&nodes, number, &mut any);
         requests.push(request);
         for _ in 0..=any(2) {
             let Some(home) = home(&world, request.from.home()) else { break };
-            world.record.borrow_mut().asked_aside(request);
+            world.record.borrow_mut().asked_directly(request);
             let until = Deadline(home.steady_clock().now().0 + any(4_000) as u64);
-            let due = watch.due.entry(request.id).or_insert(until.0);
+            let due = checker.due.entry(request.id).or_insert(until.0);
             *due = until.0.min(*due);
-            let told = told.clone();
+            let outcomes = outcomes.clone();
             tokio::task::spawn_local(async move {
                 if let Ok(answer) = home.transfer_until(request, until).await {
-                    told.borrow_mut().hear(request.id, &answer);
+                    outcomes.borrow_mut().record_answer(request.id, &answer);
                 }
             });
         }
@@ -169,50 +192,44 @@ async fn run(seed: u64) -> Ran {
             if let Some(home) = home(&world, from.home())
                 && let Ok(Ok(answer)) = timeout(Duration::from_secs(1), home.cancel(id, from)).await
             {
-                told.borrow_mut().hear(id, &answer);
-                ran.cancelled += 1;
+                outcomes.borrow_mut().record_answer(id, &answer);
+                stats.cancelled += 1;
             }
         }
         sleep(Duration::from_millis(any(1_500) as u64)).await;
-        watch.look(&world).await;
+        checker.check(&world).await;
     }
     world.set(Set::Cut(BTreeSet::new())).await;
-    go_on(&mut world).await;
-    world.all_ready(Duration::from_secs(30)).await;
+    resume_all(&mut world).await;
+    world.wait_until_ready(Duration::from_secs(30)).await;
     sleep(Duration::from_secs(5)).await;
-    watch.look(&world).await;
-    // Each payment is cancelled and then sent again, as by a client that got no answer and by a late copy.
-    for request in &requests {
-        let home = home(&world, request.from.home()).unwrap();
-        for answer in [home.cancel(request.id, request.from).await, home.transfer(*request).await] {
-            let answer = answer.unwrap();
-            if !matches!(answer, Answer::Approved(_) | Answer::Refused(_)) {
-                world.fail(&format!("{request:?} has no end: {answer:?}"));
-            }
-            told.borrow_mut().hear(request.id, &answer);
-        }
-    }
-    watch.look(&world).await;
-    let executed: BTreeSet<_> = watch.seen.values().flat_map(|(_, ids)| ids).copied().collect();
-    let told = told.borrow();
-    assert_eq!(told.approved, executed, "what was told as approved");
-    assert_eq!(told.refused.intersection(&executed).collect::<Vec<_>>(), Vec::<&TransferId>::new(), "told as refused");
-    world.judge();
-    Ran { approved: told.approved.len(), refused: told.refused.len(), ..ran }
+    checker.check(&world).await;
+    cancel_and_repeat_all(&world, &requests, &outcomes).await;
+    checker.check(&world).await;
+    let executed: BTreeSet<_> = checker.seen.values().flat_map(|(_, ids)| ids).copied().collect();
+    let outcomes = outcomes.borrow();
+    assert_eq!(outcomes.approved, executed, "what was told as approved");
+    assert_eq!(
+        outcomes.refused.intersection(&executed).collect::<Vec<_>>(),
+        Vec::<&TransferId>::new(),
+        "told as refused"
+    );
+    world.assert_no_violation();
+    RunStats { approved: outcomes.approved.len(), refused: outcomes.refused.len(), ..stats }
 }
 
 #[test]
-fn nothing_is_executed_after_its_deadline_or_after_somebody_heard_that_it_never_will_be() {
-    let (mut runs, mut total) = (0, Ran::default());
+fn no_payment_is_executed_after_its_deadline_or_after_its_refusal() {
+    let (mut runs, mut total) = (0, RunStats::default());
     crate::campaign(
         "deadlines",
         &crate::seeds(40),
         |seed| simulate(run(seed)),
-        |ran: Ran| {
+        |stats: RunStats| {
             runs += 1;
-            total.approved += ran.approved;
-            total.refused += ran.refused;
-            total.cancelled += ran.cancelled;
+            total.approved += stats.approved;
+            total.refused += stats.refused;
+            total.cancelled += stats.cancelled;
         },
     );
     println!("{runs} runs: {total:?}");

@@ -23,7 +23,7 @@ use paxos_banking::types::{Epoch, NodeId};
 use tokio::sync::mpsc;
 
 use crate::properties;
-use crate::record::{Process, Shared};
+use crate::record::{Process, SharedRecord};
 
 mod damage;
 
@@ -81,11 +81,11 @@ struct State {
     dies: Cell<Option<(u64, Point)>>,
     died: mpsc::UnboundedSender<(NodeId, Process, Point)>,
     damage: RefCell<Option<Damage>>,
-    record: Shared,
+    record: SharedRecord,
 }
 
 impl SimDisk {
-    pub fn new(node: NodeId, record: Shared, died: mpsc::UnboundedSender<(NodeId, Process, Point)>) -> Self {
+    pub fn new(node: NodeId, record: SharedRecord, died: mpsc::UnboundedSender<(NodeId, Process, Point)>) -> Self {
         let disk = Disk::new();
         record.borrow_mut().disks.insert(node, disk.clone());
         Self(Rc::new(State {
@@ -160,7 +160,7 @@ impl SimDisk {
         }
     }
 
-    /// Raises the epoch, like a process that starts and ends before it does anything else.
+    /// Raises the epoch, which identifies the process that owns the store, like a process that starts and ends at once.
     pub fn raise_epoch(&self) {
         self.0.disk.open().take_epoch(0).expect("the store is sound");
     }
@@ -186,7 +186,7 @@ impl SimDisk {
     }
 
     /// Counts a write that begins. Returns the moment at which the process is to die in it, if any.
-    fn dies_in_this(&self) -> Option<Point> {
+    fn next_crash_point(&self) -> Option<Point> {
         let (writes, point) = self.0.dies.get()?;
         let dies_now = writes <= 1;
         self.0.dies.set((!dies_now).then(|| (writes - 1, point)));
@@ -200,18 +200,18 @@ impl SimDisk {
     }
 
     /// Returns the writes of other processes that are in flight.
-    fn others(&self, process: Process) -> Vec<Other> {
+    fn others(&self, process: Process) -> Vec<OtherWrite> {
         let in_flight = self.0.in_flight.borrow();
         let others = in_flight.iter().filter(|write| write.process != process && write.done.is_none());
         others
-            .map(|write| Other { number: write.number, write: write.write.clone(), done: None, late: false })
+            .map(|write| OtherWrite { number: write.number, write: write.write.clone(), done: None, late: false })
             .collect()
     }
 
     /// Records that a process has tried to take over the store, and which writes of others reached the disk meanwhile.
-    fn recovered(&self, process: Process, store: Contended, loaded: bool) {
+    fn recovered(&self, process: Process, store: ContendedStore, loaded: bool) {
         let mut record = self.0.record.borrow_mut();
-        for Other { number, done, late, .. } in store.others {
+        for OtherWrite { number, done, late, .. } in store.others {
             let mut in_flight = self.0.in_flight.borrow_mut();
             let Some(write) = in_flight.iter_mut().find(|write| write.number == number) else { continue };
             if done.is_some() {
@@ -232,7 +232,7 @@ impl SimDisk {
             if head.saved.map_or(0, |saved| saved.last) < head.state_last {
                 record.counts.add("starts beside a checkpoint that is not complete");
             }
-            record.holds(self.0.node, head);
+            record.update_head(self.0.node, head);
         }
     }
 
@@ -292,7 +292,7 @@ impl StoreHost for SimHost {
     fn recover(&mut self, options: RecoverOptions) -> StoreFuture<Recovered> {
         let entropy = self.entropy.split();
         let mut store =
-            Contended { store: self.store.clone(), others: self.disk.others(self.process), entropy, taken: false };
+            ContendedStore { store: self.store.clone(), others: self.disk.others(self.process), entropy, taken: false };
         let recovered = recover(&mut store, &options);
         self.disk.recovered(self.process, store, recovered.is_ok());
         async move { recovered }.boxed_local()
@@ -306,7 +306,7 @@ impl StoreHost for SimHost {
         let unknown = self.entropy.below(1_000) < health.unknown_permille;
         let happens = !unknown || self.entropy.below(2) == 0;
         let (disk, process) = (self.disk.clone(), self.process);
-        let dies = disk.dies_in_this();
+        let dies = disk.next_crash_point();
         async move {
             disk.count("writes");
             if fails {
@@ -364,16 +364,16 @@ impl StoreHost for SimHost {
 }
 
 /// The store while a process takes it over. Between any two of its calls, writes of other processes may reach the disk.
-struct Contended {
+struct ContendedStore {
     store: MemoryStore,
-    others: Vec<Other>,
+    others: Vec<OtherWrite>,
     entropy: Entropy,
     /// True if this process has taken the epoch.
     taken: bool,
 }
 
 /// A write of another process, and its result if it reached the disk during the take-over.
-struct Other {
+struct OtherWrite {
     number: u64,
     write: Arc<Write>,
     done: Option<Result<(), StoreError>>,
@@ -381,8 +381,8 @@ struct Other {
     late: bool,
 }
 
-impl Contended {
-    fn others_write(&mut self) {
+impl ContendedStore {
+    fn apply_other_writes(&mut self) {
         for other in self.others.iter_mut().filter(|other| other.done.is_none()) {
             if self.entropy.below(2) == 0 {
                 let done = self.store.disk().apply(&other.write);
@@ -393,9 +393,9 @@ impl Contended {
     }
 }
 
-impl Store for Contended {
+impl Store for ContendedStore {
     fn take_epoch(&mut self, token: u64) -> Result<Epoch, StoreError> {
-        self.others_write();
+        self.apply_other_writes();
         let epoch = self.store.take_epoch(token)?;
         self.taken = true;
         Ok(epoch)
@@ -406,12 +406,12 @@ impl Store for Contended {
     }
 
     fn fields(&mut self) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
-        self.others_write();
+        self.apply_other_writes();
         self.store.fields()
     }
 
     fn read(&mut self, stream: Stream, from: u64, to: u64, max: usize) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
-        self.others_write();
+        self.apply_other_writes();
         self.store.read(stream, from, to, max)
     }
 

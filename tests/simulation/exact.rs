@@ -1,5 +1,5 @@
-//! Compares the bank with a reference of ten lines, one transfer after the other, over links that delay and reorder
-//! messages. Every answer, every balance and the number of blocks must be equal.
+//! Compares the bank with a small reference model, one transfer after the other, over links that delay and
+//! reorder messages. Every answer, every balance and the number of blocks must be equal.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use paxos_banking::ledger::{Answer, HomeLimits, Request, Wait};
 use paxos_banking::node::Timing;
 use paxos_banking::types::{AccountId, Amount};
 
-use crate::network::Weather;
+use crate::network::NetworkQuality;
 use crate::world::{Setup, World, simulate};
 
 /// A reference bank without a network: the settled balances, the transfers that are not settled yet, and the number of
@@ -41,16 +41,17 @@ impl Reference {
     }
 }
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 async fn compare(seed: u64, transfers: usize) -> (u64, u64, u64) {
     let mut timing = Timing { settle_age: None, ..Timing::default() };
     timing.proposer.grace = None;
     let limits = HomeLimits { settle_at_entries: None, ..HomeLimits::default() };
     let opening = 1 + seed % 40;
-    let weather = Weather::REORDERING;
-    let world = World::start(Setup { seed, size: 3, opening, more_accounts: &[], weather, timing, limits }).await;
-    world.all_ready(Duration::from_secs(30)).await;
+    let network_quality = NetworkQuality::REORDERING;
+    let world =
+        World::start(Setup { seed, size: 3, opening, more_accounts: &[], network_quality, timing, limits }).await;
+    world.wait_until_ready(Duration::from_secs(30)).await;
     let nodes = world.nodes();
     let mut random = Entropy::from_seed(!seed);
     let mut reference = Reference { settled: vec![opening; 3], unsettled: Vec::new(), blocks: 0 };
@@ -67,7 +68,7 @@ async fn compare(seed: u64, transfers: usize) -> (u64, u64, u64) {
             amount: Amount::new(amount),
             wait: Wait::Local,
         };
-        let number_asked = world.record.borrow_mut().asked_aside(request);
+        let number_asked = world.record.borrow_mut().asked_directly(request);
         let answer = world.node(nodes[from]).unwrap().transfer(request);
         let answer = tokio::time::timeout(Duration::from_secs(60), answer).await;
         let Ok(Ok(answer)) = answer else { world.fail(&format!("transfer {number} got no answer")) };
@@ -87,30 +88,36 @@ async fn compare(seed: u64, transfers: usize) -> (u64, u64, u64) {
             assert_eq!(settled, reference.settled, "transfer {number}");
         }
     }
-    let level = async {
-        while world.views(PATIENCE).await.values().any(|view| view.height.0 < reference.blocks) {
+    check_final_state(&world, &reference).await;
+    (approved, refused, reference.blocks)
+}
+
+/// Waits until all nodes have applied the last block, and compares their state with the reference.
+async fn check_final_state(world: &World, reference: &Reference) {
+    let nodes = world.nodes();
+    let caught_up = async {
+        while world.views(TIMEOUT).await.values().any(|view| view.height.0 < reference.blocks) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    if tokio::time::timeout(Duration::from_secs(10), level).await.is_err() {
+    if tokio::time::timeout(Duration::from_secs(10), caught_up).await.is_err() {
         world.fail("not all nodes applied the last block");
     }
-    world.judge();
+    world.assert_no_violation();
     assert_eq!(
         world.record.borrow().chain.height().0,
         reference.blocks,
         "as many blocks as the reference, and no more"
     );
-    for (index, view) in world.views(PATIENCE).await.values().enumerate() {
+    for (index, view) in world.views(TIMEOUT).await.values().enumerate() {
         let settled: Vec<_> = view.settled.values().map(|amount| amount.units()).collect();
         assert_eq!(settled, reference.settled);
         assert_eq!(view.spendable[&AccountId::of_node(nodes[index])].units(), reference.spendable(index));
     }
-    (approved, refused, reference.blocks)
 }
 
 #[test]
-fn random_triplets_give_exactly_what_a_bank_without_a_network_gives() {
+fn random_transfers_have_the_same_results_as_in_a_bank_without_a_network() {
     let mut runs = Vec::new();
     crate::campaign("exact", &crate::seeds(40), |seed| simulate(compare(seed, 60)), |run| runs.push(run));
     let (approved, refused, blocks) =

@@ -1,4 +1,4 @@
-//! Sites that are far apart, on links that are long, slow or lossy.
+//! Nodes at sites (locations) that are far apart, on links that are long, slow or lossy.
 //!
 //! All links are up, so a payment succeeds exactly if the account has the money, as in a bank without a network.
 
@@ -12,21 +12,21 @@ use paxos_banking::types::{AccountId, Amount, Height};
 use tokio::time::{Instant, timeout};
 
 use crate::lines::{Line, Lines};
-use crate::network::Weather;
+use crate::network::NetworkQuality;
 use crate::world::{Setup, World, simulate};
 
 /// Results of one run.
-struct Ran {
+struct RunStats {
     approved: u64,
     refused: u64,
     slowest: Duration,
 }
 
 /// Default timeout of clients.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Gives each site a random connection, from one to the next town to one by satellite.
-async fn lay(world: &mut World) {
+/// Gives each site a random connection. They range from a link to the next town to a satellite link.
+async fn set_random_links(world: &mut World) {
     let nodes = world.nodes();
     let mut one_of = |of: &[u64]| of[usize::try_from(world.entropy.below(of.len() as u64)).unwrap()];
     let ways: Vec<_> =
@@ -42,20 +42,21 @@ async fn lay(world: &mut World) {
             lines.insert((*from, *to), line);
         }
     }
-    world.note(format!("{lines:?}"));
-    world.move_apart(Lines::new(lines)).await;
+    world.add_note(format!("{lines:?}"));
+    world.set_distant_links(Lines::new(lines)).await;
 }
 
-async fn pay(seed: u64, transfers: usize) -> Ran {
+async fn pay(seed: u64, transfers: usize) -> RunStats {
     let opening = 1 + seed % 40;
-    let (weather, timing, limits) = (Weather::CALM, Timing::default(), HomeLimits::default());
+    let (network_quality, timing, limits) = (NetworkQuality::CALM, Timing::default(), HomeLimits::default());
     let size = if seed % 4 == 3 { 5 } else { 3 };
-    let mut world = World::start(Setup { seed, size, opening, more_accounts: &[], weather, timing, limits }).await;
-    lay(&mut world).await;
+    let mut world =
+        World::start(Setup { seed, size, opening, more_accounts: &[], network_quality, timing, limits }).await;
+    set_random_links(&mut world).await;
     let nodes = world.nodes();
     let mut random = Entropy::from_seed(!seed);
     let mut balances = vec![opening; size];
-    let mut ran = Ran { approved: 0, refused: 0, slowest: Duration::ZERO };
+    let mut stats = RunStats { approved: 0, refused: 0, slowest: Duration::ZERO };
     for number in 0..transfers {
         let mut any = |of: usize| usize::try_from(random.below(of as u64)).unwrap();
         let from = any(size);
@@ -68,22 +69,22 @@ async fn pay(seed: u64, transfers: usize) -> Ran {
             amount: Amount::new(amount),
             wait: if random.below(2) == 0 { Wait::Local } else { Wait::Settled },
         };
-        let number_asked = world.record.borrow_mut().asked_aside(request);
+        let number_asked = world.record.borrow_mut().asked_directly(request);
         let began = Instant::now();
-        let answer = timeout(PATIENCE, world.node(nodes[from]).unwrap().transfer(request)).await;
+        let answer = timeout(TIMEOUT, world.node(nodes[from]).unwrap().transfer(request)).await;
         let Ok(Ok(answer)) = answer else {
-            world.fail(&format!("transfer {number}, {request:?}, has no answer within {PATIENCE:?}"))
+            world.fail(&format!("transfer {number}, {request:?}, has no answer within {TIMEOUT:?}"))
         };
-        ran.slowest = ran.slowest.max(began.elapsed());
+        stats.slowest = stats.slowest.max(began.elapsed());
         world.record.borrow_mut().answered(number_asked, answer.clone());
         match (&answer, balances[from] >= amount) {
             (Answer::Approved(_), true) => {
                 balances[from] -= amount;
                 balances[to] += amount;
-                ran.approved += 1;
+                stats.approved += 1;
             }
             (Answer::Refused(Reason::InsufficientFunds { not_heard, .. }), false) if not_heard.is_empty() => {
-                ran.refused += 1;
+                stats.refused += 1;
             }
             _ => world.fail(&format!(
                 "after {:?}: transfer {number}, {request:?}: {answer:?}, the account has {}",
@@ -96,21 +97,21 @@ async fn pay(seed: u64, transfers: usize) -> Ran {
             tokio::time::sleep(Duration::from_millis(random.below(4_000))).await;
         }
     }
-    world.judge();
-    ran
+    world.assert_no_violation();
+    stats
 }
 
 /// Number of transfers that the other sites settle while C is down.
 const MISSED: u64 = 24_000;
 
 async fn catch_up() {
-    let (weather, timing, limits) = (Weather::CALM, Timing::default(), HomeLimits::default());
-    let setup = Setup { seed: 1, size: 3, opening: MISSED, more_accounts: &[], weather, timing, limits };
+    let (network_quality, timing, limits) = (NetworkQuality::CALM, Timing::default(), HomeLimits::default());
+    let setup = Setup { seed: 1, size: 3, opening: MISSED, more_accounts: &[], network_quality, timing, limits };
     let mut world = World::start(setup).await;
     let [a, b, c] = world.nodes()[..] else { unreachable!() };
     let thin = |delay_ms| Line { delay: Duration::from_millis(delay_ms), lost_percent: 0, bytes_per_second: 250_000 };
     let ways = [(a, c), (b, c), (c, a), (c, b)];
-    world.move_apart(Lines::new(ways.map(|way| (way, thin(40))).into())).await;
+    world.set_distant_links(Lines::new(ways.map(|way| (way, thin(40))).into())).await;
     world.kill(c).await;
     let node = world.node(a).unwrap();
     let paid: Vec<_> = (0..MISSED)
@@ -129,38 +130,38 @@ async fn catch_up() {
     assert!(least > Duration::from_secs(4), "{bytes} bytes are no long message on such a line");
     world.revive(c).await;
     let began = Instant::now();
-    let mut heard = 0;
+    let mut peers_before = 0;
     while world.node(c).unwrap().bank().await.unwrap().height < height {
-        let hears = world.seen(c, |seen| seen.voters.len()).unwrap();
-        assert!(hears >= heard, "a link went down after {:?}", began.elapsed());
-        heard = hears;
+        let peers_now = world.with_observed(c, |seen| seen.voters.len()).unwrap();
+        assert!(peers_now >= peers_before, "a link went down after {:?}", began.elapsed());
+        peers_before = peers_now;
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let took = began.elapsed();
     assert!(took < least.mul_f64(1.3) + Duration::from_secs(1), "{took:?} for what the line brings in {least:?}");
-    world.judge();
+    world.assert_no_violation();
 }
 
 #[test]
-fn a_site_behind_a_thin_line_catches_up_as_fast_as_the_line_allows_and_stays_connected() {
+fn a_site_on_a_slow_link_catches_up_at_the_speed_of_the_link_and_stays_connected() {
     simulate(catch_up());
 }
 
 #[test]
-fn r9_while_all_links_are_up_nobody_is_refused_what_the_whole_bank_covers() {
-    let (mut runs, mut total) = (0, Ran { approved: 0, refused: 0, slowest: Duration::ZERO });
+fn r9_while_all_links_are_up_no_payment_with_enough_funds_is_refused() {
+    let (mut runs, mut total) = (0, RunStats { approved: 0, refused: 0, slowest: Duration::ZERO });
     crate::campaign(
         "far",
         &crate::seeds(60),
         |seed| simulate(pay(seed, 40)),
-        |ran| {
+        |stats| {
             runs += 1;
-            total.approved += ran.approved;
-            total.refused += ran.refused;
-            total.slowest = total.slowest.max(ran.slowest);
+            total.approved += stats.approved;
+            total.refused += stats.refused;
+            total.slowest = total.slowest.max(stats.slowest);
         },
     );
-    let Ran { approved, refused, slowest } = total;
+    let RunStats { approved, refused, slowest } = total;
     println!("{runs} runs: {approved} approved, {refused} refused, the slowest after {slowest:?}");
     if runs >= 20 {
         assert!(approved > runs * 5 && refused > runs * 3, "the runs exercised too little");

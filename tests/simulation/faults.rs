@@ -1,4 +1,7 @@
 //! Faults that a run injects, and their ends.
+//!
+//! An incarnation is the identity of a store. The heir of a removed node takes over its accounts. The watermark of a
+//! node is its last settled entry; each member of the bank has one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,9 +12,9 @@ use paxos_banking::store::memory::Image;
 use paxos_banking::types::{Height, NodeId};
 use tokio::time::sleep;
 
-use crate::clients::Town;
+use crate::clients::ClientContext;
 use crate::disk::{DiskHealth, Point, SimDisk};
-use crate::network::{Set, Way, Weather};
+use crate::network::{Direction, NetworkQuality, Set};
 use crate::plan::Plan;
 use crate::properties;
 use crate::record::Excuse;
@@ -27,7 +30,7 @@ pub enum Fault {
     AllAtOnce,
     Pause,
     SecondProcess,
-    Weather,
+    NetworkQuality,
     Partition,
     OneWay,
     Bridge,
@@ -37,7 +40,7 @@ pub enum Fault {
     HealNetwork,
     SlowDisk,
     BadDisk,
-    MendDisks,
+    RepairDisks,
     FlippedByte,
     StoreGoneBack,
     StoreLost,
@@ -55,7 +58,7 @@ impl Fault {
         Self::AllAtOnce,
         Self::Pause,
         Self::SecondProcess,
-        Self::Weather,
+        Self::NetworkQuality,
         Self::Partition,
         Self::OneWay,
         Self::Bridge,
@@ -65,7 +68,7 @@ impl Fault {
         Self::HealNetwork,
         Self::SlowDisk,
         Self::BadDisk,
-        Self::MendDisks,
+        Self::RepairDisks,
         Self::FlippedByte,
         Self::StoreGoneBack,
         Self::StoreLost,
@@ -77,11 +80,12 @@ impl Fault {
     /// notice an older or lost store.
     pub fn fits_one_node(self) -> bool {
         use Fault::{
-            Bridge, Clog, Flush, HealNetwork, OneWay, Partition, Ring, StoreGoneBack, StoreLost, StoreReplaced, Weather,
+            Bridge, Clog, Flush, HealNetwork, NetworkQuality, OneWay, Partition, Ring, StoreGoneBack, StoreLost,
+            StoreReplaced,
         };
         !matches!(
             self,
-            Weather
+            NetworkQuality
                 | Partition
                 | OneWay
                 | Bridge
@@ -100,9 +104,9 @@ impl Fault {
 pub struct Nemesis<'a> {
     pub world: &'a mut World,
     pub plan: &'a Plan,
-    town: &'a Town,
-    cut: BTreeSet<Way>,
-    clogged: BTreeSet<Way>,
+    context: &'a ClientContext,
+    cut: BTreeSet<Direction>,
+    clogged: BTreeSet<Direction>,
     /// An older copy of a store, which may be restored.
     copy: Option<(NodeId, Image)>,
     /// Stores that were lost, and may be found again.
@@ -112,9 +116,9 @@ pub struct Nemesis<'a> {
 }
 
 impl<'a> Nemesis<'a> {
-    pub fn new(world: &'a mut World, plan: &'a Plan, town: &'a Town) -> Self {
+    pub fn new(world: &'a mut World, plan: &'a Plan, context: &'a ClientContext) -> Self {
         let (cut, clogged, copy, lost, leaves) = Default::default();
-        Self { world, plan, town, cut, clogged, copy, lost, leaves }
+        Self { world, plan, context, cut, clogged, copy, lost, leaves }
     }
 
     fn below(&mut self, bound: u64) -> u64 {
@@ -140,19 +144,19 @@ impl<'a> Nemesis<'a> {
         loop {
             tokio::select! {
                 biased;
-                Some(died) = self.world.dying.recv() => self.world.bury(died).await,
-                Some(outdated) = self.world.outdated.recv() => self.world.renew(outdated).await,
+                Some(died) = self.world.dying.recv() => self.world.kill_dying(died).await,
+                Some(outdated) = self.world.outdated.recv() => self.world.restart_outdated(outdated).await,
                 () = &mut over => return,
             }
-            self.town.publish(self.world);
+            self.context.update_accesses(self.world);
         }
     }
 
     /// Injects or ends a random fault.
-    pub async fn strike(&mut self) {
+    pub async fn inject_fault(&mut self) {
         let faults = &self.plan.faults;
         let fault = faults[usize::try_from(self.world.entropy.below(faults.len() as u64)).unwrap()];
-        self.world.note(format!("fault: {fault:?}"));
+        self.world.add_note(format!("fault: {fault:?}"));
         self.world.record.borrow_mut().counts.add("faults");
         let node = self.world.any_node();
         match fault {
@@ -163,20 +167,20 @@ impl<'a> Nemesis<'a> {
                 self.world.disks[&node].die_at(writes, point);
             }
             Fault::Revive => self.revive_all().await,
-            Fault::Rolling => self.roll().await,
-            Fault::AllAtOnce => self.all_at_once().await,
+            Fault::Rolling => self.rolling_restart().await,
+            Fault::AllAtOnce => self.crash_all().await,
             Fault::Pause => {
                 let paused = self.below(2) == 0;
                 self.world.pause(node, paused);
             }
             Fault::SecondProcess => self.second_process(node).await,
-            Fault::Weather => {
-                let weather = Weather {
+            Fault::NetworkQuality => {
+                let network_quality = NetworkQuality {
                     lost_percent: self.below(31),
                     doubled_percent: self.below(20),
                     delay_max: Duration::from_millis(1) + self.ms(self.plan.delay_ms_max),
                 };
-                self.world.set(Set::Weather(weather)).await;
+                self.world.set(Set::NetworkQuality(network_quality)).await;
             }
             Fault::Partition | Fault::OneWay | Fault::Bridge | Fault::Ring => self.cut(fault).await,
             Fault::Clog => self.clog().await,
@@ -194,20 +198,20 @@ impl<'a> Nemesis<'a> {
                 let (fails_permille, unknown_permille) = (self.below(60), self.below(100));
                 self.world.disks[&node].set_health(DiskHealth { delay_max, fails_permille, unknown_permille });
             }
-            Fault::MendDisks => self.world.disks.values().for_each(|disk| disk.set_health(DiskHealth::GOOD)),
+            Fault::RepairDisks => self.world.disks.values().for_each(|disk| disk.set_health(DiskHealth::GOOD)),
             Fault::FlippedByte => self.flip(node),
-            Fault::StoreGoneBack => self.go_back(node).await,
+            Fault::StoreGoneBack => self.roll_back_store(node).await,
             Fault::StoreLost => self.lose_store(node).await,
             Fault::StoreReplaced => self.replace_stores().await,
             Fault::NodeAdded if self.plan.leaves && self.below(2) == 0 => self.remove_node().await,
             Fault::NodeAdded => self.add_node().await,
             Fault::ClocksJump => {
                 let jumped = 500_000_000 + self.below(1_000_000_000);
-                self.town.clocks_off_ms.set(jumped);
+                self.context.clocks_off_ms.set(jumped);
                 self.world.record.borrow_mut().counts.add("jumps of the clients' clocks");
             }
         }
-        self.town.publish(self.world);
+        self.context.update_accesses(self.world);
     }
 
     /// Starts some or all of the nodes that do not run.
@@ -229,7 +233,7 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    async fn roll(&mut self) {
+    async fn rolling_restart(&mut self) {
         for node in self.shuffled() {
             self.world.kill(node).await;
             let pause = self.ms(300);
@@ -241,11 +245,11 @@ impl<'a> Nemesis<'a> {
         self.world.record.borrow_mut().counts.add("rolling restarts");
     }
 
-    async fn all_at_once(&mut self) {
+    async fn crash_all(&mut self) {
         for node in self.shuffled() {
             self.world.kill(node).await;
         }
-        self.town.publish(self.world);
+        self.context.update_accesses(self.world);
         let pause = self.ms(500);
         self.wait(pause).await;
         for node in self.shuffled() {
@@ -267,8 +271,8 @@ impl<'a> Nemesis<'a> {
                 self.wait(Duration::from_micros(500)).await;
             }
         }
-        self.world.double(node).await;
-        self.town.publish(self.world);
+        self.world.start_second_process(node).await;
+        self.context.update_accesses(self.world);
         let pause = self.ms(1_500);
         self.wait(pause).await;
         for peer in self.shuffled().into_iter().filter(|peer| *peer != node) {
@@ -279,6 +283,7 @@ impl<'a> Nemesis<'a> {
         }
     }
 
+    /// Partitions the network in the shape that `fault` names.
     pub async fn cut(&mut self, fault: Fault) {
         let nodes = self.shuffled();
         if nodes.len() < 2 {
@@ -319,7 +324,7 @@ impl<'a> Nemesis<'a> {
         (self.cut, self.clogged) = (BTreeSet::new(), BTreeSet::new());
         self.world.set(Set::Cut(BTreeSet::new())).await;
         self.world.set(Set::Clogged(BTreeSet::new())).await;
-        self.world.set(Set::Weather(Weather::CALM)).await;
+        self.world.set(Set::NetworkQuality(NetworkQuality::CALM)).await;
     }
 
     fn flip(&mut self, node: NodeId) {
@@ -333,47 +338,47 @@ impl<'a> Nemesis<'a> {
     ///
     /// The node must stop if a connected peer knows of newer entries or blocks. Until then, no round reaches the node.
     /// At the end, the newest store is restored.
-    async fn go_back(&mut self, node: NodeId) {
-        let Some((of, copy)) = self.copy.take() else {
+    async fn roll_back_store(&mut self, node: NodeId) {
+        let Some((owner, copy)) = self.copy.take() else {
             let lost = self.world.record.borrow().exempt.destroyed.contains(&node);
             if !lost && !self.world.disks[&node].is_damaged() {
                 self.copy = Some((node, self.world.disks[&node].image()));
             }
             return;
         };
-        self.world.kill_replaced(of).await;
-        self.world.kill(of).await;
-        let newest = self.world.disks[&of].image();
-        if self.world.disks[&of].is_damaged() || SimDisk::write_number(&copy) >= SimDisk::write_number(&newest) {
+        self.world.kill_replaced(owner).await;
+        self.world.kill(owner).await;
+        let newest = self.world.disks[&owner].image();
+        if self.world.disks[&owner].is_damaged() || SimDisk::write_number(&copy) >= SimDisk::write_number(&newest) {
             return;
         }
-        let height = self.world.record.borrow().heads.get(&of).map_or(Height(0), |head| head.height);
-        self.world.set(Set::NoRounds(BTreeMap::from([(of, height)]))).await;
-        self.world.disks[&of].restore(copy);
+        let height = self.world.record.borrow().heads.get(&owner).map_or(Height(0), |head| head.height);
+        self.world.set(Set::NoRounds(BTreeMap::from([(owner, height)]))).await;
+        self.world.disks[&owner].restore(copy);
         {
             let mut record = self.world.record.borrow_mut();
-            record.gone_back.insert(of);
-            record.fetching.retain(|(node, _)| *node != of);
+            record.rolled_back.insert(owner);
+            record.fetching.retain(|(node, _)| *node != owner);
         }
-        self.town.publish(self.world);
-        self.world.revive(of).await;
+        self.context.update_accesses(self.world);
+        self.world.revive(owner).await;
         self.wait(Duration::from_millis(1_500)).await;
-        let noticed = self.world.seen(of, |seen| seen.halted).unwrap_or_default();
+        let noticed = self.world.with_observed(owner, |seen| seen.halted).unwrap_or_default();
         {
             let mut record = self.world.record.borrow_mut();
-            let witnessed = record.witnessed.remove(&of);
-            record.report(properties::r13_a_store_that_went_back_is_noticed(of, witnessed, noticed));
+            let witnessed = record.witnessed.remove(&owner);
+            record.report(properties::r13_a_rolled_back_store_is_noticed(owner, witnessed, noticed));
             record.counts.add(match noticed {
                 true => "stores gone back, noticed",
                 false => "stores gone back, nobody there who knew",
             });
         }
-        self.world.kill(of).await;
-        self.world.record.borrow_mut().gone_back.remove(&of);
-        self.world.disks[&of].restore(newest);
+        self.world.kill(owner).await;
+        self.world.record.borrow_mut().rolled_back.remove(&owner);
+        self.world.disks[&owner].restore(newest);
         // Peers know the epoch of the process that ran on the older copy. Without this, they would also stop the next
         // process, on the newest store.
-        self.world.disks[&of].raise_epoch();
+        self.world.disks[&owner].raise_epoch();
         self.world.set(Set::NoRounds(BTreeMap::new())).await;
     }
 
@@ -394,7 +399,7 @@ impl<'a> Nemesis<'a> {
         let mut lost = self.world.record.borrow().exempt.destroyed.clone();
         lost.retain(|node| self.leaves.is_none_or(|(gone, _)| gone != *node));
         for node in lost {
-            let wish = {
+            let command = {
                 let record = self.world.record.borrow();
                 let store = |node: &NodeId| Some((*node, properties::incarnation(&record, *node)?));
                 let others = record.genesis.nodes().iter().filter(|other| !record.emptied.contains(*other));
@@ -404,19 +409,19 @@ impl<'a> Nemesis<'a> {
             let agents: Vec<_> = self.world.alive().into_iter().filter(|agent| *agent != node).collect();
             // Two operators may send the command at the same time.
             for agent in agents.into_iter().take(2).filter_map(|agent| self.world.node(agent)) {
-                let wish = wish.clone();
-                tokio::task::spawn_local(async move { agent.change(wish, Duration::from_secs(4)).await });
+                let command = command.clone();
+                tokio::task::spawn_local(async move { agent.change(command, Duration::from_secs(4)).await });
             }
-            let patience = Duration::from_millis(500) + self.ms(2_000);
-            self.wait(patience).await;
+            let time_limit = Duration::from_millis(500) + self.ms(2_000);
+            self.wait(time_limit).await;
             if !self.world.record.borrow().is_out(node) {
                 self.world.record.borrow_mut().counts.add("stores replaced");
                 self.world.kill(node).await;
                 if self.below(3) == 0 {
-                    self.find_old_store(node).await;
+                    self.start_on_old_store(node).await;
                 }
                 self.world.revive(node).await;
-                self.town.publish(self.world);
+                self.context.update_accesses(self.world);
             }
         }
     }
@@ -427,7 +432,7 @@ impl<'a> Nemesis<'a> {
         let late = self.plan.late.iter().map(|name| name.parse::<NodeId>().unwrap());
         let Some(node) = late.into_iter().find(|node| !belongs(self.world, *node)) else { return };
         if !self.world.disks.contains_key(&node) {
-            self.world.come(node).await;
+            self.world.start_new_node(node).await;
             let pause = self.ms(300);
             self.wait(pause).await;
         }
@@ -436,18 +441,18 @@ impl<'a> Nemesis<'a> {
         let others: Vec<_> = self.world.nodes().into_iter().filter(|other| belongs(self.world, *other)).collect();
         let sound = |node: &NodeId| !self.world.record.borrow().emptied.contains(node);
         let stores = others.iter().copied().filter(sound).filter_map(|node| Some((node, known(self.world, node)?)));
-        let has_room = self.world.record.borrow().chain.tip().level() == LEVEL_NEWEST;
-        let wish = match has_room {
+        let is_newest_level = self.world.record.borrow().chain.tip().level() == LEVEL_NEWEST;
+        let command = match is_newest_level {
             true => Wish::Node { node, incarnation, known: stores.collect() },
             false => Wish::Level(LEVEL_NEWEST),
         };
         // Two operators may send the command at the same time.
         for agent in others.into_iter().filter_map(|agent| self.world.node(agent)).take(2) {
-            let wish = wish.clone();
-            tokio::task::spawn_local(async move { agent.change(wish, Duration::from_secs(4)).await });
+            let command = command.clone();
+            tokio::task::spawn_local(async move { agent.change(command, Duration::from_secs(4)).await });
         }
-        let patience = self.ms(3_000);
-        self.wait(patience).await;
+        let time_limit = self.ms(3_000);
+        self.wait(time_limit).await;
         if belongs(self.world, node) {
             self.world.record.borrow_mut().counts.add("nodes added");
         }
@@ -457,14 +462,14 @@ impl<'a> Nemesis<'a> {
     ///
     /// A node with a new store halts if it meets a peer that is behind and only knows the former store. The program
     /// then restarts when another such peer connects, which may happen once for each node that was added since.
-    pub async fn let_in(&mut self) {
+    pub async fn restart_halted(&mut self) {
         for node in self.world.nodes() {
             if !self.world.record.borrow().is_out(node) {
                 self.restart_if_stopped(node).await;
                 self.world.revive(node).await;
             }
         }
-        self.town.publish(self.world);
+        self.context.update_accesses(self.world);
         self.wait(Duration::from_secs(3)).await;
     }
 
@@ -484,40 +489,40 @@ impl<'a> Nemesis<'a> {
         if has_left(self.world) {
             return;
         }
-        let has_room = self.world.record.borrow().chain.tip().level() == LEVEL_NEWEST;
-        let wish = match has_room {
+        let is_newest_level = self.world.record.borrow().chain.tip().level() == LEVEL_NEWEST;
+        let command = match is_newest_level {
             true => Wish::Leave { node: gone, heir, known: BTreeMap::new() },
             false => Wish::Level(LEVEL_NEWEST),
         };
         let agents = self.world.alive().into_iter().filter(|agent| *agent != gone);
         for agent in agents.filter_map(|agent| self.world.node(agent)).take(2) {
-            let wish = wish.clone();
-            tokio::task::spawn_local(async move { agent.change(wish, Duration::from_secs(4)).await });
+            let command = command.clone();
+            tokio::task::spawn_local(async move { agent.change(command, Duration::from_secs(4)).await });
         }
-        let patience = self.ms(3_000);
-        self.wait(patience).await;
+        let time_limit = self.ms(3_000);
+        self.wait(time_limit).await;
         if has_left(self.world) {
             self.world.record.borrow_mut().counts.add("nodes that left");
         }
     }
 
     /// Starts the node that has left, with its old store. It must learn that it has left, and decide nothing (R18).
-    pub async fn who_left_comes_back(&mut self) {
+    pub async fn restart_removed_node(&mut self) {
         let Some((gone, _)) = self.leaves else { return };
         let Some(old) = self.lost.remove(&gone) else { return };
         self.world.kill(gone).await;
         let newest = self.world.disks[&gone].image();
         self.world.disks[&gone].restore(old);
-        self.world.record.borrow_mut().gone_back.insert(gone);
+        self.world.record.borrow_mut().rolled_back.insert(gone);
         self.world.revive(gone).await;
         self.wait(Duration::from_secs(8)).await;
-        let is_ready = self.world.seen(gone, |seen| seen.ready && !seen.halted).unwrap_or_default();
+        let is_ready = self.world.with_observed(gone, |seen| seen.ready && !seen.halted).unwrap_or_default();
         if is_ready {
             self.world.fail(&format!("R18: {gone} has left, and serves clients"));
         }
         self.world.record.borrow_mut().counts.add("nodes that had left and came back");
         self.world.kill(gone).await;
-        self.world.record.borrow_mut().gone_back.remove(&gone);
+        self.world.record.borrow_mut().rolled_back.remove(&gone);
         self.world.disks[&gone].restore(newest);
     }
 
@@ -533,7 +538,7 @@ impl<'a> Nemesis<'a> {
             let bank = self.world.record.borrow().chain.tip().clone();
             let belongs = |name: &&str| bank.watermarks().contains_key(&name.parse::<NodeId>().unwrap());
             let changed = bank.members().changed();
-            let knows = |node: &NodeId| self.world.seen(*node, |seen| seen.height >= changed).unwrap_or(true);
+            let knows = |node: &NodeId| self.world.with_observed(*node, |seen| seen.height >= changed).unwrap_or(true);
             let has_left = bank.members().heirs().is_empty() != self.plan.leaves;
             let is_done = has_left && self.plan.late.iter().all(belongs) && self.world.alive().iter().all(knows);
             if is_done {
@@ -547,19 +552,19 @@ impl<'a> Nemesis<'a> {
     ///
     /// No other node settles what that process approves. The process stops when it meets a peer that knows of the new
     /// store.
-    async fn find_old_store(&mut self, node: NodeId) {
+    async fn start_on_old_store(&mut self, node: NodeId) {
         let Some(old) = self.lost.remove(&node).filter(|_| !self.world.disks[&node].is_damaged()) else { return };
         let newest = self.world.disks[&node].image();
         self.world.disks[&node].restore(old);
-        self.world.record.borrow_mut().gone_back.insert(node);
-        self.town.publish(self.world);
+        self.world.record.borrow_mut().rolled_back.insert(node);
+        self.context.update_accesses(self.world);
         self.world.revive(node).await;
         self.wait(Duration::from_millis(1_500)).await;
-        let noticed = self.world.seen(node, |seen| seen.halted).unwrap_or_default();
+        let noticed = self.world.with_observed(node, |seen| seen.halted).unwrap_or_default();
         self.world.kill(node).await;
         {
             let mut record = self.world.record.borrow_mut();
-            record.gone_back.remove(&node);
+            record.rolled_back.remove(&node);
             record.counts.add(match noticed {
                 true => "old stores found again, noticed",
                 false => "old stores found again, nobody there who knew",
@@ -568,6 +573,7 @@ impl<'a> Nemesis<'a> {
         self.world.disks[&node].restore(newest);
     }
 
+    /// Crashes a node and empties its store. Keeps a copy of an undamaged store, which may be found again later.
     pub async fn destroy(&mut self, node: NodeId) {
         self.world.kill_replaced(node).await;
         self.world.kill(node).await;
@@ -580,15 +586,15 @@ impl<'a> Nemesis<'a> {
         record.counts.add("stores lost");
         record.lost_store(node);
         drop(record);
-        if self.copy.as_ref().is_some_and(|(of, _)| *of == node) {
+        if self.copy.as_ref().is_some_and(|(owner, _)| *owner == node) {
             self.copy = None;
         }
     }
 
     /// Destroys a majority of the stores while the other nodes are down, and restarts the nodes on empty stores.
     ///
-    /// These nodes must neither vote nor approve, because two of them could begin a second history. Only then the other
-    /// nodes return.
+    /// These nodes must neither vote nor approve, because two of them could begin a second history. Only then do the
+    /// other nodes return.
     pub async fn disaster(&mut self) {
         self.heal_network().await;
         let majority = self.world.genesis.majority();
@@ -607,7 +613,7 @@ impl<'a> Nemesis<'a> {
             for node in losing {
                 self.world.revive(*node).await;
             }
-            self.town.publish(self.world);
+            self.context.update_accesses(self.world);
             self.wait(Duration::from_secs(4)).await;
             for node in losing {
                 self.world.kill(*node).await;
@@ -617,14 +623,14 @@ impl<'a> Nemesis<'a> {
         for node in nodes {
             self.world.revive(node).await;
         }
-        self.town.publish(self.world);
+        self.context.update_accesses(self.world);
     }
 
     /// Ends all faults, and starts every node that has a store.
     pub async fn heal(&mut self) {
         self.heal_network().await;
         self.world.set(Set::NoRounds(BTreeMap::new())).await;
-        self.world.note("everything is mended".to_owned());
+        self.world.add_note("everything is mended".to_owned());
         let nodes = self.world.nodes();
         for node in &nodes {
             for peer in &nodes {
@@ -637,7 +643,7 @@ impl<'a> Nemesis<'a> {
         }
         // This is long enough for a replaced process to check its store.
         self.wait(Duration::from_secs(6)).await;
-        self.world.replaced_processes_stopped().await;
+        self.world.check_replaced_processes_halted().await;
         for node in nodes {
             // The next start must detect and report the damage that is left.
             if self.world.disks[&node].is_damaged() {
@@ -649,6 +655,6 @@ impl<'a> Nemesis<'a> {
                 self.world.revive(node).await;
             }
         }
-        self.town.publish(self.world);
+        self.context.update_accesses(self.world);
     }
 }

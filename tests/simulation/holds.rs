@@ -34,7 +34,7 @@ fn genesis() -> Genesis {
 }
 
 /// Starts a home with the content of its store.
-fn started(me: NodeId, bank: Bank, chain: &[Arc<Block>], log: Vec<Operation>, extras: Extras) -> Home {
+fn start_home(me: NodeId, bank: Bank, chain: &[Arc<Block>], log: Vec<Operation>, extras: Extras) -> Home {
     let (mut memory, mut settled_at) = (Memory::new(1_000), SettledAt::default());
     let settled = chain.iter().take(usize::try_from(bank.height().0).unwrap());
     for (run, block) in settled.filter_map(|block| Some((block.run_of(me)?, block))) {
@@ -73,11 +73,11 @@ struct World {
     /// Last state that was set for each account.
     states: BTreeMap<AccountId, AccountState>,
     /// Number of operations of each kind.
-    seen: Seen,
+    counts: OperationCounts,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Seen {
+struct OperationCounts {
     held: usize,
     paid_out: usize,
     together: usize,
@@ -89,7 +89,7 @@ impl World {
     fn new(seed: u64) -> Self {
         let genesis = genesis();
         let bank = Bank::new(&genesis);
-        let home = |name| (node(name), started(node(name), bank.clone(), &[], Vec::new(), Extras::default()));
+        let home = |name| (node(name), start_home(node(name), bank.clone(), &[], Vec::new(), Extras::default()));
         Self {
             homes: HOMES.map(home).into(),
             chain: Vec::new(),
@@ -99,7 +99,7 @@ impl World {
             ids: 0,
             approved: Vec::new(),
             states: BTreeMap::new(),
-            seen: Seen::default(),
+            counts: OperationCounts::default(),
         }
     }
 
@@ -161,15 +161,15 @@ impl World {
         let effects = home.submit_described((0..).map(ticket).zip(&some));
         let entered: Vec<_> = home.log().skip(before).filter(|operation| operation.id != 0.into()).collect();
         assert!([0, some.len()].contains(&entered.len()), "all or none");
-        self.seen.expired += home.log().len() - before - entered.len();
+        self.counts.expired += home.log().len() - before - entered.len();
         if entered.is_empty() {
             return;
         }
-        self.seen.together += usize::from(count > 1);
+        self.counts.together += usize::from(count > 1);
         for Described { request, details, .. } in &some {
             let state = |account| self.states.get(&account).copied().unwrap_or_default();
-            self.seen.held += usize::from(details.until_ms.is_some());
-            self.seen.paid_out += usize::from(details.from_hold.is_some());
+            self.counts.held += usize::from(details.until_ms.is_some());
+            self.counts.paid_out += usize::from(details.from_hold.is_some());
             // The money of a hold was promised earlier, so a frozen account can still pay it.
             let may_pay = details.from_hold.is_some() || state(request.from) == AccountState::Open;
             assert!(may_pay, "{} is {}", request.from, state(request.from).name());
@@ -186,8 +186,8 @@ impl World {
         if self.approved.is_empty() {
             return;
         }
-        let place = usize::try_from(self.below(self.approved.len() as u64)).unwrap();
-        let (described, seq) = self.approved[place].clone();
+        let index = usize::try_from(self.below(self.approved.len() as u64)).unwrap();
+        let (described, seq) = self.approved[index].clone();
         let home = self.homes.get_mut(&described.request.from.home()).unwrap();
         let Some(Answer::Approved(approval)) = answer(&home.submit_described([(ticket(0), &described)])) else {
             panic!("{described:?} was approved")
@@ -205,7 +205,7 @@ impl World {
         let account = AccountId::new("y", me).unwrap();
         let home = self.homes.get_mut(&me).unwrap();
         if let Some(Answer::Approved(_)) = answer(&home.set(ticket(0), (id, account, state), Wait::Local)) {
-            self.seen.frozen += usize::from(state != AccountState::Open);
+            self.counts.frozen += usize::from(state != AccountState::Open);
             self.states.insert(account, state);
         }
     }
@@ -239,7 +239,7 @@ impl World {
     fn restarted(&self, me: NodeId) -> Home {
         let home = &self.homes[&me];
         let (log, extras) = (home.log().copied().collect::<Vec<_>>(), home.extras_from(home.log_first(), usize::MAX));
-        started(me, home.bank().clone(), &self.chain, log, extras)
+        start_home(me, home.bank().clone(), &self.chain, log, extras)
     }
 
     fn step(&mut self) {
@@ -264,7 +264,7 @@ impl World {
     }
 
     /// Lets all holds expire and settles everything. All money must be free again, and none lost.
-    fn end(mut self) -> Seen {
+    fn end(mut self) -> OperationCounts {
         self.now += 1_000_000;
         for _ in 0..60 {
             // After a restart, a home waits until its clock has advanced.
@@ -283,25 +283,25 @@ impl World {
         let all = self.homes.values().flat_map(Home::all_spendable).map(|(_, amount)| amount.units()).sum::<u64>();
         assert_eq!(all, genesis().total().units(), "money is lost, or held for ever");
         assert_eq!(self.replay.bank().marks().holds_len(), 0);
-        self.seen
+        self.counts
     }
 }
 
-fn run(seed: u64) -> Seen {
+fn run(seed: u64) -> OperationCounts {
     let mut world = World::new(seed);
     (0..STEPS).for_each(|_| world.step());
     world.end()
 }
 
 #[test]
-fn holds_groups_and_states_follow_on_every_chain_and_a_start_changes_nothing() {
-    let (seeds, mut all) = (crate::seeds(60), Seen::default());
-    crate::campaign("holds", &seeds, run, |seen: Seen| {
-        all.held += seen.held;
-        all.paid_out += seen.paid_out;
-        all.together += seen.together;
-        all.frozen += seen.frozen;
-        all.expired += seen.expired;
+fn holds_groups_and_account_states_are_enforced_and_survive_restarts() {
+    let (seeds, mut all) = (crate::seeds(60), OperationCounts::default());
+    crate::campaign("holds", &seeds, run, |counts: OperationCounts| {
+        all.held += counts.held;
+        all.paid_out += counts.paid_out;
+        all.together += counts.together;
+        all.frozen += counts.frozen;
+        all.expired += counts.expired;
     });
     println!("{all:?}");
     let least = [all.held, all.paid_out, all.together, all.frozen, all.expired].into_iter().min();

@@ -1,4 +1,6 @@
 //! Links between distant sites, with the behaviour of TCP: messages arrive complete and in order, but late.
+//!
+//! A site is the location of a node. A line is a link in one direction.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +10,7 @@ use paxos_banking::paxos::Message;
 use paxos_banking::wire::frame::frame_of;
 use tokio::time::Instant;
 
-use crate::network::Way;
+use crate::network::Direction;
 
 /// A link in one direction between two sites.
 #[derive(Clone, Copy, Debug)]
@@ -25,10 +27,10 @@ pub struct Line {
 const PACKET_BYTES: usize = 1_400;
 
 /// Minimum time before TCP sends a packet again.
-const AGAIN_AFTER: Duration = Duration::from_millis(200);
+const RETRANSMIT_DELAY: Duration = Duration::from_millis(200);
 
 /// Arrival times of a message.
-pub struct Passage {
+pub struct ArrivalTimes {
     /// Arrival of the first bytes.
     pub first: Instant,
     /// Arrival of the last byte if no packet were lost. Until then, bytes arrive continuously.
@@ -41,19 +43,19 @@ pub struct Passage {
 /// All links, and the messages on them.
 #[derive(Default)]
 pub struct Lines {
-    lines: BTreeMap<Way, Line>,
+    lines: BTreeMap<Direction, Line>,
     /// For each link, the times at which the last byte of all messages so far leaves the sender and reaches the
     /// receiver.
-    busy: BTreeMap<Way, (Instant, Instant)>,
+    busy: BTreeMap<Direction, (Instant, Instant)>,
 }
 
 impl Lines {
-    pub fn new(lines: BTreeMap<Way, Line>) -> Self {
+    pub fn new(lines: BTreeMap<Direction, Line>) -> Self {
         Self { lines, busy: BTreeMap::new() }
     }
 
     /// Returns the arrival times of a message that is sent now, or `None` if there is no link.
-    pub fn carry(&mut self, way: Way, message: &Message, entropy: &mut Entropy) -> Option<Passage> {
+    pub fn carry(&mut self, way: Direction, message: &Message, entropy: &mut Entropy) -> Option<ArrivalTimes> {
         let line = self.lines.get(&way)?;
         let bytes = frame_of(message).len();
         let now = Instant::now();
@@ -65,11 +67,11 @@ impl Lines {
         let mut to_send = bytes.div_ceil(PACKET_BYTES);
         // Packets that are sent again may be lost again.
         while let lost @ 1.. = (0..to_send).filter(|_| entropy.below(100) < line.lost_percent).count() {
-            last += 2 * line.delay + AGAIN_AFTER;
+            last += 2 * line.delay + RETRANSMIT_DELAY;
             to_send = lost;
         }
         let last = last.max(before);
         self.busy.insert(way, (begins + takes, last));
-        Some(Passage { first, flows_until, last })
+        Some(ArrivalTimes { first, flows_until, last })
     }
 }

@@ -7,15 +7,15 @@
 //! Modules in reading order:
 //!
 //! - `plan`: the settings that a seed chooses.
-//! - `chaos`: a run from its start to its end.
+//! - `chaos`: one complete run, with faults and recovery.
 //! - `clients` and `faults`: the load, and the faults that are injected.
 //! - `world`, `network` and `disk`: the simulated environment.
 //! - `record`: the observed events.
 //! - `properties`, `shown`, `voters` and `witness`: the checks of these events, each with the rule that it belongs to.
 //! - `summary`: statistics of a campaign.
 //!
-//! `operators` is a campaign of its own: `customers` repeat and cancel their `orders`, and `receipts` compares the
-//! answers with the chain.
+//! A campaign runs one scenario with many seeds. `operators` is a campaign of its own: `customers` repeat and cancel
+//! their `orders`, and `receipts` compares the answers with the chain. Rules such as R10 are in `docs/protocol.md`.
 #![allow(clippy::unwrap_used)]
 
 mod answers;
@@ -69,7 +69,7 @@ fn real_time() -> std::time::Instant {
 }
 
 /// Runs each seed, on one thread per core, and prints how to replay the one that fails. `SIM_JOBS` sets the number of
-/// threads.
+/// threads. `test` must be a part of the path of the calling test, because the replay command uses it as a filter.
 ///
 /// # Panics
 ///
@@ -80,7 +80,7 @@ fn campaign<T: Send>(test: &str, seeds: &[u64], run: impl Fn(u64) -> T + Sync, m
     let style = ProgressStyle::with_template("{bar:40} {pos}/{len} seeds, {per_sec}, {eta} left").unwrap();
     let bar = ProgressBar::new(seeds.len() as u64).with_style(style);
     let (next, failed) = (AtomicUsize::new(0), AtomicBool::new(false));
-    let (results, ran) = mpsc::channel();
+    let (results, finished) = mpsc::channel();
     let results = Mutex::new(results);
     std::thread::scope(|threads| {
         for _ in 0..jobs.min(seeds.len()) {
@@ -98,9 +98,9 @@ fn campaign<T: Send>(test: &str, seeds: &[u64], run: impl Fn(u64) -> T + Sync, m
         // The threads have clones of the sender, but the original keeps the channel open. So a timeout is needed to
         // notice a failure.
         for _ in 0..seeds.len() {
-            let mut result = ran.recv_timeout(std::time::Duration::from_millis(200));
+            let mut result = finished.recv_timeout(std::time::Duration::from_millis(200));
             while result.is_err() && !failed.load(Ordering::Relaxed) {
-                result = ran.recv_timeout(std::time::Duration::from_millis(200));
+                result = finished.recv_timeout(std::time::Duration::from_millis(200));
             }
             let Ok(result) = result else { break };
             take(result);

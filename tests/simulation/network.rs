@@ -1,4 +1,6 @@
 //! A simulated network. It can drop, delay, duplicate and reorder messages, and cut or clog links.
+//!
+//! An epoch identifies one process of a node. A site is the location of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,12 +16,12 @@ use paxos_banking::paxos::message::protocol_for;
 use paxos_banking::types::{Epoch, Height, NodeId};
 use tokio::time::Instant;
 
-use crate::lines::{Lines, Passage};
-use crate::record::Shared;
+use crate::lines::{ArrivalTimes, Lines};
+use crate::record::SharedRecord;
 
 /// Error rates and delays of the network.
 #[derive(Clone, Copy, Debug)]
-pub struct Weather {
+pub struct NetworkQuality {
     /// Percentage of messages that are lost.
     pub lost_percent: u64,
     /// Percentage of messages that arrive twice.
@@ -28,14 +30,14 @@ pub struct Weather {
     pub delay_max: Duration,
 }
 
-impl Weather {
+impl NetworkQuality {
     pub const CALM: Self = Self { lost_percent: 0, doubled_percent: 0, delay_max: Duration::from_millis(5) };
     /// No message is lost, but all are late and out of order.
     pub const REORDERING: Self = Self { lost_percent: 0, doubled_percent: 0, delay_max: Duration::from_millis(20) };
 }
 
 /// Direction of a link: the sender and the receiver.
-pub type Way = (NodeId, NodeId);
+pub type Direction = (NodeId, NodeId);
 
 /// A process that is connected to the network.
 struct Attached {
@@ -48,18 +50,18 @@ pub struct SimNetwork {
     attached: BTreeMap<NodeId, Vec<Attached>>,
     /// Connections to a process that is not its node's newest one, by peer and node.
     older: BTreeMap<(NodeId, NodeId), Epoch>,
-    weather: Weather,
-    cut: BTreeSet<Way>,
-    clogged: BTreeSet<Way>,
+    network_quality: NetworkQuality,
+    cut: BTreeSet<Direction>,
+    clogged: BTreeSet<Direction>,
     /// Messages that wait on clogged links.
     held: Vec<Outgoing>,
     /// Nodes that exchange only HELLOs, reconciliation messages, and blocks up to this height.
     no_rounds: BTreeMap<NodeId, Height>,
-    /// Nodes with an older program. They can neither read the newer messages nor announce that they could.
+    /// Nodes with an older program. They cannot read newer messages, and announce an older protocol version.
     old: BTreeSet<NodeId>,
     lines: Lines,
     entropy: Entropy,
-    record: Shared,
+    record: SharedRecord,
     in_flight: BTreeMap<(Instant, u64), Outgoing>,
     sent: u64,
     wakes_at: Option<Instant>,
@@ -78,13 +80,13 @@ pub struct Detach(pub NodeId, pub Epoch);
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
 pub enum Set {
-    Weather(Weather),
+    NetworkQuality(NetworkQuality),
     /// Replaces the set of links that are cut. If one direction is cut, its messages are lost. If both are, the nodes
     /// notice that the link is down.
-    Cut(BTreeSet<Way>),
+    Cut(BTreeSet<Direction>),
     /// Replaces the set of links that are clogged. Their messages wait, and all arrive at once when the link is free
     /// again.
-    Clogged(BTreeSet<Way>),
+    Clogged(BTreeSet<Direction>),
     /// Replaces the set of nodes that exchange only HELLOs, reconciliation messages, and blocks up to this height.
     NoRounds(BTreeMap<NodeId, Height>),
     /// Replaces the set of nodes whose program knows only the first format level.
@@ -99,17 +101,17 @@ pub enum Set {
 }
 
 /// Interval at which a node is told that a long message is arriving.
-const PART_EACH: Duration = Duration::from_millis(200);
+const ARRIVING_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Limit of the messages that wait on clogged links. Further messages are lost, as with full socket buffers.
 const HELD_MAX: usize = 5_000;
 
 impl SimNetwork {
-    pub fn new(weather: Weather, entropy: Entropy, record: Shared) -> Self {
+    pub fn new(network_quality: NetworkQuality, entropy: Entropy, record: SharedRecord) -> Self {
         Self {
             attached: BTreeMap::new(),
             older: BTreeMap::new(),
-            weather,
+            network_quality,
             cut: BTreeSet::new(),
             clogged: BTreeSet::new(),
             held: Vec::new(),
@@ -124,7 +126,7 @@ impl SimNetwork {
         }
     }
 
-    fn connected(&self, a: NodeId, b: NodeId) -> bool {
+    fn is_connected(&self, a: NodeId, b: NodeId) -> bool {
         let cut = self.cut.contains(&(a, b)) && self.cut.contains(&(b, a));
         self.attached.contains_key(&a) && self.attached.contains_key(&b) && !cut
     }
@@ -138,14 +140,14 @@ impl SimNetwork {
     }
 
     /// Returns true if no sender or receiver of the message is restricted to other kinds of messages.
-    fn passes(&self, Outgoing { from, to, message, .. }: &Outgoing) -> bool {
+    fn is_allowed(&self, Outgoing { from, to, message, .. }: &Outgoing) -> bool {
         let Some(newest) = self.no_rounds.get(to).or(self.no_rounds.get(from)) else { return true };
         match message {
             Message::Hello(_) | Message::ReconcileRequest(_) | Message::ReconcileAck(_) | Message::BlocksRequest(_) => {
                 true
             }
-            // With newer blocks than its newest store has, the node would report them to its peers before that store is
-            // restored.
+            // The node's newest store is restored later. The node must not receive blocks that this store lacks,
+            // because it would report them to its peers.
             Message::BlocksResponse(response) => response.blocks.last().is_none_or(|block| block.height() <= *newest),
             _ => false,
         }
@@ -153,17 +155,18 @@ impl SimNetwork {
 
     /// Returns true if a process accepts a message. It does not if the link is down by now, or if the message is a
     /// HELLO of a process that was replaced.
-    fn is_heard(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
+    fn is_accepted(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
         let older = match message {
             Message::Hello(hello) => self.process(from, to).is_none_or(|process| process.epoch != hello.epoch),
             _ => false,
         };
         // A node with a higher format level ignores programs that cannot read it.
         let is_raised = || self.record.borrow().heads.get(&to).is_some_and(|head| head.level > LEVEL_FIRST);
-        self.connected(from, to) && !older && !(self.old.contains(&from) && is_raised())
+        self.is_connected(from, to) && !older && !(self.old.contains(&from) && is_raised())
     }
 
-    fn tell(&self, a: NodeId, b: NodeId, connected: bool) {
+    /// Notifies both ends of a link that it is up or down.
+    fn notify_link_state(&self, a: NodeId, b: NodeId, connected: bool) {
         for (own, peer) in [(a, b), (b, a)] {
             let Some(process) = self.process(own, peer) else { continue };
             self.record.borrow_mut().witnesses.disconnected(own, process.epoch, peer);
@@ -182,20 +185,20 @@ impl SimNetwork {
                 }
             }
             self.older.remove(&(peer, node));
-            if self.connected(node, peer) {
-                self.tell(node, peer, true);
+            if self.is_connected(node, peer) {
+                self.notify_link_state(node, peer, true);
             }
         }
     }
 
-    fn set_cut(&mut self, cut: BTreeSet<Way>) {
+    fn set_cut(&mut self, cut: BTreeSet<Direction>) {
         let nodes: Vec<NodeId> = self.attached.keys().copied().collect();
         let pairs = nodes.iter().flat_map(|a| nodes.iter().map(move |b| (*a, *b))).filter(|(a, b)| a < b);
-        let before: Vec<_> = pairs.map(|(a, b)| (a, b, self.connected(a, b))).collect();
+        let before: Vec<_> = pairs.map(|(a, b)| (a, b, self.is_connected(a, b))).collect();
         self.cut = cut;
         for (a, b, was) in before {
-            if self.connected(a, b) != was {
-                self.tell(a, b, !was);
+            if self.is_connected(a, b) != was {
+                self.notify_link_state(a, b, !was);
             }
         }
     }
@@ -203,20 +206,20 @@ impl SimNetwork {
     /// Delivers a message once or twice, or loses it.
     fn carry(&mut self, outgoing: Outgoing, ctx: &mut Context<Self>) {
         let way = (outgoing.from, outgoing.to);
-        if let Some(passage) = self.lines.carry(way, &outgoing.message, &mut self.entropy) {
+        if let Some(arrival) = self.lines.carry(way, &outgoing.message, &mut self.entropy) {
             self.record.borrow_mut().carried(&outgoing, "far: ");
-            self.tell_of_parts(way, &passage, ctx);
+            self.report_arriving(way, &arrival, ctx);
             self.sent += 1;
-            self.in_flight.insert((passage.last, self.sent), outgoing);
+            self.in_flight.insert((arrival.last, self.sent), outgoing);
             return self.wake(ctx);
         }
-        if self.entropy.below(100) < self.weather.lost_percent {
+        if self.entropy.below(100) < self.network_quality.lost_percent {
             return self.lose(&outgoing, "lost: ");
         }
-        let copies = 1 + u64::from(self.entropy.below(100) < self.weather.doubled_percent);
+        let copies = 1 + u64::from(self.entropy.below(100) < self.network_quality.doubled_percent);
         self.record.borrow_mut().carried(&outgoing, if copies == 1 { "" } else { "twice: " });
         for _ in 0..copies {
-            let micros = u64::try_from(self.weather.delay_max.as_micros()).unwrap();
+            let micros = u64::try_from(self.network_quality.delay_max.as_micros()).unwrap();
             let due = Instant::now() + Duration::from_micros(self.entropy.below(micros + 1));
             self.sent += 1;
             self.in_flight.insert((due, self.sent), outgoing.clone());
@@ -225,14 +228,14 @@ impl SimNetwork {
     }
 
     /// Reports to the receiver that a long message is arriving, like the network code of a real node.
-    fn tell_of_parts(&self, (from, to): Way, passage: &Passage, ctx: &mut Context<Self>) {
-        let mut at = passage.first + PART_EACH;
-        while at < passage.flows_until {
+    fn report_arriving(&self, (from, to): Direction, arrival: &ArrivalTimes, ctx: &mut Context<Self>) {
+        let mut at = arrival.first + ARRIVING_INTERVAL;
+        while at < arrival.flows_until {
             ctx.run_later(at - Instant::now(), move |network, _| {
                 let port = network.process(to, from).and_then(|process| process.links.get(&from));
                 port.inspect(|port| drop(port.arriving.try_send(Arriving(from))));
             });
-            at += PART_EACH;
+            at += ARRIVING_INTERVAL;
         }
     }
 
@@ -254,7 +257,7 @@ impl SimNetwork {
             let now = Instant::now();
             while let Some(first) = network.in_flight.first_entry().filter(|entry| entry.key().0 <= now) {
                 let outgoing = first.remove();
-                if !network.passes(&outgoing) {
+                if !network.is_allowed(&outgoing) {
                     continue;
                 }
                 let Outgoing { from, to, message, .. } = outgoing;
@@ -262,7 +265,7 @@ impl SimNetwork {
                 // Late messages of earlier processes must do no harm.
                 let Some(process) = network.process(to, from) else { continue };
                 if let Some(port) = process.links.get(&from) {
-                    if network.is_heard(from, to, &message) {
+                    if network.is_accepted(from, to, &message) {
                         network.record.borrow_mut().delivered(from, (to, process.epoch), &message);
                     }
                     drop(port.incoming.try_send(Incoming(message)));
@@ -312,7 +315,7 @@ impl Handler<Attach> for SimNetwork {
                     self.older.entry((peer, id)).or_insert(epoch);
                 }
                 _ if self.older.contains_key(&(peer, id)) => {}
-                _ if self.connected(id, peer) => self.tell(id, peer, true),
+                _ if self.is_connected(id, peer) => self.notify_link_state(id, peer, true),
                 _ => {}
             }
         }
@@ -330,7 +333,7 @@ impl Handler<Detach> for SimNetwork {
             .filter(|peer| self.process(node, *peer).is_some_and(|process| process.epoch == epoch))
             .collect();
         for peer in &lost {
-            self.tell(node, *peer, false);
+            self.notify_link_state(node, *peer, false);
             self.older.remove(&(*peer, node));
         }
         if let Some(processes) = self.attached.get_mut(&node) {
@@ -341,8 +344,8 @@ impl Handler<Detach> for SimNetwork {
         }
         // The peers connect to the node's other process, if there is one.
         for peer in lost {
-            if self.connected(node, peer) {
-                self.tell(node, peer, true);
+            if self.is_connected(node, peer) {
+                self.notify_link_state(node, peer, true);
             }
         }
     }
@@ -353,7 +356,7 @@ impl Handler<Set> for SimNetwork {
 
     fn handle(&mut self, set: Set, ctx: &mut Context<Self>) {
         match set {
-            Set::Weather(weather) => self.weather = weather,
+            Set::NetworkQuality(network_quality) => self.network_quality = network_quality,
             Set::Cut(cut) => self.set_cut(cut),
             Set::Clogged(clogged) => {
                 self.clogged = clogged;
@@ -384,7 +387,7 @@ impl Handler<Outgoing> for SimNetwork {
             let what = format!("{} says to {}, whose program is older: {}", way.0, way.1, outgoing.message.name());
             self.record.borrow_mut().report(Err(what));
         }
-        if !self.passes(&outgoing) {
+        if !self.is_allowed(&outgoing) {
             return;
         }
         // Messages of an older process are lost if the peer is connected to the newer one.

@@ -3,6 +3,8 @@
 //! Nodes lose their stores, are replaced, removed and disconnected in any order, by commands that are given twice.
 //! Meanwhile, [customers](crate::customers) repeat and cancel their orders. In the end, all answers are compared with
 //! the chain.
+//!
+//! The heir of a removed node is the node that takes over its accounts. An incarnation is the identity of a store.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,16 +17,16 @@ use paxos_banking::types::{Incarnation, NodeId};
 use paxos_banking::wire::client::Ask;
 use tokio::time::{Instant, timeout};
 
-use crate::clients::Town;
+use crate::clients::ClientContext;
 use crate::customers::{Customers, heirs};
 use crate::faults::{Fault, Nemesis};
-use crate::network::Weather;
+use crate::network::NetworkQuality;
 use crate::plan::Plan;
 use crate::properties;
-use crate::receipts::Tried;
+use crate::receipts::OrderCounts;
 use crate::world::{Setup, World, simulate};
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 thread_local! {
     /// Start of the run. A thread has only one run at a time.
@@ -41,13 +43,13 @@ const CLOCKS: [fn() -> u64; 6] =
     [clock::<0>, clock::<0>, clock::<-3_600>, clock::<3_600>, clock::<-20_000>, clock::<100>];
 
 #[derive(Default)]
-struct Ran {
-    tried: Tried,
+struct RunStats {
+    order_counts: OrderCounts,
     replaced: u64,
     left: usize,
 }
 
-struct Bank<'a> {
+struct Scenario<'a> {
     nemesis: Nemesis<'a>,
     random: Entropy,
     customers: Customers,
@@ -55,7 +57,8 @@ struct Bank<'a> {
     given_up: BTreeSet<Incarnation>,
 }
 
-impl Bank<'_> {
+impl Scenario<'_> {
+    /// Returns a random number below `of`.
     fn any(&mut self, of: usize) -> usize {
         usize::try_from(self.random.below(of as u64)).unwrap()
     }
@@ -64,9 +67,9 @@ impl Bank<'_> {
         properties::incarnation(&self.nemesis.world.record.borrow(), node)
     }
 
-    /// Returns true if all nodes of the bank run and have their stores. Only then another node may fail, because the
+    /// Returns true if all nodes of the bank run and have their stores. Only then may another node fail, because the
     /// bank would not survive more failures.
-    fn is_whole(&self) -> bool {
+    fn is_healthy(&self) -> bool {
         let world = &self.nemesis.world;
         let nodes: Vec<_> = world.record.borrow().chain.tip().nodes().collect();
         nodes.iter().all(|node| world.alive().contains(node) && !world.record.borrow().is_out(*node))
@@ -77,7 +80,7 @@ impl Bank<'_> {
         let nodes: Vec<_> = self.nemesis.world.record.borrow().chain.tip().nodes().collect();
         let (mut node, heir) = (nodes[self.any(nodes.len())], nodes[self.any(nodes.len())]);
         match self.any(10) {
-            0 | 1 if self.is_whole() && nodes.len() > 2 => {
+            0 | 1 if self.is_healthy() && nodes.len() > 2 => {
                 // Heirs are chosen more often, because they alone decide for the customers of a node that has left.
                 let heirs = heirs(&self.nemesis.world.record.borrow());
                 if self.any(2) == 0 && !heirs.is_empty() {
@@ -88,11 +91,11 @@ impl Bank<'_> {
                 self.nemesis.world.revive(node).await;
             }
             2..=4 => self.nemesis.replace_stores().await,
-            5 if self.is_whole() => self.nemesis.world.kill(node).await,
-            6 if self.is_whole() && nodes.len() > 3 && node != heir => self.remove(node, heir).await,
+            5 if self.is_healthy() => self.nemesis.world.kill(node).await,
+            6 if self.is_healthy() && nodes.len() > 3 && node != heir => self.remove(node, heir).await,
             7 => {
                 self.nemesis.cut(Fault::Partition).await;
-                self.pass(1_000).await;
+                self.pass_time(1_000).await;
                 self.nemesis.heal_network().await;
             }
             _ => {
@@ -117,9 +120,9 @@ impl Bank<'_> {
             };
             tokio::task::spawn_local(async move {
                 let ask = Ask::Remove { node, heir, within_ms: 4_000 };
-                drop(timeout(PATIENCE * 3, access.service.answer(ask)).await);
+                drop(timeout(TIMEOUT * 3, access.service.answer(ask)).await);
             });
-            // The node leaves within a few messages once its log is settled. Customers must come in that moment.
+            // The node leaves within a few messages once its log is settled. Orders must arrive during that time.
             let pause_max_ms = [15, 40, 100][self.any(3)];
             for _ in 0..self.any(20) {
                 self.nemesis.wait(Duration::from_millis(1 + self.random.below(pause_max_ms))).await;
@@ -130,30 +133,31 @@ impl Bank<'_> {
                 self.nemesis.world.kill(node).await;
                 self.nemesis.world.revive(node).await;
             }
-            self.pass(1_500).await;
+            self.pass_time(1_500).await;
         }
     }
 
     /// Lets time pass, with actions of customers in between.
-    async fn pass(&mut self, ms: u64) {
+    async fn pass_time(&mut self, ms: u64) {
         for _ in 0..4 {
             self.customers.act(self.nemesis.world);
             self.customers.act(self.nemesis.world);
             self.nemesis.wait(Duration::from_millis(1 + self.random.below(ms / 2))).await;
-            self.nemesis.world.judge();
+            self.nemesis.world.assert_no_violation();
         }
     }
 }
 
-async fn run(seed: u64) -> Ran {
+async fn run(seed: u64) -> RunStats {
     BEGAN.set(Some(Instant::now()));
     let mut plan = Plan::of_additions(seed);
     (plan.size, plan.late) = (if seed.is_multiple_of(3) { 3 } else { 5 }, &[]);
     let Plan { size, opening, timing, .. } = plan;
     let (limits, more_accounts) = (HomeLimits::default(), &["card-1", "card-2", "card-3", "tips..A", "tips..eu"][..]);
-    let setup = Setup { seed, size, opening, more_accounts, weather: Weather::REORDERING, timing, limits };
+    let setup =
+        Setup { seed, size, opening, more_accounts, network_quality: NetworkQuality::REORDERING, timing, limits };
     let mut world = World::start(setup).await;
-    world.ends_within.set(Duration::from_millis(700));
+    world.shutdown_time.set(Duration::from_millis(700));
     let mut random = Entropy::from_seed(seed ^ 0x09e7_a704);
     let mut clocks = BTreeMap::new();
     for node in world.nodes() {
@@ -164,63 +168,63 @@ async fn run(seed: u64) -> Ran {
         clocks.insert(node, CLOCKS[any]);
     }
     let customers = Customers::new(&world, seed, clock::<0>, clocks);
-    world.all_ready(Duration::from_secs(30)).await;
+    world.wait_until_ready(Duration::from_secs(30)).await;
     let first = world.nodes()[0];
     if world.node(first).unwrap().raise(LEVEL_NEWEST, Duration::from_secs(20)).await.is_err() {
         world.fail("the format level was not raised");
     }
-    let town = Rc::new(Town::new(&world, plan.workload, opening));
-    let nemesis = Nemesis::new(&mut world, &plan, &town);
-    let mut bank = Bank { nemesis, random, customers, given_up: BTreeSet::new() };
+    let context = Rc::new(ClientContext::new(&world, plan.workload, opening));
+    let nemesis = Nemesis::new(&mut world, &plan, &context);
+    let mut scenario = Scenario { nemesis, random, customers, given_up: BTreeSet::new() };
     for _ in 0..24 {
-        bank.pass(600).await;
-        bank.operate().await;
+        scenario.pass_time(600).await;
+        scenario.operate().await;
     }
     // All faults end, and all customers repeat their orders.
     for _ in 0..20 {
-        bank.nemesis.heal().await;
-        bank.nemesis.replace_stores().await;
-        if bank.is_whole() {
+        scenario.nemesis.heal().await;
+        scenario.nemesis.replace_stores().await;
+        if scenario.is_healthy() {
             break;
         }
     }
-    bank.customers.ask_for_everything(bank.nemesis.world);
-    bank.nemesis.wait(Duration::from_secs(10)).await;
-    for node in bank.nemesis.world.alive() {
-        let node = bank.nemesis.world.node(node).unwrap();
+    scenario.customers.repeat_all(scenario.nemesis.world);
+    scenario.nemesis.wait(Duration::from_secs(10)).await;
+    for node in scenario.nemesis.world.alive() {
+        let node = scenario.nemesis.world.node(node).unwrap();
         let _ = timeout(Duration::from_secs(10), node.collect()).await;
     }
-    bank.nemesis.wait(Duration::from_secs(5)).await;
-    judge(&bank)
+    scenario.nemesis.wait(Duration::from_secs(5)).await;
+    check_chain(&scenario)
 }
 
 /// Compares all answers to customers with the chain.
-fn judge(bank: &Bank<'_>) -> Ran {
-    let world = &bank.nemesis.world;
+fn check_chain(scenario: &Scenario<'_>) -> RunStats {
+    let world = &scenario.nemesis.world;
     let record = world.record.borrow();
     let (replaced, left) = (record.counts.get("stores replaced"), record.chain.tip().members().heirs().len());
-    let judged = bank.customers.receipts.borrow().judge(&record, &bank.given_up);
+    let judged = scenario.customers.receipts.borrow().check_chain(&record, &scenario.given_up);
     drop(record);
-    let tried = judged.unwrap_or_else(|what| world.fail(&what));
-    Ran { tried, replaced, left }
+    let order_counts = judged.unwrap_or_else(|what| world.fail(&what));
+    RunStats { order_counts, replaced, left }
 }
 
 #[test]
-fn whatever_operators_do_no_payment_is_made_twice_or_lost_unsaid() {
-    let (mut runs, mut total) = (0, Ran::default());
+fn whatever_operators_do_no_payment_is_made_twice_or_silently_lost() {
+    let (mut runs, mut total) = (0, RunStats::default());
     crate::campaign(
         "operators",
         &crate::seeds(60),
         |seed| simulate(run(seed)),
-        |ran: Ran| {
+        |stats: RunStats| {
             runs += 1;
-            total.tried.add(ran.tried);
-            total.replaced += ran.replaced;
-            total.left += ran.left;
+            total.order_counts.add(stats.order_counts);
+            total.replaced += stats.replaced;
+            total.left += stats.left;
         },
     );
-    let Ran { tried, replaced, left } = total;
-    println!("{runs} runs: {tried:?}; {replaced} stores replaced, {left} nodes left");
-    let least = [tried.approved / 15, tried.refused / 15, 4 * tried.cancelled].into_iter().min();
+    let RunStats { order_counts, replaced, left } = total;
+    println!("{runs} runs: {order_counts:?}; {replaced} stores replaced, {left} nodes left");
+    let least = [order_counts.approved / 15, order_counts.refused / 15, 4 * order_counts.cancelled].into_iter().min();
     assert!(runs < 10 || least > Some(runs) && replaced > 0 && left > 0, "too little happened");
 }

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::world::Access;
 
 /// Timeout of a customer for one answer.
-pub const PATIENCE: Duration = Duration::from_secs(2);
+pub const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Creates an order to move, hold or release money.
 pub fn order(id: TransferId, from: AccountId, to: AccountId, amount: Amount, details: Details) -> Described {
@@ -21,16 +21,16 @@ pub fn order(id: TransferId, from: AccountId, to: AccountId, amount: Amount, det
 }
 
 /// Collects the answers to one call.
-struct Ear {
+struct AnswerCollector {
     answers: Vec<Option<Answer>>,
-    heard_all: Option<oneshot::Sender<Vec<Answer>>>,
+    on_complete: Option<oneshot::Sender<Vec<Answer>>>,
 }
 
-impl Actor for Ear {
+impl Actor for AnswerCollector {
     type Context = Context<Self>;
 }
 
-impl Handler<Answers> for Ear {
+impl Handler<Answers> for AnswerCollector {
     type Result = ();
 
     fn handle(&mut self, answers: Answers, _: &mut Context<Self>) {
@@ -38,17 +38,17 @@ impl Handler<Answers> for Ear {
             self.answers[usize::try_from(number).unwrap()] = Some(answer);
         }
         if self.answers.iter().all(Option::is_some)
-            && let Some(heard_all) = self.heard_all.take()
+            && let Some(on_complete) = self.on_complete.take()
         {
-            drop(heard_all.send(self.answers.drain(..).flatten().collect()));
+            drop(on_complete.send(self.answers.drain(..).flatten().collect()));
         }
     }
 }
 
 /// Returns a recipient for `count` answers, and a future that resolves to all of them.
-fn ear(count: usize) -> (actix::Recipient<Answers>, oneshot::Receiver<Vec<Answer>>) {
-    let (heard_all, answers) = oneshot::channel();
-    (Ear { answers: vec![None; count], heard_all: Some(heard_all) }.start().recipient(), answers)
+fn collect_answers(count: usize) -> (actix::Recipient<Answers>, oneshot::Receiver<Vec<Answer>>) {
+    let (on_complete, answers) = oneshot::channel();
+    (AnswerCollector { answers: vec![None; count], on_complete: Some(on_complete) }.start().recipient(), answers)
 }
 
 /// Submits one order, or several as a group. Returns `None` if the node does not answer in time.
@@ -56,12 +56,12 @@ pub async fn submit(access: &Access, mut orders: Vec<Described>) -> Option<Vec<A
     if let [only] = &orders[..]
         && only.details == Details::default()
     {
-        let answer = timeout(PATIENCE, access.node.transfer(only.request)).await;
+        let answer = timeout(TIMEOUT, access.node.transfer(only.request)).await;
         return Some(vec![answer.ok()?.ok()?]);
     }
-    timeout(PATIENCE, async {
+    timeout(TIMEOUT, async {
         loop {
-            let (reply_to, answers) = ear(orders.len());
+            let (reply_to, answers) = collect_answers(orders.len());
             let call = SubmitOrder { tag: 0, order: Order::Payments(orders.clone()), reply_to };
             access.service.ports.orders.send(call).await.ok()?;
             let answers = answers.await.ok()?;
@@ -81,8 +81,8 @@ pub async fn submit(access: &Access, mut orders: Vec<Described>) -> Option<Vec<A
 
 /// Freezes an account, or opens it again.
 pub async fn set_state(access: &Access, id: TransferId, account: AccountId, state: AccountState) -> Option<Answer> {
-    let (reply_to, answers) = ear(1);
+    let (reply_to, answers) = collect_answers(1);
     let call = SubmitOrder { tag: 0, order: Order::Set { id, account, state, wait: Wait::Local }, reply_to };
     access.service.ports.orders.send(call).await.ok()?;
-    timeout(PATIENCE, answers).await.ok()?.ok()?.pop()
+    timeout(TIMEOUT, answers).await.ok()?.ok()?.pop()
 }

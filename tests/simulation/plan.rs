@@ -32,7 +32,7 @@ pub struct Workload {
     /// Percentage of the transfers that use the same account.
     pub hot_percent: u64,
     pub settled_percent: u64,
-    pub again_percent: u64,
+    pub repeat_percent: u64,
     pub other_content_percent: u64,
     /// Percentage of the transfers with a debit or credit account that does not exist.
     pub ghost_percent: u64,
@@ -60,7 +60,7 @@ pub struct Plan {
     /// The faults of this run, all with the same probability.
     pub faults: Vec<Fault>,
     /// True if faults may happen before all nodes have met.
-    pub from_the_cradle: bool,
+    pub has_early_faults: bool,
     /// True if a majority of the stores is lost at once, while the other nodes are down.
     pub disaster: bool,
     /// Time at which an operator raises the format level.
@@ -86,7 +86,7 @@ impl Plan {
         };
         let tight = one_in(3);
         let disaster = size > 1 && one_in(12);
-        let from_the_cradle = one_in(6);
+        let has_early_faults = one_in(6);
         let mut faults: Vec<Fault> = Fault::ALL.iter().copied().filter(|_| !one_in(3)).collect();
         if faults.is_empty() || size == 1 {
             faults = Fault::ALL.to_vec();
@@ -108,7 +108,7 @@ impl Plan {
             chaos: Duration::from_secs(20 + entropy.below(20)),
             fault_ms_max: 600 + entropy.below(1_000),
             faults,
-            from_the_cradle,
+            has_early_faults,
             disaster,
             upgrade: (entropy.below(2) == 0).then(|| Duration::from_secs(entropy.below(20))),
             late: &[],
@@ -120,12 +120,14 @@ impl Plan {
 impl Plan {
     /// Returns a plan in which stores are lost and replaced all the time.
     pub fn of_replacements(seed: u64) -> Self {
-        use Fault::{Crash, CrashInAWrite, OneWay, Partition, Revive, Rolling, StoreLost, StoreReplaced, Weather};
+        use Fault::{
+            Crash, CrashInAWrite, NetworkQuality, OneWay, Partition, Revive, Rolling, StoreLost, StoreReplaced,
+        };
         let mut plan = Self::of(seed);
         let mut entropy = Entropy::from_seed(!seed);
         plan.size = if entropy.below(4) == 0 { 5 } else { 3 };
-        (plan.from_the_cradle, plan.disaster, plan.upgrade) = (false, false, Some(Duration::ZERO));
-        plan.faults = vec![Crash, CrashInAWrite, Partition, OneWay, Revive, Revive, Rolling, Weather];
+        (plan.has_early_faults, plan.disaster, plan.upgrade) = (false, false, Some(Duration::ZERO));
+        plan.faults = vec![Crash, CrashInAWrite, Partition, OneWay, Revive, Revive, Rolling, NetworkQuality];
         plan.faults.extend([StoreLost, StoreReplaced].into_iter().cycle().take(8));
         plan
     }
@@ -208,7 +210,7 @@ fn workload(tight: bool, entropy: &mut Entropy) -> Workload {
         amounts,
         hot_percent: percent(&[0, 0, 60]),
         settled_percent: percent(&[0, 10, 50]),
-        again_percent: percent(&[5, 20]),
+        repeat_percent: percent(&[5, 20]),
         other_content_percent: percent(&[0, 3]),
         ghost_percent,
         opening_percent: percent(&[0, 5]),

@@ -1,4 +1,7 @@
 //! Compares the answers that customers received with the chain, at the end of a run.
+//!
+//! An incarnation is the identity of a store. The parts of an account are the account itself and its shares at other
+//! sites; together they are its purse.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +13,7 @@ use crate::record::Record;
 /// The identity of an order: a home executes each at most once (R10).
 pub type Identity = (AccountId, TransferId);
 
-/// Content of an order with some id.
+/// Content of an order, without its identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Content {
     to: AccountId,
@@ -44,14 +47,14 @@ pub struct Approved {
 
 /// All final answers for one identity.
 #[derive(Default)]
-struct Told {
+struct FinalAnswers {
     approved: Vec<Approved>,
     /// Reason why the order will never be executed.
-    never: Option<String>,
+    refusal: Option<String>,
 }
 
-/// An answer, and the node that gave it.
-pub struct Heard<'a> {
+/// An answer, and the store of the node that gave it.
+pub struct Received<'a> {
     pub answer: &'a Answer,
     pub store: Incarnation,
     /// Approval that customers had received before they sent the request.
@@ -61,23 +64,23 @@ pub struct Heard<'a> {
 /// All requests and answers of customers.
 #[derive(Default)]
 pub struct Receipts {
-    told: BTreeMap<Identity, Told>,
+    answers: BTreeMap<Identity, FinalAnswers>,
     /// Ids that were cancelled at all sites, with all parts of the account.
     cancelled: Vec<(Vec<AccountId>, TransferId)>,
-    /// Wrong answers. If the store next to one is lost, the answer is excused.
+    /// Wrong answers, each with the store whose loss would excuse it.
     wrong: Vec<(String, Option<Incarnation>)>,
 }
 
 /// Number of orders with each result.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Tried {
+pub struct OrderCounts {
     pub approved: usize,
     pub lost: usize,
     pub refused: usize,
     pub cancelled: usize,
 }
 
-impl Tried {
+impl OrderCounts {
     pub fn add(&mut self, other: Self) {
         self.approved += other.approved;
         self.lost += other.lost;
@@ -89,30 +92,30 @@ impl Tried {
 impl Receipts {
     /// Records an order that is about to be sent. Returns true if it is the first one with this identity.
     pub fn asked(&mut self, identity: Identity) -> bool {
-        let known = self.told.len();
-        self.told.entry(identity).or_default();
-        self.told.len() > known
+        let known = self.answers.len();
+        self.answers.entry(identity).or_default();
+        self.answers.len() > known
     }
 
     /// Returns the first approval of an identity.
     pub fn approval(&self, identity: Identity) -> Option<Approved> {
-        self.told.get(&identity)?.approved.first().copied()
+        self.answers.get(&identity)?.approved.first().copied()
     }
 
     /// Records the answer to an order. `content` is `None` if only the outcome of the id was asked for.
-    pub fn hear(&mut self, identity: Identity, content: Option<Content>, heard: &Heard<'_>) {
-        let told = self.told.entry(identity).or_default();
-        match heard.answer {
+    pub fn record_answer(&mut self, identity: Identity, content: Option<Content>, received: &Received<'_>) {
+        let answers = self.answers.entry(identity).or_default();
+        match received.answer {
             Answer::Approved(Approval { origin, seq, .. }) => {
-                told.approved.push(Approved { entry: (*origin, *seq), content, store: heard.store });
+                answers.approved.push(Approved { entry: (*origin, *seq), content, store: received.store });
             }
-            // An heir says so until it has the block with which it took over the account. Clients ask again.
+            // The heir of a removed node answers so until it has the block that gives it the account. Clients retry.
             Answer::Refused(Reason::NotHome { .. }) => {}
             Answer::Refused(reason) => {
-                told.never.get_or_insert_with(|| format!("{reason:?} from the store {}", heard.store));
+                answers.refusal.get_or_insert_with(|| format!("{reason:?} from the store {}", received.store));
             }
             Answer::Conflict => {
-                if let Some(before) = heard.before.filter(|before| content.is_some() && before.content == content) {
+                if let Some(before) = received.before.filter(|before| content.is_some() && before.content == content) {
                     let what = format!("R10: {identity:?} was approved as {before:?}, and is a conflict now");
                     self.wrong.push((what, Some(before.store)));
                 }
@@ -127,34 +130,36 @@ impl Receipts {
     }
 
     /// Records a wrong answer, which the loss of `store` would excuse.
-    pub fn wrong(&mut self, what: String, store: Option<Incarnation>) {
+    pub fn record_wrong(&mut self, what: String, store: Option<Incarnation>) {
         self.wrong.push((what, store));
     }
 
     /// Compares all answers with the chain. `given_up` are the stores whose unsettled approvals may be lost.
-    pub fn judge(&self, record: &Record, given_up: &BTreeSet<Incarnation>) -> Result<Tried, String> {
+    pub fn check_chain(&self, record: &Record, given_up: &BTreeSet<Incarnation>) -> Result<OrderCounts, String> {
         let chain = Executed::of(record);
         if let Some((what, _)) =
             self.wrong.iter().find(|(_, store)| store.is_none_or(|store| !given_up.contains(&store)))
         {
             return Err(what.clone());
         }
-        let mut tried = Tried { cancelled: self.cancelled.len(), ..Tried::default() };
-        for (identity, Told { approved, never }) in &self.told {
+        let mut order_counts = OrderCounts { cancelled: self.cancelled.len(), ..OrderCounts::default() };
+        for (identity, FinalAnswers { approved, refusal }) in &self.answers {
             let executed = chain.by_identity.get(identity).map_or(&[][..], |executed| &executed[..]);
             if executed.len() > 1 {
                 return Err(format!("R10, R16, R18: {identity:?} was executed more than once: {executed:?}"));
             }
-            if let (Some(why), [executed]) = (never, executed) {
-                return Err(format!("R10, R16, R18: {identity:?} was refused ({why}), and is executed: {executed:?}"));
+            if let (Some(reason), [executed]) = (refusal, executed) {
+                return Err(format!(
+                    "R10, R16, R18: {identity:?} was refused ({reason}), and is executed: {executed:?}"
+                ));
             }
-            tried.refused += usize::from(never.is_some());
-            tried.approved += usize::from(!approved.is_empty());
+            order_counts.refused += usize::from(refusal.is_some());
+            order_counts.approved += usize::from(!approved.is_empty());
             for approved in approved {
                 match executed {
                     [(entry, content)]
                         if *entry == approved.entry && approved.content.is_none_or(|asked| asked == *content) => {}
-                    _ if given_up.contains(&approved.store) => tried.lost += usize::from(executed.is_empty()),
+                    _ if given_up.contains(&approved.store) => order_counts.lost += usize::from(executed.is_empty()),
                     _ => return Err(format!("R7, R10: {identity:?} was {approved:?}; the chain has {executed:?}")),
                 }
             }
@@ -167,8 +172,8 @@ impl Receipts {
         if let Some(hold) = chain.late_hold {
             return Err(format!("L2: {hold:?} was approved after its end time"));
         }
-        chain.money_stays_with_its_owner(self)?;
-        Ok(tried)
+        chain.check_money_stays_with_its_owner(self)?;
+        Ok(order_counts)
     }
 }
 
@@ -180,7 +185,7 @@ struct Executed {
     by_identity: BTreeMap<Identity, Vec<Numbered>>,
     /// All operations in the order of the chain.
     operations: Vec<Operation>,
-    founders: BTreeSet<AccountId>,
+    genesis_accounts: BTreeSet<AccountId>,
     /// A hold that had expired before it was approved.
     late_hold: Option<Operation>,
 }
@@ -201,15 +206,15 @@ impl Executed {
                 }
             }
         }
-        let founders = record.genesis.opening().keys().copied().collect();
-        Self { by_identity, operations, founders, late_hold }
+        let genesis_accounts = record.genesis.opening().keys().copied().collect();
+        Self { by_identity, operations, genesis_accounts, late_hold }
     }
 
     /// Checks that transfers without a customer's order only move money between the parts of one account (S1).
     ///
     /// If an account was opened before the account that its name refers to, it is independent, and not a part.
-    fn money_stays_with_its_owner(&self, receipts: &Receipts) -> Result<(), String> {
-        let mut accounts = self.founders.clone();
+    fn check_money_stays_with_its_owner(&self, receipts: &Receipts) -> Result<(), String> {
+        let mut accounts = self.genesis_accounts.clone();
         let is_alone = |accounts: &BTreeSet<_>, account: AccountId| {
             account.purse() != account && !accounts.contains(&account.purse())
         };
@@ -222,7 +227,7 @@ impl Executed {
                     }
                     accounts.insert(account);
                 }
-                Action::Transfer { from, to, .. } if !receipts.told.contains_key(&(from, operation.id)) => {
+                Action::Transfer { from, to, .. } if !receipts.answers.contains_key(&(from, operation.id)) => {
                     if from.purse() != to.purse() || alone.contains(&from) || alone.contains(&to) {
                         return Err(format!(
                             "S1: nobody asked for {operation:?}, between accounts of different owners"

@@ -1,6 +1,10 @@
 //! All events of one run, in the order in which they happened: messages, writes, answers and faults.
 //!
 //! Each event is checked against the rules at once. The first violation is kept until the run calls [`Record::judge`].
+//!
+//! A head is the summary record of a store: its height, promise and log positions. A collection is one PREPARE to all
+//! nodes, and the logs in their PROMISEs. A horizon is the largest id that an account has forgotten. A node is admitted
+//! once its peers know its store; only then does it vote.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -25,7 +29,7 @@ use crate::voters::Changes;
 use paxos_banking::history::{Chain, Exempt};
 
 /// The record, shared by all parts of a run.
-pub type Shared = Rc<RefCell<Record>>;
+pub type SharedRecord = Rc<RefCell<Record>>;
 
 /// Number of a process, unique in the run.
 pub type Process = u32;
@@ -58,7 +62,7 @@ const LINES_MAX: usize = 4_000;
 const VOTES_KEPT: u64 = 8;
 
 /// Size of a report: the number of lines before and after the violation, and the length of a line.
-const SHOWN: (usize, usize, usize) = (60, 15, 400);
+const REPORT_SIZE: (usize, usize, usize) = (60, 15, 400);
 
 /// A reason for which a process may halt without a bug in the program (R11, R13).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +79,7 @@ pub enum Excuse {
 
 /// State of one process, as far as it was observed.
 #[derive(Default)]
-pub struct Seen {
+pub struct ObservedProcess {
     pub ready: bool,
     pub voters: BTreeSet<NodeId>,
     pub height: Height,
@@ -111,7 +115,7 @@ pub struct Record {
     pub changes: Changes,
     pub answers: Answers,
     pub counts: Counts,
-    pub processes: BTreeMap<Process, Seen>,
+    pub processes: BTreeMap<Process, ObservedProcess>,
     pub reached: BTreeMap<NodeId, Reached>,
     pub heads: BTreeMap<NodeId, Head>,
     /// Nodes whose store was emptied.
@@ -123,10 +127,10 @@ pub struct Record {
     /// while they do.
     pub exempt: Exempt,
     /// Nodes whose store is currently an older copy.
-    pub gone_back: BTreeSet<NodeId>,
-    /// Nodes in `gone_back` that a peer has told of more than their store contains.
+    pub rolled_back: BTreeSet<NodeId>,
+    /// Nodes in `rolled_back` to which a peer has reported newer state than their store contains.
     pub witnessed: BTreeSet<NodeId>,
-    /// Nodes in `gone_back`, each with a peer that it has asked for blocks.
+    /// Nodes in `rolled_back`, each with a peer that it has asked for blocks.
     pub fetching: BTreeSet<(NodeId, NodeId)>,
     /// Information that peers must have about each other.
     pub witnesses: Witnesses,
@@ -149,11 +153,11 @@ pub struct Record {
     /// For each node, the horizon that all missing accounts share, as of the last write.
     pub shared_horizons: BTreeMap<NodeId, TransferId>,
     /// The highest ballot that each process has reported to each peer as promised.
-    pub told_promises: BTreeMap<(NodeId, Epoch), BTreeMap<NodeId, Ballot>>,
+    pub reported_promises: BTreeMap<(NodeId, Epoch), BTreeMap<NodeId, Ballot>>,
     trace: u64,
     start: Instant,
     /// True if events are printed immediately.
-    tells: bool,
+    is_printing: bool,
     lines: VecDeque<(Duration, Line)>,
     /// Number of all events, including those that are no longer kept.
     line_count: usize,
@@ -175,7 +179,7 @@ impl Record {
             heads: BTreeMap::new(),
             emptied: BTreeSet::new(),
             exempt: Exempt::default(),
-            gone_back: BTreeSet::new(),
+            rolled_back: BTreeSet::new(),
             witnessed: BTreeSet::new(),
             fetching: BTreeSet::new(),
             witnesses: Witnesses::default(),
@@ -188,24 +192,24 @@ impl Record {
             offers: BTreeMap::new(),
             voted_for: BTreeSet::new(),
             shared_horizons: BTreeMap::new(),
-            told_promises: BTreeMap::new(),
+            reported_promises: BTreeMap::new(),
             trace: 0,
             start: Instant::now(),
-            tells: std::env::var_os("SIM_LOG").is_some(),
+            is_printing: std::env::var_os("SIM_LOG").is_some(),
             lines: VecDeque::new(),
             line_count: 0,
             violation: None,
         }
     }
 
-    /// Records the loss of a store, and removes what only that store knew.
+    /// Records the loss of a store, and forgets the ballots and promises of its node.
     pub fn lost_store(&mut self, node: NodeId) {
         self.emptied.insert(node);
         if self.reached.remove(&node).is_some_and(|reached| reached.admitted) {
             self.exempt.destroyed.insert(node);
         }
         self.ballots.retain(|ballot, _| ballot.node != node);
-        self.told_promises.retain(|(of, _), _| *of != node);
+        self.reported_promises.retain(|(of, _), _| *of != node);
     }
 
     /// Returns true if a node is out of the bank, because its store was lost and no new one has replaced it.
@@ -214,13 +218,13 @@ impl Record {
     }
 
     /// Records that a second process of a node starts.
-    pub fn doubles(&mut self, node: NodeId) {
+    pub fn second_process_started(&mut self, node: NodeId) {
         let now = self.answers.tick();
         self.exempt.doubled.entry(node).or_default().push((now, u64::MAX));
     }
 
     /// Records that one of two processes of a node has ended.
-    pub fn single_again(&mut self, node: NodeId) {
+    pub fn second_process_ended(&mut self, node: NodeId) {
         let now = self.answers.tick();
         if let Some((_, end)) = self.exempt.doubled.get_mut(&node).and_then(|times| times.last_mut()) {
             *end = now.min(*end);
@@ -254,7 +258,7 @@ impl Record {
         self.report(result);
         let result = self.witnesses.sent(outgoing);
         self.report(result);
-        if matches!(outgoing.message, Message::BlocksRequest(_)) && self.gone_back.contains(&outgoing.from) {
+        if matches!(outgoing.message, Message::BlocksRequest(_)) && self.rolled_back.contains(&outgoing.from) {
             self.fetching.insert((outgoing.from, outgoing.to));
         }
     }
@@ -262,7 +266,7 @@ impl Record {
     /// Records what happened to a message on the network.
     pub fn carried(&mut self, outgoing: &Outgoing, fate: &'static str) {
         let Outgoing { from, to, message, .. } = outgoing;
-        self.mix(|hasher| {
+        self.add_to_trace(|hasher| {
             (from, to, fate, message.name()).hash(hasher);
             digest(message, hasher);
         });
@@ -286,9 +290,9 @@ impl Record {
             Message::BlocksResponse(response) if self.fetching.contains(&(to, from)) => {
                 let blocks: Vec<_> = response.blocks.iter().map(|block| block.block().unwrap()).collect();
                 let own = blocks.iter().filter_map(|block| block.run_of(to));
-                let more = own.flat_map(|run| run.entries()).any(|entry| entry.seq > head.log_last);
+                let knows_more = own.flat_map(|run| run.entries()).any(|entry| entry.seq > head.log_last);
                 let fits = response.blocks.first().is_some_and(|block| block.height() <= head.height.next());
-                if self.gone_back.contains(&to) && more && fits {
+                if self.rolled_back.contains(&to) && knows_more && fits {
                     self.witnessed.insert(to);
                 }
                 return;
@@ -296,24 +300,25 @@ impl Record {
             _ => return,
         };
         let Hello { known, .. } = &**hello;
-        let more = known.height > head.height || known.seq > head.log_last || known.promised > head.promise;
+        let knows_more = known.height > head.height || known.seq > head.log_last || known.promised > head.promise;
         // The receiver ignores a peer that has lost its own store since, so that peer does not count.
-        let heard = properties::known_incarnation(self, to, hello.node).is_none_or(|known| known == hello.incarnation);
-        if self.gone_back.contains(&to) && known.incarnation.is_some() && heard && more {
+        let is_known_store =
+            properties::known_incarnation(self, to, hello.node).is_none_or(|known| known == hello.incarnation);
+        if self.rolled_back.contains(&to) && known.incarnation.is_some() && is_known_store && knows_more {
             self.witnessed.insert(to);
         }
     }
 
     /// Records and checks a durable write of a process. `head` describes the store after the write.
     pub fn wrote(&mut self, node: NodeId, process: Process, head: Head) {
-        self.mix(|hasher| (node, process, head.write).hash(hasher));
+        self.add_to_trace(|hasher| (node, process, head.write).hash(hasher));
         self.add(Line::Wrote(node, process, Box::new(head.clone())));
         // The checks also need the blocks of this write.
         self.read_chain(node, head.height);
         let before = self.heads.get(&node).map_or(Height(0), |head| head.height);
         for block in (before.0 + 1..=head.height.0).filter_map(|height| self.chain.block(Height(height))) {
             if let Some(Change::Replace(replacement)) = block.change() {
-                self.witnesses.hears_of_stores(node, replacement);
+                self.witnesses.stores_named(node, replacement);
             }
         }
         let result = properties::writes(self, node, &head);
@@ -323,7 +328,7 @@ impl Record {
             Some(shared) => self.shared_horizons.insert(node, shared),
             None => self.shared_horizons.remove(&node),
         };
-        self.holds(node, head);
+        self.update_head(node, head);
     }
 
     /// Adds the blocks of a node's disk to the chain. A durable block may not have been reported to any client yet.
@@ -336,7 +341,7 @@ impl Record {
         for block in blocks.into_iter().flatten() {
             let result = properties::a_block_is_applied_once_a_majority_has_chosen_it(self, node, &block);
             let result = result.and_then(|()| properties::r1_r6_one_block_per_height(&mut self.chain, node, &block));
-            self.changes.note(&block);
+            self.changes.add(&block);
             // Some votes are kept, because nodes that are behind may still be asked for them.
             let kept = Height(block.height().0.saturating_sub(VOTES_KEPT));
             self.votes = self.votes.split_off(&(kept, Hash::ZERO));
@@ -345,7 +350,7 @@ impl Record {
     }
 
     /// Records the content of a node's disk, after a write or at the start of a process.
-    pub fn holds(&mut self, node: NodeId, head: Head) {
+    pub fn update_head(&mut self, node: NodeId, head: Head) {
         let reached = self.reached.entry(node).or_default();
         reached.height = reached.height.max(head.height);
         reached.seq = reached.seq.max(head.log_last);
@@ -362,8 +367,8 @@ impl Record {
 
     /// Records the start of a process. Damage to its store is an excuse to halt.
     pub fn started(&mut self, node: NodeId, process: Process) {
-        let mut seen = Seen::default();
-        let happened = [(&self.emptied, Excuse::LostDisk), (&self.gone_back, Excuse::WentBack)];
+        let mut seen = ObservedProcess::default();
+        let happened = [(&self.emptied, Excuse::LostDisk), (&self.rolled_back, Excuse::WentBack)];
         seen.excuses.extend(happened.iter().filter(|(nodes, _)| nodes.contains(&node)).map(|(_, excuse)| *excuse));
         self.processes.insert(process, seen);
     }
@@ -386,7 +391,7 @@ impl Record {
             }
             Happened::Applied(block) => {
                 let before = std::mem::replace(&mut seen.height, block.height());
-                self.mix(|hasher| (node, Block::hash(&block)).hash(hasher));
+                self.add_to_trace(|hasher| (node, Block::hash(&block)).hash(hasher));
                 let result = properties::blocks(self, node, before, &block);
                 self.report(result);
             }
@@ -396,10 +401,10 @@ impl Record {
     }
 
     fn halted(&mut self, node: NodeId, process: Process, reason: &HaltReason) {
-        self.note(format!("{node} ({process}) stopped: {reason}"));
+        self.add_note(format!("{node} ({process}) stopped: {reason}"));
         let seen = self.processes.entry(process).or_default();
         seen.halted = true;
-        let result = properties::r13_only_who_must_stops(node, &seen.excuses, reason);
+        let result = properties::r13_a_process_halts_only_with_a_reason(node, &seen.excuses, reason);
         self.counts.add("stops for good, each as it must");
         if matches!(reason, HaltReason::LostDisk { .. }) {
             self.exempt.destroyed.insert(node);
@@ -414,19 +419,19 @@ impl Record {
     }
 
     /// Records a request that the run itself sends and waits for.
-    pub fn asked_aside(&mut self, request: Request) -> u64 {
+    pub fn asked_directly(&mut self, request: Request) -> u64 {
         let number = self.asked(request);
-        self.answers.asked_aside.insert(number);
+        self.answers.asked_directly.insert(number);
         number
     }
 
     /// Records and checks the answer to the request with this number.
     pub fn answered(&mut self, number: u64, answer: Answer) {
         let request = self.answers.request(number);
-        if self.answers.unanswered.remove(&number).is_none() && !self.answers.asked_aside.remove(&number) {
+        if self.answers.unanswered.remove(&number).is_none() && !self.answers.asked_directly.remove(&number) {
             self.report(Err(format!("{request:?} is answered twice: {answer:?}")));
         }
-        self.mix(|hasher| (number, &answer).hash(hasher));
+        self.add_to_trace(|hasher| (number, &answer).hash(hasher));
         self.add(Line::Answered(request, answer.clone()));
         let result = properties::answers(self, number, &answer);
         self.report(result);
@@ -434,7 +439,7 @@ impl Record {
 
     /// Records and checks an outcome that a node has returned for a query.
     pub fn traced(&mut self, request: Request, answer: &Answer) {
-        self.mix(|hasher| answer.hash(hasher));
+        self.add_to_trace(|hasher| answer.hash(hasher));
         self.add(Line::Answered(request, answer.clone()));
         let result = properties::traces(self, &request, answer);
         self.report(result);
@@ -447,12 +452,12 @@ impl Record {
     }
 
     /// Adds a line to the report of a violation.
-    pub fn note(&mut self, text: String) {
+    pub fn add_note(&mut self, text: String) {
         self.add(Line::Note(text));
     }
 
     fn add(&mut self, line: Line) {
-        if self.tells && !matches!(line, Line::Message(_, _, Message::Hello(_), _)) {
+        if self.is_printing && !matches!(line, Line::Message(_, _, Message::Hello(_), _)) {
             println!("{:>10.3?} {line}", self.start.elapsed());
         }
         if self.lines.len() == LINES_MAX {
@@ -462,7 +467,7 @@ impl Record {
         self.line_count += 1;
     }
 
-    fn mix(&mut self, what: impl FnOnce(&mut DefaultHasher)) {
+    fn add_to_trace(&mut self, what: impl FnOnce(&mut DefaultHasher)) {
         let mut hasher = DefaultHasher::new();
         (self.trace, self.start.elapsed()).hash(&mut hasher);
         what(&mut hasher);
@@ -474,9 +479,9 @@ impl Record {
     /// # Panics
     ///
     /// Panics if a rule was violated.
-    pub fn judge(&self) {
+    pub fn assert_no_violation(&self) {
         let Some((what, at)) = &self.violation else { return };
-        let (before, after, width) = SHOWN;
+        let (before, after, width) = REPORT_SIZE;
         let dropped = self.line_count - self.lines.len();
         let shown = at.saturating_sub(before + dropped)..(at.saturating_sub(dropped) + after).min(self.lines.len());
         let mut around = String::new();

@@ -16,24 +16,24 @@ use paxos_banking::node::{Node, Timing};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{sleep, timeout};
 
-use crate::network::{Set, Weather};
+use crate::network::{NetworkQuality, Set};
 use crate::world::{Setup, World, simulate};
 
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the time of all machines. It is constant, but entries need a time.
 fn now_ms() -> u64 {
     1_735_689_600_000
 }
 
-/// Returns the blocks on a node's disk, without the last `lacks` ones. An index may lag behind by that much.
-async fn chain(node: &Node, lacks: u64) -> Option<Vec<Arc<Block>>> {
-    let height = timeout(PATIENCE, node.bank()).await.ok()?.ok()?.height;
-    let height = Height(height.0.saturating_sub(lacks));
+/// Returns the blocks on a node's disk, without the last `lag` ones. An index may lag behind by that much.
+async fn chain(node: &Node, lag: u64) -> Option<Vec<Arc<Block>>> {
+    let height = timeout(TIMEOUT, node.bank()).await.ok()?.ok()?.height;
+    let height = Height(height.0.saturating_sub(lag));
     let mut blocks: Vec<Arc<Block>> = Vec::new();
     while (blocks.len() as u64) < height.0 {
         let next = Height(blocks.len() as u64 + 1);
-        blocks.extend(timeout(PATIENCE, node.blocks(next, height, usize::MAX)).await.ok()?.ok()?.ok()?);
+        blocks.extend(timeout(TIMEOUT, node.blocks(next, height, usize::MAX)).await.ok()?.ok()?.ok()?);
     }
     Some(blocks)
 }
@@ -42,7 +42,7 @@ fn entries(blocks: &[Arc<Block>]) -> impl Iterator<Item = (Entry, Option<&Detail
     blocks.iter().flat_map(|block| block.entries().map(|(entry, _, details)| (entry, details, block.height())))
 }
 
-/// Returns what an index of these blocks contains about a request.
+/// Looks up the reference and the refunded payment of a request in these blocks, as the index of a real node does.
 fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past {
     let described = || entries(blocks).filter_map(|(entry, details, height)| Some((entry, details?, height)));
     let own = || described().filter(|(entry, ..)| entry.operation.account() == request.from);
@@ -52,8 +52,8 @@ fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past {
         Some(Used { id: entry.operation.id, to, amount, seq: entry.seq, height: Some(height) })
     });
     let paid = details.refund_of.and_then(|payment| {
-        let to_them = |entry: &Entry| entry.operation.id == payment && entry.operation.parts().1 == request.from;
-        let (by, _, amount) = entries(blocks).map(|(entry, ..)| entry).find(to_them)?.operation.parts();
+        let to_sender = |entry: &Entry| entry.operation.id == payment && entry.operation.parts().1 == request.from;
+        let (by, _, amount) = entries(blocks).map(|(entry, ..)| entry).find(to_sender)?.operation.parts();
         let refunds = || own().filter(|(_, details, _)| details.refund_of == Some(payment)).map(|(entry, ..)| entry);
         let refunded = Amount::new(refunds().map(|entry| entry.operation.parts().2.units()).sum());
         Some(Paid { by, amount, refunded, by_this: refunds().any(|entry| entry.operation.id == request.id) })
@@ -63,14 +63,14 @@ fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past {
 
 /// Number of payments of each kind.
 #[derive(Debug, Default)]
-struct Ran {
+struct RunStats {
     references: usize,
     refunds: usize,
     repeated: usize,
 }
 
 /// Checks a complete chain: no reference is paid twice, and no refund exceeds its payment.
-fn judge(world: &World, blocks: &[Arc<Block>]) -> Ran {
+fn check_chain(world: &World, blocks: &[Arc<Block>]) -> RunStats {
     let (mut used, mut refunded) = (BTreeSet::new(), BTreeMap::<TransferId, u64>::new());
     for (entry, details, _) in entries(blocks) {
         let Some(details) = details else { continue };
@@ -90,7 +90,7 @@ fn judge(world: &World, blocks: &[Arc<Block>]) -> Ran {
             world.fail(&format!("more was given back of {id} than {amount}"));
         }
     }
-    Ran { references: used.len(), refunds: refunded.len(), repeated: 0 }
+    RunStats { references: used.len(), refunds: refunded.len(), repeated: 0 }
 }
 
 async fn heal(world: &mut World) {
@@ -108,18 +108,79 @@ async fn replace_program(world: &mut World, node: NodeId, old: BTreeSet<NodeId>)
     world.revive(node).await;
 }
 
-async fn run(seed: u64) -> Ran {
-    let (weather, timing) = (Weather::REORDERING, Timing::default());
+/// May disconnect or crash a node, and may then end all faults. `any` returns a random number below its argument.
+async fn inject_fault(world: &mut World, nodes: &[NodeId], any: &mut impl FnMut(usize) -> usize) {
+    match any(12) {
+        0 => {
+            let alone = nodes[any(3)];
+            let others = nodes.iter().filter(|other| **other != alone);
+            world.set(Set::Cut(others.flat_map(|other| [(alone, *other), (*other, alone)]).collect())).await;
+        }
+        1..=3 => world.kill(nodes[any(3)]).await,
+        _ => {}
+    }
+    if any(2) == 0 {
+        heal(world).await;
+    }
+}
+
+/// Returns the payee, amount and details of a payment by `nodes[from]`: a refund, or a payment with this reference.
+fn random_payment(
+    blocks: &[Arc<Block>],
+    nodes: &[NodeId],
+    from: usize,
+    reference: usize,
+    any: &mut impl FnMut(usize) -> usize,
+) -> (AccountId, Amount, Details) {
+    let account = |node: usize| AccountId::of_node(nodes[node % 3]);
+    let to_sender: Vec<_> = entries(blocks).filter(|(entry, ..)| entry.operation.parts().1 == account(from)).collect();
+    let refund = any(3) == 0 && !to_sender.is_empty();
+    if refund {
+        let (entry, ..) = to_sender[any(to_sender.len().min(4))];
+        let (payer, _, amount) = entry.operation.parts();
+        let mut details = Details::default();
+        details.refund_of = Some(entry.operation.id);
+        (payer, Amount::new(1 + any(usize::try_from(amount.units()).unwrap()) as u64), details)
+    } else {
+        let details = Details::new(&format!("R-{reference}"), "", None).unwrap();
+        (account(from + 1 + reference % 2), Amount::new(1 + reference as u64), details)
+    }
+}
+
+/// Ends all faults, settles all logs, and checks the chain of each node.
+async fn settle_and_check(world: &mut World, nodes: &[NodeId]) -> RunStats {
+    heal(world).await;
+    world.wait_until_ready(Duration::from_secs(30)).await;
+    let settled = async {
+        for node in nodes {
+            world.node(*node).unwrap().collect().await.unwrap();
+        }
+    };
+    if timeout(Duration::from_secs(30), settled).await.is_err() {
+        world.fail("liveness: the bank is not settled");
+    }
+    sleep(Duration::from_secs(5)).await;
+    let mut stats = RunStats::default();
+    let chains: Vec<_> = chains(world, nodes).await;
+    for blocks in &chains {
+        stats = check_chain(world, blocks);
+    }
+    world.assert_no_violation();
+    stats
+}
+
+async fn run(seed: u64) -> RunStats {
+    let (network_quality, timing) = (NetworkQuality::REORDERING, Timing::default());
     // With this limit, most ids are forgotten before a request is repeated.
     let limits = HomeLimits { ids_remembered_max: 32, settle_at_entries: Some(5), ..HomeLimits::default() };
     let mut world =
-        World::start(Setup { seed, size: 3, opening: 400, more_accounts: &[], weather, timing, limits }).await;
-    world.all_ready(Duration::from_secs(30)).await;
+        World::start(Setup { seed, size: 3, opening: 400, more_accounts: &[], network_quality, timing, limits }).await;
+    world.wait_until_ready(Duration::from_secs(30)).await;
     let (nodes, mut random) = (world.nodes(), Entropy::from_seed(!seed));
     let is_behind = random.below(2) == 0;
     if is_behind {
         replace_program(&mut world, nodes[2], [nodes[2]].into()).await;
-        world.all_ready(Duration::from_secs(30)).await;
+        world.wait_until_ready(Duration::from_secs(30)).await;
     }
     let raised = world.node(nodes[0]).unwrap().raise(LEVEL_NEWEST, Duration::from_secs(20)).await;
     if raised.is_err() {
@@ -131,69 +192,29 @@ async fn run(seed: u64) -> Ran {
         if is_behind && number == 30 {
             replace_program(&mut world, nodes[2], BTreeSet::new()).await;
         }
-        match any(12) {
-            0 => {
-                let alone = nodes[any(3)];
-                let others = nodes.iter().filter(|other| **other != alone);
-                world.set(Set::Cut(others.flat_map(|other| [(alone, *other), (*other, alone)]).collect())).await;
-            }
-            1..=3 => world.kill(nodes[any(3)]).await,
-            _ => {}
-        }
-        if any(2) == 0 {
-            heal(&mut world).await;
-        }
+        inject_fault(&mut world, &nodes, &mut any).await;
         let (from, reference) = (any(3), any(30));
         let Some(home) = world.node(nodes[from]) else { continue };
         home.use_clock(now_ms);
         let Some(blocks) = chain(&home, any(3) as u64).await else { continue };
-        let account = |node: usize| AccountId::of_node(nodes[node % 3]);
-        let to_them: Vec<_> =
-            entries(&blocks).filter(|(entry, ..)| entry.operation.parts().1 == account(from)).collect();
-        let refund = any(3) == 0 && !to_them.is_empty();
-        let (to, amount, details) = if refund {
-            let (entry, ..) = to_them[any(to_them.len().min(4))];
-            let (payer, _, amount) = entry.operation.parts();
-            let mut details = Details::default();
-            details.refund_of = Some(entry.operation.id);
-            (payer, Amount::new(1 + any(usize::try_from(amount.units()).unwrap()) as u64), details)
-        } else {
-            let details = Details::new(&format!("R-{reference}"), "", None).unwrap();
-            (account(from + 1 + reference % 2), Amount::new(1 + reference as u64), details)
-        };
+        let (to, amount, details) = random_payment(&blocks, &nodes, from, reference, &mut any);
         let id = u128::from(number + 1).into();
-        let request = Request { id, from: account(from), to, amount, wait: Wait::Local };
+        let request = Request { id, from: AccountId::of_node(nodes[from]), to, amount, wait: Wait::Local };
         let past = past(&blocks, &request, &details);
         let is_repeated = past.used.is_some();
-        world.record.borrow_mut().asked_aside(request);
+        world.record.borrow_mut().asked_directly(request);
         let pay = home.pay(Described { request, until: Deadline::NEVER, details, past });
         let repeated = repeated.clone();
         tokio::task::spawn_local(async move {
-            if let (Ok(Ok(Answer::Approved(_))), true) = (timeout(PATIENCE, pay).await, is_repeated) {
+            if let (Ok(Ok(Answer::Approved(_))), true) = (timeout(TIMEOUT, pay).await, is_repeated) {
                 repeated.set(repeated.get() + 1);
             }
         });
         sleep(Duration::from_millis(any(600) as u64)).await;
-        world.judge();
+        world.assert_no_violation();
     }
-    heal(&mut world).await;
-    world.all_ready(Duration::from_secs(30)).await;
-    let settled = async {
-        for node in &nodes {
-            world.node(*node).unwrap().collect().await.unwrap();
-        }
-    };
-    if timeout(Duration::from_secs(30), settled).await.is_err() {
-        world.fail("liveness: the bank is not settled");
-    }
-    sleep(Duration::from_secs(5)).await;
-    let mut ran = Ran::default();
-    let chains: Vec<_> = chains(&world, &nodes).await;
-    for blocks in &chains {
-        ran = judge(&world, blocks);
-    }
-    world.judge();
-    Ran { repeated: repeated.get(), ..ran }
+    let stats = settle_and_check(&mut world, &nodes).await;
+    RunStats { repeated: repeated.get(), ..stats }
 }
 
 async fn chains(world: &World, nodes: &[NodeId]) -> Vec<Vec<Arc<Block>>> {
@@ -206,17 +227,17 @@ async fn chains(world: &World, nodes: &[NodeId]) -> Vec<Vec<Arc<Block>>> {
 }
 
 #[test]
-fn a_reference_is_paid_once_and_refunds_stay_within_their_payment_through_crashes_and_upgrades() {
-    let (mut runs, mut total) = (0, Ran::default());
+fn a_reference_is_paid_once_and_refunds_never_exceed_their_payment() {
+    let (mut runs, mut total) = (0, RunStats::default());
     crate::campaign(
         "references",
         &crate::seeds(40),
         |seed| simulate(run(seed)),
-        |ran: Ran| {
+        |stats: RunStats| {
             runs += 1;
-            total.references += ran.references;
-            total.refunds += ran.refunds;
-            total.repeated += ran.repeated;
+            total.references += stats.references;
+            total.refunds += stats.refunds;
+            total.repeated += stats.repeated;
         },
     );
     println!("{runs} runs: {total:?}");

@@ -10,7 +10,7 @@ use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::lines::{Line, Lines};
-use crate::network::Weather;
+use crate::network::NetworkQuality;
 use crate::world::{Setup, World, simulate};
 
 const ROUND_TRIP: Duration = Duration::from_millis(80);
@@ -22,26 +22,26 @@ async fn bank(opening: u64) -> World {
 
 /// Like [`bank`], with another round trip time.
 async fn bank_with(opening: u64, round_trip: Duration) -> World {
-    let (weather, timing, limits) = (Weather::CALM, Timing::default(), HomeLimits::default());
-    let setup = Setup { seed: 1, size: 3, opening, more_accounts: &[], weather, timing, limits };
+    let (network_quality, timing, limits) = (NetworkQuality::CALM, Timing::default(), HomeLimits::default());
+    let setup = Setup { seed: 1, size: 3, opening, more_accounts: &[], network_quality, timing, limits };
     let mut world = World::start(setup).await;
     let line = Line { delay: round_trip / 2, lost_percent: 0, bytes_per_second: 1_000_000_000 };
     let nodes = world.nodes();
     let ways = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
-    world.move_apart(Lines::new(ways.map(|way| (way, line)).collect())).await;
+    world.set_distant_links(Lines::new(ways.map(|way| (way, line)).collect())).await;
     world
 }
 
 /// Pays the next home. Returns the duration in round trips.
 async fn pay(world: &World, home: NodeId, wait: Wait, amount: u64) -> f64 {
     let nodes = world.nodes();
-    let place = nodes.iter().position(|node| *node == home).unwrap();
-    let (from, to) = (AccountId::of_node(home), AccountId::of_node(nodes[(place + 1) % nodes.len()]));
+    let index = nodes.iter().position(|node| *node == home).unwrap();
+    let (from, to) = (AccountId::of_node(home), AccountId::of_node(nodes[(index + 1) % nodes.len()]));
     let (number, request) = {
         let mut record = world.record.borrow_mut();
         let id = u128::from(record.answers.tick() + 1_000).into();
         let request = Request { id, from, to, amount: Amount::new(amount), wait };
-        (record.asked_aside(request), request)
+        (record.asked_directly(request), request)
     };
     let began = Instant::now();
     let answer = world.node(home).unwrap().transfer(request).await.unwrap();
@@ -51,7 +51,7 @@ async fn pay(world: &World, home: NodeId, wait: Wait, amount: u64) -> f64 {
 }
 
 #[test]
-fn a_payment_is_settled_in_one_round_trip_whoever_has_the_ballot() {
+fn a_payment_is_settled_in_one_round_trip_whichever_node_has_the_ballot() {
     simulate(async {
         let world = bank(1_000_000).await;
         let [a, _, c] = world.nodes()[..] else { unreachable!() };
@@ -65,12 +65,12 @@ fn a_payment_is_settled_in_one_round_trip_whoever_has_the_ballot() {
                 assert!(took < 1.2, "payment {number} at {home} took {took:.2} round trips");
             }
         }
-        world.judge();
+        world.assert_no_violation();
     });
 }
 
 #[test]
-fn with_many_callers_a_payment_waits_for_hardly_more_than_its_own_block() {
+fn with_many_callers_the_median_payment_settles_in_about_one_round_trip() {
     simulate(async {
         let world = Rc::new(bank(1_000_000).await);
         let home = world.nodes()[2];
@@ -97,12 +97,12 @@ fn with_many_callers_a_payment_waits_for_hardly_more_than_its_own_block() {
         took.sort_by(f64::total_cmp);
         let (median, slowest) = (took[took.len() / 2], took[took.len() * 99 / 100]);
         assert!(median < 1.25 && slowest < 2.5, "median {median:.2}, 99 % {slowest:.2} round trips");
-        world.judge();
+        world.assert_no_violation();
     });
 }
 
 #[test]
-fn homes_on_other_continents_share_a_ballot_and_see_each_block_once() {
+fn distant_homes_rarely_compete_for_the_ballot_and_send_each_block_once() {
     simulate(async {
         let world = Rc::new(bank_with(1_000_000, Duration::from_millis(600)).await);
         let callers: Vec<_> = (0..30)
@@ -119,16 +119,16 @@ fn homes_on_other_continents_share_a_ballot_and_see_each_block_once() {
             caller.await.unwrap();
         }
         let record = world.record.borrow();
-        let (blocks, shown) = (record.chain.height().0, record.counts.get("ACCEPTs"));
+        let (blocks, accepts) = (record.chain.height().0, record.counts.get("ACCEPTs"));
         let duels = record.counts.get("duels (a proposer outbid)");
         assert!(duels <= 4, "{duels} times a home took the ballot from another, in {blocks} blocks");
-        assert!(blocks > 20 && shown <= 2 * blocks + 4, "{shown} ACCEPTs for {blocks} blocks and two peers");
-        record.judge();
+        assert!(blocks > 20 && accepts <= 2 * blocks + 4, "{accepts} ACCEPTs for {blocks} blocks and two peers");
+        record.assert_no_violation();
     });
 }
 
 #[test]
-fn money_that_another_site_sent_a_moment_ago_is_there_when_it_is_needed() {
+fn money_just_received_from_another_site_can_be_spent_without_a_round_trip() {
     simulate(async {
         let world = bank(1_000).await;
         let [a, _, c] = world.nodes()[..] else { unreachable!() };
@@ -145,6 +145,6 @@ fn money_that_another_site_sent_a_moment_ago_is_there_when_it_is_needed() {
             assert!(pay(&world, c, Wait::Local, 900).await < 0.1);
             sleep(ROUND_TRIP * 3).await;
         }
-        world.judge();
+        world.assert_no_violation();
     });
 }

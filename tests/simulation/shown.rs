@@ -2,6 +2,8 @@
 //!
 //! If a node has shown the state of its store on a link that was up, the peer must report that state in its HELLOs.
 //! Otherwise, a node whose store is replaced with an older copy could not notice it.
+//!
+//! An incarnation is the identity of a store, and an epoch that of a process.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,8 +26,8 @@ pub struct Witnesses {
     known_as: BTreeMap<Link, Incarnation>,
 }
 
-/// State that a peer has shown on one link. A message that arrives at the same instant as a HELLO is sent may be read
-/// after that.
+/// State that a peer has shown on one link. If a message arrives at the instant at which a HELLO is sent, the
+/// process may read it only after sending, so it is kept apart in `just_now`.
 #[derive(Default)]
 struct Shown {
     before: KnownOfYou,
@@ -40,7 +42,7 @@ impl Witnesses {
 
     /// Records that a node was paused or continued. It reads new messages later, and perhaps also the last ones before
     /// the pause.
-    pub fn forget(&mut self, node: NodeId) {
+    pub fn paused_or_continued(&mut self, node: NodeId) {
         self.up.retain(|(of, ..)| *of != node);
         self.shown.iter_mut().filter(|((of, ..), _)| *of == node).for_each(|(_, shown)| shown.just_now = None);
     }
@@ -50,11 +52,7 @@ impl Witnesses {
     ///
     /// A node that catches up may first receive a block with an earlier store of the peer, and then one with the
     /// current store again.
-    pub fn hears_of_stores(
-        &mut self,
-        node: NodeId,
-        Replacement { node: replaced, incarnation, known, .. }: &Replacement,
-    ) {
+    pub fn stores_named(&mut self, node: NodeId, Replacement { node: replaced, incarnation, known, .. }: &Replacement) {
         let named = |peer| if peer == *replaced { Some(incarnation) } else { known.get(&peer) };
         let known_as = &self.known_as;
         let stays = |link: &Link| {
@@ -80,16 +78,16 @@ impl Witnesses {
             self.shown.remove(&link);
         }
         let Some(shown) = self.shown.get_mut(&link) else { return Ok(()) };
-        shown.settle();
-        let (told, due) = (&hello.known, &shown.before);
-        let tells = told.height >= due.height
-            && told.seq >= due.seq
-            && told.promised >= due.promised
-            && told.accepted >= due.accepted;
-        if tells {
+        shown.mark_as_read();
+        let (reported, expected) = (&hello.known, &shown.before);
+        let is_complete = reported.height >= expected.height
+            && reported.seq >= expected.seq
+            && reported.promised >= expected.promised
+            && reported.accepted >= expected.accepted;
+        if is_complete {
             Ok(())
         } else {
-            Err(format!("R13: {from} tells {to} that it has seen {told:?}, and has seen {due:?}"))
+            Err(format!("R13: {from} tells {to} that it has seen {reported:?}, and has seen {expected:?}"))
         }
     }
 
@@ -100,15 +98,15 @@ impl Witnesses {
             return;
         }
         let shown = self.shown.entry(link).or_default();
-        shown.settle();
+        shown.mark_as_read();
         let (_, now) = shown.just_now.get_or_insert_with(|| (Instant::now(), KnownOfYou::default()));
-        show(now, message);
+        add_shown_state(now, message);
     }
 }
 
 impl Shown {
     /// Marks messages of earlier instants as read.
-    fn settle(&mut self) {
+    fn mark_as_read(&mut self) {
         let Some((_, read)) = self.just_now.take_if(|(at, _)| *at < Instant::now()) else { return };
         let before = &mut self.before;
         before.height = before.height.max(read.height);
@@ -120,7 +118,7 @@ impl Shown {
 
 /// Adds the state that a message shows of its sender's store. An `Outbid` shows no height, because the sender may not
 /// have written the last block yet.
-fn show(known: &mut KnownOfYou, message: &Message) {
+fn add_shown_state(known: &mut KnownOfYou, message: &Message) {
     match message {
         Message::Promise(promise) => {
             known.promised = known.promised.max(Some(promise.ballot));

@@ -11,20 +11,20 @@ use paxos_banking::paxos::{Message, NackKind};
 pub struct Counts(BTreeMap<&'static str, u64>);
 
 impl Counts {
-    pub fn add(&mut self, what: &'static str) {
-        self.add_many(what, 1);
+    pub fn add(&mut self, event: &'static str) {
+        self.add_many(event, 1);
     }
 
-    pub fn add_many(&mut self, what: &'static str, count: u64) {
-        *self.0.entry(what).or_default() += count;
+    pub fn add_many(&mut self, event: &'static str, count: u64) {
+        *self.0.entry(event).or_default() += count;
     }
 
     pub fn merge(&mut self, other: &Self) {
-        other.0.iter().for_each(|(what, count)| self.add_many(what, *count));
+        other.0.iter().for_each(|(event, count)| self.add_many(event, *count));
     }
 
-    pub fn get(&self, what: &str) -> u64 {
-        self.0.get(what).copied().unwrap_or_default()
+    pub fn get(&self, event: &str) -> u64 {
+        self.0.get(event).copied().unwrap_or_default()
     }
 
     pub fn message(&mut self, message: &Message) {
@@ -66,7 +66,7 @@ impl Counts {
 }
 
 /// Minimum number of events in a thousand seeds. Smaller campaigns need proportionally less.
-const LEAST: &[(&str, u64)] = &[
+const MINIMUM_COUNTS: &[(&str, u64)] = &[
     ("messages", 500_000),
     ("messages lost", 50_000),
     ("messages flushed from clogged links", 5_000),
@@ -152,8 +152,8 @@ pub fn report(counts: &Counts, seeds: u64, virtual_time: Duration, real_time: Du
         counts.get("transfers and openings asked for") as f64 / virtual_time.as_secs_f64(),
         counts.get("faults") as f64 / virtual_time.as_secs_f64(),
     );
-    for (what, count) in &counts.0 {
-        println!("  {count:>11} {what}");
+    for (event, count) in &counts.0 {
+        println!("  {count:>11} {event}");
     }
     // A few seeds do not contain all faults.
     if seeds < 90 {
@@ -166,10 +166,10 @@ pub fn report(counts: &Counts, seeds: u64, virtual_time: Duration, real_time: Du
         transfers >= TRANSFERS_PER_SECOND && faults >= FAULTS_PER_SECOND,
         "too little happens in a virtual second: {transfers:.1} transfers, {faults:.1} faults"
     );
-    for (what, least) in LEAST {
+    for (event, least) in MINIMUM_COUNTS {
         // Small campaigns depend more on chance.
         let slack = if seeds < 500 { 2 } else { 1 };
-        let (count, least) = (counts.get(what), least * seeds / (1_000 * slack));
-        assert!(count >= least, "the campaign exercised too little: {count} {what}, expected at least {least}");
+        let (count, least) = (counts.get(event), least * seeds / (1_000 * slack));
+        assert!(count >= least, "the campaign exercised too little: {count} {event}, expected at least {least}");
     }
 }

@@ -9,22 +9,22 @@ use crate::record::Record;
 
 /// Nodes that joined or left, each with the height of its block.
 #[derive(Default)]
-pub struct Changes(Vec<(Height, Moved)>);
+pub struct Changes(Vec<(Height, MemberChange)>);
 
 #[derive(Clone, Copy)]
-enum Moved {
-    Came(NodeId),
+enum MemberChange {
+    Joined(NodeId),
     Left(NodeId),
 }
 
 impl Changes {
-    pub fn note(&mut self, block: &Block) {
-        let moved = match block.change() {
-            Some(Change::Add(addition)) => Moved::Came(addition.node),
-            Some(Change::Remove(removal)) => Moved::Left(removal.node),
+    pub fn add(&mut self, block: &Block) {
+        let change = match block.change() {
+            Some(Change::Add(addition)) => MemberChange::Joined(addition.node),
+            Some(Change::Remove(removal)) => MemberChange::Left(removal.node),
             _ => return,
         };
-        self.0.push((block.height(), moved));
+        self.0.push((block.height(), change));
     }
 }
 
@@ -33,13 +33,13 @@ impl Changes {
 fn electorate(record: &Record, height: Height) -> (BTreeSet<NodeId>, Option<NodeId>) {
     let mut nodes = record.genesis.nodes().clone();
     let mut voteless = None;
-    for (_, moved) in record.changes.0.iter().take_while(|(at, _)| *at < height) {
-        voteless = match moved {
-            Moved::Came(node) => {
+    for (_, change) in record.changes.0.iter().take_while(|(at, _)| *at < height) {
+        voteless = match change {
+            MemberChange::Joined(node) => {
                 nodes.insert(*node);
                 nodes.len().is_multiple_of(2).then_some(*node)
             }
-            Moved::Left(node) => {
+            MemberChange::Left(node) => {
                 nodes.remove(node);
                 None
             }

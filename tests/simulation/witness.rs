@@ -27,7 +27,7 @@ pub fn check(record: &Record, logs: BTreeMap<NodeId, Vec<Entry>>) -> CheckResult
             violation.about.and_then(|id| record.answers.history.stories.get(&id))
         ));
     }
-    r10_what_is_pending_is_not_approved_yet(record, &witness)?;
+    r10_pending_requests_are_not_approved_yet(record, &witness)?;
     r10_refusals_are_remembered(record)
 }
 
@@ -35,7 +35,7 @@ pub fn check(record: &Record, logs: BTreeMap<NodeId, Vec<Entry>>) -> CheckResult
 ///
 /// A home that ever ran two processes at once is exempt, because the older process does not know what the newer one has
 /// approved.
-fn r10_what_is_pending_is_not_approved_yet(record: &Record, witness: &Witness<'_>) -> CheckResult {
+fn r10_pending_requests_are_not_approved_yet(record: &Record, witness: &Witness<'_>) -> CheckResult {
     for (identity, last) in &record.answers.pending {
         let home = identity.0.home();
         let exempt = record.was_doubled(home, 0, u64::MAX) || record.exempt.destroyed.contains(&home);

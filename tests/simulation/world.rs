@@ -22,8 +22,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::disk::{Point, SimDisk};
 use crate::lines::Lines;
-use crate::network::{Attach, Detach, Set, SimNetwork, Weather};
-use crate::record::{Excuse, Process, Record, Seen, Shared};
+use crate::network::{Attach, Detach, NetworkQuality, Set, SimNetwork};
+use crate::record::{Excuse, ObservedProcess, Process, Record, SharedRecord};
 
 thread_local! {
     /// Message of a panic on this thread. A thread runs one simulation at a time.
@@ -70,12 +70,12 @@ pub struct Setup {
     pub opening: u64,
     /// Names of the accounts that each home has in addition to its own.
     pub more_accounts: &'static [&'static str],
-    pub weather: Weather,
+    pub network_quality: NetworkQuality,
     pub timing: Timing,
     pub limits: HomeLimits,
 }
 
-/// Access of clients to a process.
+/// Handles through which clients call a process.
 #[derive(Clone)]
 pub struct Access {
     pub process: Process,
@@ -94,7 +94,7 @@ pub struct World {
     pub genesis: Genesis,
     pub entropy: Entropy,
     pub network: Addr<SimNetwork>,
-    pub record: Shared,
+    pub record: SharedRecord,
     pub disks: BTreeMap<NodeId, SimDisk>,
     /// Processes that die in a write. Their disk reports them.
     pub dying: mpsc::UnboundedReceiver<(NodeId, Process, Point)>,
@@ -102,7 +102,7 @@ pub struct World {
     /// Processes that must restart, for example because the members of the bank have changed. [`Node::let_in`] lists
     /// all reasons.
     pub outdated: mpsc::UnboundedReceiver<(NodeId, Process)>,
-    outdates: mpsc::UnboundedSender<(NodeId, Process)>,
+    outdated_sender: mpsc::UnboundedSender<(NodeId, Process)>,
     /// Nodes that join the bank during the run.
     pub late: BTreeSet<NodeId>,
     running: BTreeMap<NodeId, Running>,
@@ -114,13 +114,13 @@ pub struct World {
     /// Wall clocks of the nodes that have one.
     clocks: BTreeMap<NodeId, fn() -> u64>,
     /// Time that a process takes to end before a restart.
-    pub ends_within: Rc<Cell<Duration>>,
+    pub shutdown_time: Rc<Cell<Duration>>,
 }
 
 /// Passes the events of a process on to the record and to the node's [`Board`].
 struct Watcher {
     process: Process,
-    record: Shared,
+    record: SharedRecord,
     board: Recipient<NodeEvent>,
 }
 
@@ -145,7 +145,7 @@ impl Handler<NodeEvent> for Watcher {
 impl World {
     /// Starts a cluster. All nodes run then, but they may not be ready yet.
     pub async fn start(setup: Setup) -> Self {
-        let Setup { seed, size, opening, more_accounts, weather, timing, limits } = setup;
+        let Setup { seed, size, opening, more_accounts, network_quality, timing, limits } = setup;
         let mut entropy = Entropy::from_seed(seed);
         let names: Vec<NodeId> = ["A", "B", "C", "D", "E"][..size].iter().map(|name| name.parse().unwrap()).collect();
         let accounts = names.iter().flat_map(|home| {
@@ -154,15 +154,15 @@ impl World {
         });
         let genesis = Genesis::new(names.iter().copied(), accounts.collect::<Vec<_>>()).unwrap();
         let record = Rc::new(RefCell::new(Record::new(genesis.clone(), limits)));
-        let ((died, dying), (outdates, outdated)) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        let ((died, dying), (outdated_sender, outdated)) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         let disk = |node: &NodeId| (*node, SimDisk::new(*node, record.clone(), died.clone()));
         let mut world = Self {
-            network: SimNetwork::new(weather, entropy.split(), record.clone()).start(),
+            network: SimNetwork::new(network_quality, entropy.split(), record.clone()).start(),
             disks: genesis.nodes().iter().map(disk).collect(),
             dying,
             died,
             outdated,
-            outdates,
+            outdated_sender,
             late: BTreeSet::new(),
             running: BTreeMap::new(),
             replaced: BTreeMap::new(),
@@ -173,7 +173,7 @@ impl World {
             limits,
             timing,
             clocks: BTreeMap::new(),
-            ends_within: Rc::default(),
+            shutdown_time: Rc::default(),
         };
         for node in world.nodes() {
             world.revive(node).await;
@@ -192,20 +192,20 @@ impl World {
     }
 
     /// Starts a node that does not belong to the bank yet.
-    pub async fn come(&mut self, id: NodeId) {
+    pub async fn start_new_node(&mut self, id: NodeId) {
         self.late.insert(id);
         self.disks.insert(id, SimDisk::new(id, self.record.clone(), self.died.clone()));
         self.revive(id).await;
     }
 
     /// Restarts a process that has asked for it, unless it has ended meanwhile.
-    pub async fn renew(&mut self, (id, process): (NodeId, Process)) {
+    pub async fn restart_outdated(&mut self, (id, process): (NodeId, Process)) {
         let Some(running) = self.running.get(&id).filter(|running| running.process == process) else { return };
         if running.paused {
-            let outdates = self.outdates.clone();
+            let outdated_sender = self.outdated_sender.clone();
             tokio::task::spawn_local(async move {
                 sleep(Duration::from_millis(500)).await;
-                let _ = outdates.send((id, process));
+                let _ = outdated_sender.send((id, process));
             });
         } else {
             self.record.borrow_mut().counts.add("starts because the bank changed");
@@ -239,21 +239,22 @@ impl World {
     /// because they would reuse the numbers of entries.
     pub fn accesses(&self) -> BTreeMap<NodeId, Vec<Access>> {
         let mut accesses: BTreeMap<NodeId, Vec<Access>> = BTreeMap::new();
-        let gone_back = &self.record.borrow().gone_back;
-        for (id, running) in self.running.iter().chain(&self.replaced).filter(|(id, _)| !gone_back.contains(id)) {
+        let rolled_back = &self.record.borrow().rolled_back;
+        for (id, running) in self.running.iter().chain(&self.replaced).filter(|(id, _)| !rolled_back.contains(id)) {
             accesses.entry(*id).or_default().push(running.access.clone());
         }
         accesses
     }
 
-    /// Calls `look` with the observed state of a node's current process.
-    pub fn seen<T>(&self, id: NodeId, look: impl FnOnce(&mut Seen) -> T) -> Option<T> {
+    /// Calls `inspect` with the observed state of a node's current process.
+    pub fn with_observed<T>(&self, id: NodeId, inspect: impl FnOnce(&mut ObservedProcess) -> T) -> Option<T> {
         let process = self.running.get(&id)?.process;
-        self.record.borrow_mut().processes.get_mut(&process).map(look)
+        self.record.borrow_mut().processes.get_mut(&process).map(inspect)
     }
 
+    /// Allows the current process of a node to halt for this reason.
     pub fn excuse(&self, id: NodeId, excuse: Excuse) {
-        self.seen(id, |seen| seen.excuses.insert(excuse));
+        self.with_observed(id, |seen| seen.excuses.insert(excuse));
     }
 
     /// Starts a node that does not run. The start fails if its store is damaged.
@@ -263,12 +264,12 @@ impl World {
         }
         match self.start_process(id).await {
             Ok(running) => {
-                self.disks[&id].start_met_damage(None);
+                self.disks[&id].check_and_undo_damage(None);
                 self.running.insert(id, running);
             }
             Err(error) if self.disks[&id].is_damaged() => {
-                self.note(format!("{id} does not start: {error}"));
-                self.disks[&id].start_met_damage(Some(&error));
+                self.add_note(format!("{id} does not start: {error}"));
+                self.disks[&id].check_and_undo_damage(Some(&error));
             }
             Err(error) => self.fail(&format!("{id} cannot start: {error}")),
         }
@@ -277,7 +278,7 @@ impl World {
     async fn start_process(&mut self, id: NodeId) -> Result<Running, StoreError> {
         self.last_process += 1;
         let process = self.last_process;
-        self.note(format!("{id} ({process}) starts"));
+        self.add_note(format!("{id} ({process}) starts"));
         let (mut limits, timing) = (self.limits, self.timing);
         // Some processes remember fewer ids, as after a change of the configuration. Forgotten ids must stay forgotten
         // when the limit is raised again.
@@ -296,12 +297,12 @@ impl World {
         };
         let node = RunningNode::start(config, seams).await?;
         self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
-        let (own, outdates) = (node.node().clone(), self.outdates.clone());
-        let ends_within = self.ends_within.clone();
+        let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
+        let shutdown_time = self.shutdown_time.clone();
         tokio::task::spawn_local(async move {
             if own.let_in().await.is_ok() {
-                sleep(ends_within.get()).await;
-                let _ = outdates.send((id, process));
+                sleep(shutdown_time.get()).await;
+                let _ = outdated_sender.send((id, process));
             }
         });
         self.network.send(Attach(node.node().clone())).await.unwrap();
@@ -326,11 +327,11 @@ impl World {
     pub async fn kill_replaced(&mut self, id: NodeId) {
         let Some(running) = self.replaced.remove(&id) else { return };
         self.end(id, running, false).await;
-        self.record.borrow_mut().single_again(id);
+        self.record.borrow_mut().second_process_ended(id);
     }
 
     /// Crashes a process that was told to die in a write.
-    pub async fn bury(&mut self, (id, process, point): (NodeId, Process, Point)) {
+    pub async fn kill_dying(&mut self, (id, process, point): (NodeId, Process, Point)) {
         self.record.borrow_mut().counts.add(match point {
             Point::Before => "crashes just before a write",
             Point::Unsynced => "crashes between a write and its sync",
@@ -345,7 +346,7 @@ impl World {
 
     async fn end(&mut self, id: NodeId, running: Running, machine: bool) {
         let Running { process, node, access, .. } = running;
-        self.note(format!("{id} ({process}) crashes"));
+        self.add_note(format!("{id} ({process}) crashes"));
         self.network.send(Detach(id, access.node.epoch())).await.unwrap();
         node.kill().await;
         self.disks[&id].crash(process, machine, &mut self.entropy);
@@ -357,14 +358,14 @@ impl World {
     }
 
     /// Starts a second process of a running node. It takes over the store, and the first process has to notice that.
-    pub async fn double(&mut self, id: NodeId) {
+    pub async fn start_second_process(&mut self, id: NodeId) {
         if self.replaced.contains_key(&id) || !self.alive().contains(&id) || self.disks[&id].is_damaged() {
             return;
         }
         let older = self.running.remove(&id).expect("it is alive");
         {
             let mut record = self.record.borrow_mut();
-            record.doubles(id);
+            record.second_process_started(id);
             record.counts.add("second processes of a node");
             record.processes.entry(older.process).or_default().excuses.insert(Excuse::Replaced);
         }
@@ -377,7 +378,7 @@ impl World {
         for running in [self.running.get_mut(&id), self.replaced.get_mut(&id)].into_iter().flatten() {
             if running.paused != paused {
                 running.paused = paused;
-                self.record.borrow_mut().witnesses.forget(id);
+                self.record.borrow_mut().witnesses.paused_or_continued(id);
                 running.node.pause(paused);
                 let what = if paused { "processes paused" } else { "processes continued" };
                 self.record.borrow_mut().counts.add(what);
@@ -390,7 +391,7 @@ impl World {
     }
 
     /// Sets the links between distant sites, and restarts all nodes, so that they do not remember the former distances.
-    pub async fn move_apart(&mut self, lines: Lines) {
+    pub async fn set_distant_links(&mut self, lines: Lines) {
         self.set(Set::Lines(lines)).await;
         for node in self.nodes() {
             self.kill(node).await;
@@ -398,29 +399,30 @@ impl World {
         for node in self.nodes() {
             self.revive(node).await;
         }
-        self.all_ready(Duration::from_secs(30)).await;
+        self.wait_until_ready(Duration::from_secs(30)).await;
     }
 
-    pub fn note(&self, text: String) {
-        self.record.borrow_mut().note(text);
+    pub fn add_note(&self, text: String) {
+        self.record.borrow_mut().add_note(text);
     }
 
     /// Ends the run if a rule was violated.
-    pub fn judge(&self) {
-        self.record.borrow().judge();
+    pub fn assert_no_violation(&self) {
+        self.record.borrow().assert_no_violation();
     }
 
+    /// Records a violation, and ends the run.
     pub fn fail(&self, what: &str) -> ! {
         self.record.borrow_mut().report(Err(what.to_owned()));
-        self.judge();
+        self.assert_no_violation();
         unreachable!("a violation was noted")
     }
 
     /// Returns the view of each node. Nodes that do not answer in time are left out.
-    pub async fn views(&self, patience: Duration) -> BTreeMap<NodeId, BankView> {
+    pub async fn views(&self, time_limit: Duration) -> BTreeMap<NodeId, BankView> {
         let mut views = BTreeMap::new();
         for (id, running) in self.running.iter().filter(|(_, running)| !running.paused) {
-            if let Ok(Ok(view)) = timeout(patience, running.access.node.bank()).await {
+            if let Ok(Ok(view)) = timeout(time_limit, running.access.node.bank()).await {
                 self.record.borrow_mut().viewed(*id, &view);
                 views.insert(*id, view);
             }
@@ -429,18 +431,18 @@ impl World {
     }
 
     /// Waits in virtual time until all running nodes serve clients and are connected to each other.
-    pub async fn all_ready(&self, bound: Duration) {
+    pub async fn wait_until_ready(&self, bound: Duration) {
         let alive = self.alive();
         let ready = async {
             loop {
-                self.judge();
-                let hears_all = |id: &NodeId| {
+                self.assert_no_violation();
+                let is_connected_to_all = |id: &NodeId| {
                     let others = alive.iter().filter(|other| *other != id);
-                    self.seen(*id, |seen| {
+                    self.with_observed(*id, |seen| {
                         seen.ready && others.copied().collect::<BTreeSet<_>>().is_subset(&seen.voters)
                     })
                 };
-                if alive.iter().all(|id| hears_all(id).unwrap_or_default()) {
+                if alive.iter().all(|id| is_connected_to_all(id).unwrap_or_default()) {
                     return;
                 }
                 sleep(Duration::from_millis(50)).await;
@@ -456,13 +458,13 @@ impl World {
     }
 
     /// Checks that every replaced process has noticed that another one has its store, and has halted (R13).
-    pub async fn replaced_processes_stopped(&mut self) {
+    pub async fn check_replaced_processes_halted(&mut self) {
         for (id, running) in std::mem::take(&mut self.replaced) {
             if !self.has_halted(running.process) {
                 self.fail(&format!("R13: process {} of {id} goes on, though another has its store", running.process));
             }
             self.end(id, running, false).await;
-            self.record.borrow_mut().single_again(id);
+            self.record.borrow_mut().second_process_ended(id);
         }
     }
 }

@@ -51,7 +51,7 @@ impl SimDisk {
         let byte = usize::try_from(entropy.below(good.len() as u64)).unwrap();
         self.0.disk.flip(&key, byte);
         let bad = self.0.disk.snapshot().get(&key).cloned().unwrap_or_default();
-        self.0.record.borrow_mut().note(format!("byte {byte} of {key} flips in the store of {}", self.0.node));
+        self.0.record.borrow_mut().add_note(format!("byte {byte} of {key} flips in the store of {}", self.0.node));
         self.set_damage(Some(Damage::Flipped { key, good, bad }));
         true
     }
@@ -72,23 +72,23 @@ impl SimDisk {
     /// Checks that a start has reported the damage, unless nothing of it was left. `error` is the result of the start.
     ///
     /// Then undoes the damage, like an operator who has a good copy of the same bytes.
-    pub fn start_met_damage(&self, error: Option<&StoreError>) {
+    pub fn check_and_undo_damage(&self, error: Option<&StoreError>) {
         let Some(damage) = self.set_damage(None) else { return };
         let mut record = self.0.record.borrow_mut();
         let mut image = self.0.disk.snapshot();
         match damage {
             Damage::Flipped { key, good, bad } if image.get(&key) == Some(&bad) => {
-                let mut said = error.map(ToString::to_string);
-                if said.is_none() && before_the_tail(&image, &key) {
+                let mut reported = error.map(ToString::to_string);
+                if reported.is_none() && is_covered_by_checkpoint(&image, &key) {
                     // A start does not need this block, but an audit reads it.
                     let disk = Disk::new();
                     disk.restore(image.clone());
-                    said = audit(&mut disk.open()).err().map(|error| error.to_string());
+                    reported = audit(&mut disk.open()).err().map(|error| error.to_string());
                     record.counts.add("flipped bytes named by a check");
                 } else {
                     record.counts.add("flipped bytes named by a start");
                 }
-                let result = properties::r13_damage_is_named(self.0.node, &key, said.as_deref());
+                let result = properties::r13_damage_is_reported(self.0.node, &key, reported.as_deref());
                 record.report(result);
                 image.put(&key, Some(good));
                 self.0.disk.restore(image);
@@ -105,7 +105,7 @@ impl SimDisk {
 }
 
 /// Returns true if `key` belongs to a block that a start does not read, because the checkpoint contains its effects.
-fn before_the_tail(image: &Image, key: &str) -> bool {
+fn is_covered_by_checkpoint(image: &Image, key: &str) -> bool {
     let saved = image.get(field::HEAD).and_then(|bytes| decode_head(bytes)).and_then(|head| head.saved);
     let part = saved.map(|saved| Stream::State.key(saved.first));
     let part = part.and_then(|key| record::decode::<Checkpoint>(&key, Kind::Checkpoint, image.get(&key)?).ok());

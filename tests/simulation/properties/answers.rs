@@ -1,4 +1,7 @@
 //! Rules for the answers to transfers and openings.
+//!
+//! A horizon is the largest id that an account has forgotten. A baby is a node with a new store that its peers have not
+//! admitted yet.
 
 use super::*;
 
@@ -9,9 +12,9 @@ pub fn answers(record: &mut Record, number: u64, answer: &Answer) -> CheckResult
     let reached = record.reached.get(&record.chain.tip().home_of(request.from)).cloned().unwrap_or_default();
     r11_babies_decide_nothing(&reached, &request, answer)?;
     let returned = record.answers.tick();
-    r10_what_is_approved_is_told_as_that(record, (number, returned), answer)?;
+    r10_approved_requests_stay_approved(record, (number, returned), answer)?;
     match answer {
-        Answer::Approved(approval) => r10_what_is_settled_is_told_as_that(record, number, approval)?,
+        Answer::Approved(approval) => r10_settled_requests_stay_settled(record, number, approval)?,
         Answer::Refused(reason) => History::refused_by_form(identity(&request), content(&request), reason)
             .map_err(|violation| violation.to_string())?,
         Answer::Conflict => {
@@ -35,7 +38,7 @@ pub fn answers(record: &mut Record, number: u64, answer: &Answer) -> CheckResult
         }
     }
     if Answers::outcome(answer).is_some() {
-        r10_what_expired_stays_expired(record, &request, returned)?;
+        r10_expired_ids_stay_expired(record, &request, returned)?;
     }
     traces(record, &request, answer)
 }
@@ -49,7 +52,7 @@ pub fn traces(record: &mut Record, request: &Request, answer: &Answer) -> CheckR
         ensure(approval.height <= Some(chosen_height(record)), || {
             format!("R3: {approval:?}; nothing is chosen there")
         })?;
-        r10_an_approval_is_what_the_chain_holds(record, request, approval)?;
+        r10_an_approval_matches_the_chain(record, request, approval)?;
     }
     let home = request.from.home();
     let known = record.answers.decided(request, outcome);
@@ -75,7 +78,7 @@ fn r11_babies_decide_nothing(reached: &Reached, request: &Request, answer: &Answ
 /// R10: an approved request is never reported as undecided later, nor as expired while its entry is in the local log.
 ///
 /// An older process is exempt, because it does not know what the newer one has approved.
-fn r10_what_is_approved_is_told_as_that(
+fn r10_approved_requests_stay_approved(
     record: &Record,
     (number, returned): (u64, u64),
     answer: &Answer,
@@ -83,7 +86,7 @@ fn r10_what_is_approved_is_told_as_that(
     let request = record.answers.request(number);
     let home = request.from.home();
     let called = record.answers.called(number);
-    let Some(entry) = record.answers.heard_approved(&request, called) else { return Ok(()) };
+    let Some(entry) = record.answers.entry_approved_before(&request, called) else { return Ok(()) };
     let lost = record.exempt.destroyed.contains(&home) || record.damaged.contains(&home);
     let exempt = lost || record.was_doubled(home, called, returned);
     let undecided = match answer {
@@ -97,7 +100,7 @@ fn r10_what_is_approved_is_told_as_that(
 /// R10: a settled request is always reported as settled later, with the same height.
 ///
 /// The exception is a home that crashed before the block was on its disk, and has not received it again.
-fn r10_what_is_settled_is_told_as_that(record: &mut Record, number: u64, approval: &Approval) -> CheckResult {
+fn r10_settled_requests_stay_settled(record: &mut Record, number: u64, approval: &Approval) -> CheckResult {
     let (request, called) = (record.answers.request(number), record.answers.called(number));
     let now = record.answers.tick();
     let exempt = record.was_doubled(request.from.home(), called, now);
@@ -108,13 +111,13 @@ fn r10_what_is_settled_is_told_as_that(record: &mut Record, number: u64, approva
     }
     let settled = record.answers.settled.get(&identity(&request));
     let held = record.heads.get(&request.from.home()).map(|head| head.height);
-    ensure(exempt || settled.is_none_or(|(heard, height)| *heard > called || held < Some(*height)), || {
+    ensure(exempt || settled.is_none_or(|(reported_at, height)| *reported_at > called || held < Some(*height)), || {
         format!("R10: {request:?} was told as settled; now it is {approval:?}")
     })
 }
 
 /// R10: an approval names an entry of the chain, and the height of its block if it names one.
-fn r10_an_approval_is_what_the_chain_holds(record: &Record, request: &Request, approval: &Approval) -> CheckResult {
+fn r10_an_approval_matches_the_chain(record: &Record, request: &Request, approval: &Approval) -> CheckResult {
     let Approval { origin, seq, height } = *approval;
     match record.chain.entry(origin, seq) {
         Some((at, entry)) => {
@@ -155,9 +158,9 @@ fn r10_a_horizon_is_durable(record: &Record, request: &Request) -> CheckResult {
 /// All accounts that do not exist share one horizon, and an account inherits it when it is opened.
 fn r10_only_old_ids_expire(record: &Record, request: &Request) -> CheckResult {
     let home = request.from.home();
-    let born = record.genesis.opening().contains_key(&request.from);
+    let is_in_genesis = record.genesis.opening().contains_key(&request.from);
     let newer = |(account, largest): (&AccountId, &TransferId)| {
-        let shared = !born && account.home() == home && !record.genesis.opening().contains_key(account);
+        let shared = !is_in_genesis && account.home() == home && !record.genesis.opening().contains_key(account);
         (*account == request.from || shared) && *largest > request.id
     };
     let again = record.answers.history.stories.get(&identity(request)).is_some_and(|story| story.asked.len() > 1);
@@ -169,7 +172,7 @@ fn r10_only_old_ids_expire(record: &Record, request: &Request) -> CheckResult {
 }
 
 /// R10: an id at or below the horizon is never executed or remembered again.
-fn r10_what_expired_stays_expired(record: &Record, request: &Request, now: u64) -> CheckResult {
+fn r10_expired_ids_stay_expired(record: &Record, request: &Request, now: u64) -> CheckResult {
     let home = request.from.home();
     let story = record.answers.history.stories.get(&identity(request));
     let expired = story.is_some_and(|story| story.expired.is_some());

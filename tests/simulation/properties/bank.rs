@@ -83,7 +83,7 @@ fn r5_equal_heights_have_equal_states(node: NodeId, view: &BankView, bank: Settl
     ensure(equal, || format!("R5: {node} at height {} differs from the others there", view.height))
 }
 
-/// R7: a log begins directly after the watermark and has no gap.
+/// R7: a log begins directly after the watermark, the node's last settled entry, and has no gap.
 fn r7_a_log_is_contiguous(node: NodeId, view: &BankView, bank: Settled<'_>) -> CheckResult {
     let first = bank.watermark(node).next();
     let in_order = view.log.iter().zip(first.0..).all(|(entry, seq)| entry.seq == Seq(seq) && entry.origin == node);

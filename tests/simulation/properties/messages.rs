@@ -1,14 +1,17 @@
 //! Rules for messages, checked when a message is sent.
+//!
+//! A collection is one PREPARE to all nodes, and the logs in their PROMISEs. A baby is a node with a new store that its
+//! peers have not admitted yet. An incarnation is the identity of a store, and an epoch that of a process.
 
 use super::*;
 
 /// Checks an outgoing message against all rules.
 pub fn messages(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     let reached = record.reached.get(&outgoing.from).cloned().unwrap_or_default();
-    r3_durable_before_said(&reached, outgoing)?;
-    r3_a_vote_is_durable_before_it_is_said(record, outgoing)?;
-    r3_a_commit_tells_what_is_chosen(record, outgoing)?;
-    r4_a_promise_tells_the_vote(record, outgoing)?;
+    r3_messages_report_only_durable_state(&reached, outgoing)?;
+    r3_a_vote_is_durable_before_it_is_sent(record, outgoing)?;
+    r3_a_committed_block_is_chosen(record, outgoing)?;
+    r4_a_promise_reports_the_last_vote(record, outgoing)?;
     r1_no_vote_above_the_next_height(record, &reached, outgoing)?;
     r11_babies_do_not_vote(&reached, outgoing)?;
     r11_an_incarnation_is_durable_before_it_is_known(record, outgoing)?;
@@ -16,14 +19,14 @@ pub fn messages(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     r3_no_ballot_is_used_by_two_processes(record, outgoing)?;
     r6_one_block_per_ballot_and_height(record, outgoing)?;
     r4_a_block_is_bounded_and_shared(record, outgoing)?;
-    r6_a_majority_has_answered_this_very_collection(record, outgoing)
+    r6_a_majority_has_answered_the_last_collection(record, outgoing)
 }
 
 /// R3, R7: a message only reports what is durable at its sender.
 ///
 /// The exception is a node that is asked about the height above its own: it may know that height from a block that is
 /// not durable yet.
-fn r3_durable_before_said(reached: &Reached, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
+fn r3_messages_report_only_durable_state(reached: &Reached, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let ballot = |ballot: Ballot| reached.promise >= Some(ballot);
     let durable = match message {
         Message::Hello(hello) => hello.height <= reached.height && (reached.admitted || !hello.votes),
@@ -49,7 +52,7 @@ fn r3_durable_before_said(reached: &Reached, Outgoing { from, message, .. }: &Ou
 }
 
 /// R3: the block of a COMMIT is durable at a majority. It need not be durable at the sender.
-fn r3_a_commit_tells_what_is_chosen(record: &mut Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
+fn r3_a_committed_block_is_chosen(record: &mut Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let Message::Commit(commit) = message else { return Ok(()) };
     if record.reached.get(from).is_none_or(|reached| reached.height < commit.height) {
         record.counts.add("COMMITs before the block is durable at their sender");
@@ -60,7 +63,7 @@ fn r3_a_commit_tells_what_is_chosen(record: &mut Record, Outgoing { from, messag
 }
 
 /// R3: a reported vote is durable, unless a later vote or the block itself has replaced it in the store.
-fn r3_a_vote_is_durable_before_it_is_said(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
+fn r3_a_vote_is_durable_before_it_is_sent(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let (ballot, height) = match message {
         Message::Accepted(accepted) => (accepted.ballot, accepted.height),
         Message::Promise(promise) => match &promise.accepted {
@@ -78,7 +81,7 @@ fn r3_a_vote_is_durable_before_it_is_said(record: &Record, Outgoing { from, mess
 /// replaced it.
 ///
 /// Votes under the same or a higher ballot may be newer than the PROMISE, so they do not count.
-fn r4_a_promise_tells_the_vote(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
+fn r4_a_promise_reports_the_last_vote(record: &Record, Outgoing { from, message, .. }: &Outgoing) -> CheckResult {
     let Message::Promise(promise) = message else { return Ok(()) };
     if promise.collection == CollectionNumber::UNASKED {
         return ensure(promise.accepted.is_none(), || format!("R4: {from} offers its log, and says {message:?}"));
@@ -87,12 +90,12 @@ fn r4_a_promise_tells_the_vote(record: &Record, Outgoing { from, message, .. }: 
     let lower = at_height.flat_map(|((_, hash), ballots)| {
         ballots.range(..promise.ballot).map(move |(ballot, voters)| (*ballot, *hash, voters))
     });
-    let due = lower.filter(|(.., voters)| voters.contains(from)).map(|(ballot, hash, _)| (ballot, hash)).max();
-    let told = promise.accepted.as_ref().map(|slot| (slot.ballot, slot.block.hash()));
+    let expected = lower.filter(|(.., voters)| voters.contains(from)).map(|(ballot, hash, _)| (ballot, hash)).max();
+    let reported = promise.accepted.as_ref().map(|slot| (slot.ballot, slot.block.hash()));
     // Up to the height at which a store was replaced, the votes are those of the store before it.
     let replaced_at = record.chain.tip().members().nodes().get(from).map(|member| member.since);
-    let exempt = record.gone_back.contains(from) || Some(promise.height) <= replaced_at;
-    ensure(exempt || told >= due, || format!("R4: {from} says {message:?}; it has voted for {due:?}"))
+    let exempt = record.rolled_back.contains(from) || Some(promise.height) <= replaced_at;
+    ensure(exempt || reported >= expected, || format!("R4: {from} says {message:?}; it has voted for {expected:?}"))
 }
 
 /// R1: a node votes at most for its own height + 1. A vote for its own height was written together with the block.
@@ -128,19 +131,21 @@ fn r11_babies_do_not_vote(reached: &Reached, Outgoing { from, message, .. }: &Ou
 ///
 /// Messages of one process to different peers may overtake each other, so they are not compared.
 fn r3_promises_never_fall(record: &mut Record, Outgoing { from, epoch, to, message }: &Outgoing) -> CheckResult {
-    let told = match message {
+    let reported = match message {
         Message::Promise(promise) => promise.ballot,
         Message::Accepted(accepted) => accepted.ballot,
         _ => return Ok(()),
     };
-    let of_node =
-        record.told_promises.range((*from, Epoch { number: 0, token: 0 })..).take_while(|((node, _), _)| node == from);
-    let earlier = of_node.filter(|((_, of), _)| of.number < epoch.number).flat_map(|(_, told)| told.values());
+    let of_node = record
+        .reported_promises
+        .range((*from, Epoch { number: 0, token: 0 })..)
+        .take_while(|((node, _), _)| node == from);
+    let earlier = of_node.filter(|((_, of), _)| of.number < epoch.number).flat_map(|(_, reported)| reported.values());
     let by_earlier = earlier.max().copied();
-    let by_this = record.told_promises.entry((*from, *epoch)).or_default();
+    let by_this = record.reported_promises.entry((*from, *epoch)).or_default();
     let before = by_earlier.max(by_this.get(to).copied());
-    by_this.insert(*to, before.max(Some(told)).unwrap_or(told));
-    ensure(before <= Some(told), || format!("R3: {from} had promised {before:?} and says {message:?}"))
+    by_this.insert(*to, before.max(Some(reported)).unwrap_or(reported));
+    ensure(before <= Some(reported), || format!("R3: {from} had promised {before:?} and says {message:?}"))
 }
 
 /// R3: after a restart, a proposer never reuses a ballot under which it has proposed a block.
@@ -172,7 +177,7 @@ fn r6_one_block_per_ballot_and_height(record: &mut Record, Outgoing { message, .
 /// collections do not count.
 ///
 /// An IDLE may still go to one peer when the next PREPARE has already gone to another.
-fn r6_a_majority_has_answered_this_very_collection(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
+fn r6_a_majority_has_answered_the_last_collection(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     let Outgoing { from, epoch, to, message } = outgoing;
     let last = record.collections.get_mut(&(*from, *epoch));
     let over = match message {
@@ -232,9 +237,9 @@ fn r4_a_block_is_bounded_and_shared(record: &mut Record, outgoing: &Outgoing) ->
     for run in block.runs() {
         let Some((first, count)) = record.offers.get(&(ballot, block.height(), run.origin)) else { continue };
         let offered = (first.0 + count).saturating_sub(run.first.0);
-        let due = offered.min((capacity / nodes) as u64);
-        ensure(run.operations.len() as u64 >= due, || {
-            format!("R4: {} offered {offered} entries, {due} are its share; {from} proposes {block:?}", run.origin)
+        let expected = offered.min((capacity / nodes) as u64);
+        ensure(run.operations.len() as u64 >= expected, || {
+            format!("R4: {} offered {offered} entries, {expected} are its share; {from} proposes {block:?}", run.origin)
         })?;
     }
     Ok(())
@@ -246,16 +251,16 @@ fn r11_an_incarnation_is_durable_before_it_is_known(
     Outgoing { from, to, message, .. }: &Outgoing,
 ) -> CheckResult {
     let Message::Hello(hello) = message else { return Ok(()) };
-    let Some(said) = hello.known.incarnation else { return Ok(()) };
+    let Some(claimed) = hello.known.incarnation else { return Ok(()) };
     // Earlier incarnations also count, because a block with a newer one may have been written a moment ago.
     let known = known_incarnations(record, *from, *to);
-    ensure(known.contains(&said) || record.damaged.contains(from), || {
-        format!("R11: {from} tells {to} that it knows it as {said}; its disk says {known:?}")
+    ensure(known.contains(&claimed) || record.damaged.contains(from), || {
+        format!("R11: {from} tells {to} that it knows it as {claimed}; its disk says {known:?}")
     })
 }
 
 /// Returns the incarnation of a peer that a node's disk contains. The last block that names the peer's store counts, or
-/// else what the peer has told.
+/// else the incarnation that the peer has reported.
 pub fn known_incarnation(record: &Record, node: NodeId, peer: NodeId) -> Option<Incarnation> {
     known_incarnations(record, node, peer).last().copied()
 }
@@ -263,9 +268,9 @@ pub fn known_incarnation(record: &Record, node: NodeId, peer: NodeId) -> Option<
 /// Returns all incarnations of a peer that the node's disk has contained, the current one last.
 fn known_incarnations(record: &Record, node: NodeId, peer: NodeId) -> Vec<Incarnation> {
     let name = format!("{}{peer}", paxos_banking::store::field::PEER);
-    let told = record.disks[&node].durable_field(&name);
-    let told = told.and_then(|bytes| record::decode::<Peer>(&name, Kind::Peer, &bytes).ok());
-    let mut known: Vec<_> = told.into_iter().map(|peer| peer.incarnation).collect();
+    let reported = record.disks[&node].durable_field(&name);
+    let reported = reported.and_then(|bytes| record::decode::<Peer>(&name, Kind::Peer, &bytes).ok());
+    let mut known: Vec<_> = reported.into_iter().map(|peer| peer.incarnation).collect();
     let last = record.chain.tip().members().changed();
     let height = record.heads.get(&node).map_or(Height(0), |head| head.height.min(last));
     for block in (1..=height.0).filter_map(|height| record.chain.block(Height(height))) {
@@ -274,10 +279,10 @@ fn known_incarnations(record: &Record, node: NodeId, peer: NodeId) -> Vec<Incarn
             Some(Change::Add(addition)) if addition.node == peer => known.push(addition.incarnation),
             // The block's information may be older than what the peer has told since, so it is not the current one.
             Some(
-                Change::Replace(Replacement { known: told, .. })
-                | Change::Add(Addition { known: told, .. })
-                | Change::Remove(Removal { known: told, .. }),
-            ) => known.splice(..0, told.get(&peer).copied()).for_each(drop),
+                Change::Replace(Replacement { known: reported, .. })
+                | Change::Add(Addition { known: reported, .. })
+                | Change::Remove(Removal { known: reported, .. }),
+            ) => known.splice(..0, reported.get(&peer).copied()).for_each(drop),
             _ => {}
         }
     }

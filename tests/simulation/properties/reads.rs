@@ -16,7 +16,7 @@ pub fn r3_a_balance_is_durable(record: &Record, node: NodeId, balance: &Balance)
 }
 
 /// R3: the status of a node only contains durable values, and agrees with the chain.
-pub fn r3_a_status_tells_what_is_durable(record: &Record, node: NodeId, status: &Status) -> CheckResult {
+pub fn r3_a_status_is_durable(record: &Record, node: NodeId, status: &Status) -> CheckResult {
     let reached = record.reached.get(&node).cloned().unwrap_or_default();
     let durable = status.height <= reached.height && status.ballot <= reached.promise;
     let of_chain = record.chain.at(status.height).is_none_or(|bank| bank.hashes().0 == status.tip);
@@ -54,8 +54,8 @@ pub fn r7_entries_shown_are_the_log(record: &Record, node: NodeId, from: Seq, lo
     Ok(())
 }
 
-/// R10: the home finds a request if a client has heard that it is approved.
-pub fn r10_what_was_approved_is_found(
+/// R10: the home finds a request if a client has received its approval.
+pub fn r10_approved_requests_are_found(
     record: &Record,
     request: &Request,
     (called, returned): (u64, u64),
@@ -64,6 +64,6 @@ pub fn r10_what_was_approved_is_found(
     let home = request.from.home();
     let exempt = record.was_doubled(home, called, returned) || record.exempt.destroyed.contains(&home);
     let approved = |found: &Found| found.from == request.from && matches!(found.verdict, Verdict::Approved(_));
-    let due = !exempt && record.answers.heard_approved(request, called).is_some();
+    let due = !exempt && record.answers.entry_approved_before(request, called).is_some();
     ensure(!due || found.iter().any(approved), || format!("R10: {request:?} was approved; its home finds {found:?}"))
 }

@@ -1,4 +1,7 @@
 //! Rules for the stores of nodes, and for the reasons to halt.
+//!
+//! A head is the summary record of a store. A horizon is the largest id that an account has forgotten. An incarnation
+//! is the identity of a store. A node is admitted once its peers know its incarnation; only then does it vote.
 
 use super::*;
 
@@ -6,7 +9,7 @@ use super::*;
 pub fn writes(record: &Record, node: NodeId, head: &Head) -> CheckResult {
     r3_a_disk_never_goes_back(record.heads.get(&node), node, head)?;
     r10_an_opened_account_inherits_the_horizon(record, node, head)?;
-    r11_all_peers_know_who_is_admitted(record, node, head)?;
+    r11_all_peers_know_an_admitted_node(record, node, head)?;
     r11_a_lost_store_is_not_replaced(record, node, head)
 }
 
@@ -31,7 +34,7 @@ fn r10_an_opened_account_inherits_the_horizon(record: &Record, node: NodeId, hea
         let Action::Open { account } = operation.action else { continue };
         let own = durable_horizon(record, node, Some(account));
         // An older copy of a store has the shared horizon of its time.
-        let exempt = account.home() != node || record.gone_back.contains(&node);
+        let exempt = account.home() != node || record.rolled_back.contains(&node);
         ensure(exempt || own >= shared, || {
             format!("R10: {account} is open at {head:?}, with the horizon {own:?}; those of no account have {shared:?}")
         })?;
@@ -55,7 +58,7 @@ pub fn is_named_by_the_chain(record: &Record, node: NodeId) -> bool {
 
 /// R11: a node is admitted only after every peer has stored its current incarnation, or after the node has the block
 /// that names it.
-fn r11_all_peers_know_who_is_admitted(record: &Record, node: NodeId, head: &Head) -> CheckResult {
+fn r11_all_peers_know_an_admitted_node(record: &Record, node: NodeId, head: &Head) -> CheckResult {
     if !head.admitted || record.heads.get(&node).is_some_and(|before| before.admitted) {
         return Ok(());
     }
@@ -80,7 +83,7 @@ fn r11_a_lost_store_is_not_replaced(record: &Record, node: NodeId, head: &Head) 
     // The lost store may be found again.
     let is_known = is_named_by_the_chain(record, node)
         || !record.exempt.destroyed.contains(&node)
-        || record.gone_back.contains(&node);
+        || record.rolled_back.contains(&node);
     ensure(!head.admitted || is_known || !somebody_knows, || {
         format!("R11: {node} had lost its store, and is admitted with a new one")
     })
@@ -100,18 +103,22 @@ pub fn r13_only_the_owner_writes(node: NodeId, process: u32, owner: u32) -> Chec
 }
 
 /// R13: a start reports the damage that it detects.
-pub fn r13_damage_is_named(node: NodeId, key: &str, found: Option<&str>) -> CheckResult {
+pub fn r13_damage_is_reported(node: NodeId, key: &str, found: Option<&str>) -> CheckResult {
     let named = found.is_some_and(|error| error.contains(key));
     ensure(named, || format!("R13: {key} in the store of {node} is damaged; its start says {found:?}"))
 }
 
-/// R13: a node halts if a peer tells it of more than its store contains.
-pub fn r13_a_store_that_went_back_is_noticed(node: NodeId, witnessed: bool, stopped: bool) -> CheckResult {
+/// R13: a node halts if a peer reports newer state of it than its store contains.
+pub fn r13_a_rolled_back_store_is_noticed(node: NodeId, witnessed: bool, stopped: bool) -> CheckResult {
     ensure(stopped || !witnessed, || format!("R13: the store of {node} went back, a peer told it so, and it goes on"))
 }
 
 /// R13: a process halts only if there is a reason.
-pub fn r13_only_who_must_stops(node: NodeId, excuses: &BTreeSet<Excuse>, reason: &HaltReason) -> CheckResult {
+pub fn r13_a_process_halts_only_with_a_reason(
+    node: NodeId,
+    excuses: &BTreeSet<Excuse>,
+    reason: &HaltReason,
+) -> CheckResult {
     let fits = excuses.iter().any(|excuse| {
         matches!(
             (excuse, reason),
