@@ -8,12 +8,12 @@ use paxos_banking::wire::client::{Ask, CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Cal
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use serde_json::json;
 
-use crate::honest::{Habit, Honest, meanwhile};
-use crate::node::{ACCOUNTS, Node, apart, come, crowd};
+use crate::honest::{Behaviour, HonestClient, with_honest_clients};
+use crate::node::{ACCOUNTS, Node, hostile_count, on_own_thread, open_connections};
 use crate::process::PATIENCE;
 use crate::raw::Client;
 
-const BOTH: [Habit; 2] = [Habit::Steady, Habit::Fresh];
+const BEHAVIOURS: [Behaviour; 2] = [Behaviour::Steady, Behaviour::Fresh];
 
 /// The maximum number of open files of a node: clients, peers that have not identified themselves yet, and its own
 /// files with connections that are being closed.
@@ -26,10 +26,10 @@ fn hello() -> Vec<u8> {
     frame_of(&Call { tag: 1, ask: Ask::Hello { version: CLIENT_PROTOCOL_VERSION } })
 }
 
-/// Opens enough connections to use all places. Then checks that each of some further clients is welcomed at its first
-/// attempt.
-async fn crowd_of(address: &str, say: &[u8]) -> Vec<TcpStream> {
-    let held = come(address, crowd(), say).await;
+/// Opens enough connections to fill all connection slots of the node. Then checks that 20 further clients are
+/// welcomed at their first attempt.
+async fn fill_connection_slots(address: &str, bytes: &[u8]) -> Vec<TcpStream> {
+    let held = open_connections(address, hostile_count(), bytes).await;
     for _ in 0..20 {
         Client::greeted(address).await;
     }
@@ -37,58 +37,58 @@ async fn crowd_of(address: &str, say: &[u8]) -> Vec<TcpStream> {
 }
 
 #[tokio::test]
-async fn thousands_who_say_nothing_lock_out_nobody_and_disturb_no_client_that_is_quiet() {
+async fn silent_connections_neither_lock_out_new_clients_nor_evict_idle_ones() {
     let node = Node::start("info").await;
     let mut quiet = Client::greeted(node.client_address()).await;
     let address = node.client_address().to_owned();
-    let attack = apart(async move || crowd_of(&address, &[]).await);
-    let held = meanwhile("silent strangers", &BOTH, node.client_address(), ACCOUNTS, attack).await;
+    let attack = on_own_thread(async move || fill_connection_slots(&address, &[]).await);
+    let held = with_honest_clients("silent strangers", &BEHAVIOURS, node.client_address(), ACCOUNTS, attack).await;
     let (memory, files) = (node.memory(), node.files());
     println!("silent strangers: {} came, {files} files, {memory} MiB", held.len());
     assert!(files <= FILES_MAX && memory <= QUIET_MEMORY_MAX, "{files} files, {memory} MiB");
     assert!(matches!(quiet.ask(Ask::Status).await, Told::Status(_)), "it keeps its place before those who say nothing");
     let log = node.process.log();
-    assert!(lines_beside_blocks(&log) < 20, "{log}");
+    assert!(count_lines_without_blocks(&log) < 20, "{log}");
 }
 
 /// Counts log lines that do not report a block. A slow machine has time for many blocks.
-fn lines_beside_blocks(log: &str) -> usize {
+fn count_lines_without_blocks(log: &str) -> usize {
     log.lines().filter(|line| !line.contains(r#""message":"applied""#)).count()
 }
 
 #[tokio::test]
-async fn thousands_who_say_hello_and_then_nothing_lock_out_nobody() {
+async fn connections_that_are_idle_after_hello_lock_out_no_client() {
     let node = Node::start("info").await;
     let address = node.client_address().to_owned();
-    let attack = apart(async move || crowd_of(&address, &hello()).await);
-    let held = meanwhile("idle clients", &BOTH, node.client_address(), ACCOUNTS, attack).await;
+    let attack = on_own_thread(async move || fill_connection_slots(&address, &hello()).await);
+    let held = with_honest_clients("idle clients", &BEHAVIOURS, node.client_address(), ACCOUNTS, attack).await;
     let (memory, files) = (node.memory(), node.files());
     println!("idle clients: {} came, {files} files, {memory} MiB", held.len());
     assert!(files <= FILES_MAX && memory <= QUIET_MEMORY_MAX, "{files} files, {memory} MiB");
 }
 
 #[tokio::test]
-async fn a_flood_of_connections_that_are_closed_at_once_holds_up_nobody() {
+async fn a_flood_of_connections_that_close_at_once_blocks_no_client() {
     let node = Node::start("info").await;
     let address = node.client_address().to_owned();
-    let attack = apart(async move || {
-        for _ in 0..4 * crowd() / 100 {
-            drop(come(&address, 100, &[0, 0, 1]).await);
+    let attack = on_own_thread(async move || {
+        for _ in 0..4 * hostile_count() / 100 {
+            drop(open_connections(&address, 100, &[0, 0, 1]).await);
         }
     });
-    meanwhile("connections opened and closed", &BOTH, node.client_address(), ACCOUNTS, attack).await;
+    with_honest_clients("connections opened and closed", &BEHAVIOURS, node.client_address(), ACCOUNTS, attack).await;
     let log = node.process.log();
-    assert!(lines_beside_blocks(&log) < 20, "{log}");
+    assert!(count_lines_without_blocks(&log) < 20, "{log}");
 }
 
 #[tokio::test]
-async fn one_byte_a_second_holds_up_nobody() {
+async fn connections_that_send_one_byte_a_second_block_no_client() {
     let node = Node::start("info").await;
     let address = node.client_address().to_owned();
-    let attack = apart(async move || {
+    let attack = on_own_thread(async move || {
         // Send only the length of a call, before and after hello. The content follows with one byte per second.
-        let mut held = come(&address, crowd() / 8, &[0, 0, 1, 0]).await;
-        held.extend(come(&address, crowd() / 8, &[hello(), vec![0, 0, 1, 0]].concat()).await);
+        let mut held = open_connections(&address, hostile_count() / 8, &[0, 0, 1, 0]).await;
+        held.extend(open_connections(&address, hostile_count() / 8, &[hello(), vec![0, 0, 1, 0]].concat()).await);
         for _ in 0..3 {
             held.iter_mut().for_each(|stream| drop(stream.write(&[0x82])));
             // This is the pace of the attack.
@@ -96,39 +96,40 @@ async fn one_byte_a_second_holds_up_nobody() {
         }
         held
     });
-    meanwhile("one byte a second", &BOTH, node.client_address(), ACCOUNTS, attack).await;
+    with_honest_clients("one byte a second", &BEHAVIOURS, node.client_address(), ACCOUNTS, attack).await;
 }
 
 #[tokio::test]
-async fn the_longest_calls_left_unfinished_take_no_more_memory_than_was_sent() {
+async fn unfinished_calls_of_the_largest_size_take_bounded_memory() {
     let node = Node::start("info").await;
     let address = node.client_address().to_owned();
     let before = node.memory();
-    let count = (crowd() / 8).min(480);
-    let attack = apart(async move || {
+    let count = (hostile_count() / 8).min(480);
+    let attack = on_own_thread(async move || {
         let length = u32::try_from(CALL_LIMITS.bytes_max).unwrap().to_be_bytes();
         let call = [hello(), length.to_vec(), vec![0x91; CALL_LIMITS.bytes_max - 1]].concat();
-        come(&address, count, &call).await
+        open_connections(&address, count, &call).await
     });
-    let held = meanwhile("calls of 1 MiB, unfinished", &BOTH, node.client_address(), ACCOUNTS, attack).await;
+    let held =
+        with_honest_clients("calls of 1 MiB, unfinished", &BEHAVIOURS, node.client_address(), ACCOUNTS, attack).await;
     let memory = node.memory();
     println!("calls of 1 MiB, unfinished: {} of them, {before} MiB before, {memory} MiB", held.len());
     assert!(memory <= QUIET_MEMORY_MAX + 2 * count as u64, "{memory} MiB");
 }
 
 #[tokio::test]
-async fn a_node_out_of_files_serves_whom_it_has_and_then_others_again() {
+async fn a_node_out_of_files_serves_connected_clients_and_later_accepts_new_ones() {
     let node = Node::start("info").await;
-    let steady = Honest::start(Habit::Steady, node.client_address(), ACCOUNTS).await;
+    let steady = HonestClient::start(Behaviour::Steady, node.client_address(), ACCOUNTS).await;
     node.limit_files(node.files() + 20);
-    let mut strangers = come(node.client_address(), 100, &[]).await;
-    strangers.extend(come(node.peer_address(), 100, &[]).await);
+    let mut strangers = open_connections(node.client_address(), 100, &[]).await;
+    strangers.extend(open_connections(node.peer_address(), 100, &[]).await);
     node.process.logged("cannot be accepted").await;
-    steady.makes(100).await;
+    steady.wait_for_transfers(100).await;
     steady.end("no files left").await;
     drop(strangers);
-    let fresh = Honest::start(Habit::Fresh, node.client_address(), ACCOUNTS).await;
-    fresh.makes(20).await;
+    let fresh = HonestClient::start(Behaviour::Fresh, node.client_address(), ACCOUNTS).await;
+    fresh.wait_for_transfers(20).await;
     fresh.end("files again").await;
     let log = node.process.log();
     assert!(!log.contains("panicked") && log.lines().count() < 50, "{log}");
@@ -137,7 +138,7 @@ async fn a_node_out_of_files_serves_whom_it_has_and_then_others_again() {
 }
 
 #[tokio::test]
-async fn a_name_that_a_terminal_would_obey_is_escaped_in_the_reply_and_in_the_log() {
+async fn control_characters_in_a_name_are_escaped_in_the_reply_and_in_the_log() {
     let node = Node::start("debug").await;
     let mut rude = Client::greeted(node.client_address()).await;
     let balance = |name: &str| json!({ "balance": { "account": name, "read": "local", "seen": 0, "within_ms": 1 } });

@@ -18,11 +18,11 @@ use crate::process::PATIENCE;
 const DEADLINE: Duration = Duration::from_secs(10);
 
 /// The number of transfers that each client makes at the peak of an attack.
-const AFTER: usize = 50;
+const TRANSFERS_AT_PEAK: usize = 50;
 
 /// Behaviour of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Habit {
+pub enum Behaviour {
     /// Keeps its connection.
     Steady,
     /// Opens a new connection for each transfer.
@@ -32,27 +32,27 @@ pub enum Habit {
 }
 
 /// A client that makes transfers continuously, one after the other.
-pub struct Honest {
-    habit: Habit,
+pub struct HonestClient {
+    behaviour: Behaviour,
     count: Arc<(AtomicUsize, Notify)>,
-    over: Arc<AtomicBool>,
-    took: JoinHandle<Vec<Duration>>,
+    is_stopped: Arc<AtomicBool>,
+    durations: JoinHandle<Vec<Duration>>,
 }
 
-impl Honest {
+impl HonestClient {
     /// Starts a client that moves 1 back and forth between two accounts of the node at `address`. Returns after the
     /// first transfer.
-    pub async fn start(habit: Habit, address: &str, accounts: [&'static str; 2]) -> Self {
+    pub async fn start(behaviour: Behaviour, address: &str, accounts: [&'static str; 2]) -> Self {
         let count = Arc::new((AtomicUsize::new(0), Notify::new()));
-        let over = Arc::new(AtomicBool::new(false));
-        let took = tokio::spawn(pay(habit, address.to_owned(), accounts, count.clone(), over.clone()));
-        let honest = Self { habit, count, over, took };
-        honest.makes(1).await;
+        let is_stopped = Arc::new(AtomicBool::new(false));
+        let durations = tokio::spawn(pay(behaviour, address.to_owned(), accounts, count.clone(), is_stopped.clone()));
+        let honest = Self { behaviour, count, is_stopped, durations };
+        honest.wait_for_transfers(1).await;
         honest
     }
 
     /// Waits for this number of further transfers.
-    pub async fn makes(&self, more: usize) {
+    pub async fn wait_for_transfers(&self, more: usize) {
         let (count, made) = &*self.count;
         let until = count.load(Ordering::Relaxed) + more;
         let wait = async {
@@ -64,74 +64,75 @@ impl Honest {
                 next.await;
             }
         };
-        assert!(timeout(PATIENCE, wait).await.is_ok(), "an honest client ({:?}) comes to nothing", self.habit);
+        assert!(timeout(PATIENCE, wait).await.is_ok(), "an honest client ({:?}) comes to nothing", self.behaviour);
     }
 
     /// Stops the client. Checks that all transfers were answered in time, and prints their durations.
-    pub async fn end(self, during: &str) {
-        self.over.store(true, Ordering::Relaxed);
-        let mut took = self.took.await.unwrap();
-        took.sort();
-        let part = |thousandth: usize| took[(took.len() - 1) * thousandth / 1_000].as_secs_f64() * 1_000.0;
+    pub async fn end(self, label: &str) {
+        self.is_stopped.store(true, Ordering::Relaxed);
+        let mut durations = self.durations.await.unwrap();
+        durations.sort();
+        let quantile_ms =
+            |thousandth: usize| durations[(durations.len() - 1) * thousandth / 1_000].as_secs_f64() * 1_000.0;
         println!(
-            "{during}: {:?}, {} transfers, p50 {:.1} ms, p99 {:.1} ms, longest {:.1} ms",
-            self.habit,
-            took.len(),
-            part(500),
-            part(990),
-            part(1_000)
+            "{label}: {:?}, {} transfers, p50 {:.1} ms, p99 {:.1} ms, longest {:.1} ms",
+            self.behaviour,
+            durations.len(),
+            quantile_ms(500),
+            quantile_ms(990),
+            quantile_ms(1_000)
         );
     }
 }
 
 /// Runs an attack while honest clients make transfers. They also have to make some at its peak. Returns the result of
 /// the attack, such as its open connections.
-pub async fn meanwhile<T>(
-    during: &str,
-    habits: &[Habit],
+pub async fn with_honest_clients<T>(
+    label: &str,
+    behaviours: &[Behaviour],
     address: &str,
     accounts: [&'static str; 2],
     attack: impl Future<Output = T>,
 ) -> T {
     let mut honest = Vec::new();
-    for habit in habits {
-        honest.push(Honest::start(*habit, address, accounts).await);
+    for behaviour in behaviours {
+        honest.push(HonestClient::start(*behaviour, address, accounts).await);
     }
     let held = attack.await;
     for honest in &honest {
-        honest.makes(AFTER).await;
+        honest.wait_for_transfers(TRANSFERS_AT_PEAK).await;
     }
     for honest in honest {
-        honest.end(during).await;
+        honest.end(label).await;
     }
     held
 }
 
 async fn pay(
-    habit: Habit,
+    behaviour: Behaviour,
     address: String,
     [one, other]: [&'static str; 2],
     count: Arc<(AtomicUsize, Notify)>,
-    over: Arc<AtomicBool>,
+    is_stopped: Arc<AtomicBool>,
 ) -> Vec<Duration> {
     let connect = || Client::new([address.clone()], ClientOptions::default()).unwrap();
     let mut client = connect();
-    let mut took = Vec::new();
+    let mut durations = Vec::new();
     let mut ways = [(one, other), (other, one)].into_iter().cycle();
-    while !over.load(Ordering::Relaxed) {
-        if habit == Habit::Fresh {
+    while !is_stopped.load(Ordering::Relaxed) {
+        if behaviour == Behaviour::Fresh {
             client = connect();
         }
-        let wait = if habit == Habit::Settled { Wait::Settled } else { Wait::Local };
+        let wait = if behaviour == Behaviour::Settled { Wait::Settled } else { Wait::Local };
         let (from, to) = ways.next().unwrap();
         let request =
             Request { id: client.new_id(), from: account(from), to: account(to), amount: Amount::new(1), wait };
         let began = Instant::now();
         let outcome = client.transfer(request, DEADLINE).await.unwrap();
-        took.push(began.elapsed());
-        assert!(matches!(outcome, Outcome::Approved(_)), "{habit:?}: {outcome:?}");
+        durations.push(began.elapsed());
+        assert!(matches!(outcome, Outcome::Approved(_)), "{behaviour:?}: {outcome:?}");
         count.0.fetch_add(1, Ordering::Relaxed);
         count.1.notify_waiters();
     }
-    took
+    durations
 }

@@ -14,10 +14,10 @@ use crate::process::NodeProcess;
 pub const ACCOUNTS: [&str; 2] = ["x@A", "y@A"];
 
 /// Returns the number of hostile connections.
-pub fn crowd() -> usize {
+pub fn hostile_count() -> usize {
     let given = std::env::var("HOSTILE_CLIENTS").ok().map(|count| count.parse().unwrap());
     let wanted = given.unwrap_or(2_000);
-    let files = usize::try_from(files_of_this_process()).unwrap_or(usize::MAX);
+    let files = usize::try_from(raise_file_limit()).unwrap_or(usize::MAX);
     // Up to four tests run at once.
     assert!(
         given.is_none() || files > wanted + 1_000,
@@ -27,7 +27,7 @@ pub fn crowd() -> usize {
 }
 
 /// Raises this process's limit of open files as far as possible, and returns it.
-fn files_of_this_process() -> u64 {
+fn raise_file_limit() -> u64 {
     static RAISED: Once = Once::new();
     RAISED.call_once(|| {
         let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
@@ -43,7 +43,7 @@ pub struct Node {
 
 impl Node {
     pub async fn start(level: &str) -> Self {
-        files_of_this_process();
+        raise_file_limit();
         let directory = tempfile::tempdir().unwrap();
         let genesis = directory.path().join("genesis.toml");
         let [x, y] = ACCOUNTS;
@@ -89,7 +89,7 @@ impl Node {
 }
 
 /// Runs an attack in a separate thread, so that it does not delay the measurements of honest clients.
-pub async fn apart<T: Send + 'static, F: Future<Output = T>>(attack: impl FnOnce() -> F + Send + 'static) -> T {
+pub async fn on_own_thread<T: Send + 'static, F: Future<Output = T>>(attack: impl FnOnce() -> F + Send + 'static) -> T {
     let run = move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(attack())
@@ -100,11 +100,11 @@ pub async fn apart<T: Send + 'static, F: Future<Output = T>>(attack: impl FnOnce
 }
 
 /// Opens connections, and sends the same bytes on each.
-pub async fn come(address: &str, count: usize, say: &[u8]) -> Vec<std::net::TcpStream> {
+pub async fn open_connections(address: &str, count: usize, bytes: &[u8]) -> Vec<std::net::TcpStream> {
     let mut held = Vec::new();
     for _ in 0..count {
         let Ok(mut stream) = TcpStream::connect(address).await else { continue };
-        drop(stream.write_all(say).await);
+        drop(stream.write_all(bytes).await);
         held.push(stream.into_std().unwrap());
     }
     held

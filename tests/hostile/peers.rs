@@ -10,13 +10,14 @@ use paxos_banking::types::{Amount, Epoch, Hash, Height, Incarnation};
 use paxos_banking::wire::frame::frame_of;
 
 use crate::bank::{Bank, NAMES, Stores, node};
-use crate::honest::{Habit, meanwhile};
-use crate::node::{apart, come, crowd};
-use crate::replays::say;
+use crate::honest::{Behaviour, with_honest_clients};
+use crate::node::{hostile_count, on_own_thread, open_connections};
+use crate::replays::send_to_peer_port;
 
 const OPENING: u64 = 1_000_000;
 
 /// Creates a HELLO from A to B. Its content is known to everybody who can ask a node for its status.
+/// `incarnation` is the identity of the store that the sender claims to have.
 fn hello(incarnation: u64, cluster: Hash) -> Message {
     Message::from(Hello {
         version: PROTOCOL_VERSION,
@@ -35,32 +36,32 @@ fn hello(incarnation: u64, cluster: Hash) -> Message {
 }
 
 #[tokio::test]
-async fn whoever_says_hello_is_answered_however_many_strangers_are_silent() {
+async fn a_hello_is_answered_although_silent_connections_fill_the_peer_port() {
     let bank = Bank::start(Stores::Redb, OPENING).await;
     let address = &bank.nodes["B"].peer_address;
-    // There are only half as many places.
-    let held = come(address, 64, &[]).await;
-    let reason = say(address, &[hello(1, Hash::ZERO)]).await.unwrap();
+    // The node has slots for only half as many connections that have not identified themselves.
+    let held = open_connections(address, 64, &[]).await;
+    let reason = send_to_peer_port(address, &[hello(1, Hash::ZERO)]).await.unwrap();
     assert!(reason.contains("belongs to bank"), "{reason}");
     drop(held);
 }
 
 #[tokio::test]
-async fn strangers_that_come_all_the_time_lock_out_no_peer() {
+async fn a_continuous_flood_of_connections_locks_out_no_peer() {
     let mut bank = Bank::start(Stores::Redb, OPENING).await;
-    let over = Arc::new(AtomicBool::new(false));
+    let is_stopped = Arc::new(AtomicBool::new(false));
     let floods = ["B", "C"].map(|name| {
-        let (address, over) = (bank.nodes[name].peer_address.clone(), over.clone());
-        tokio::spawn(apart(async move || {
-            let mut came = 0;
+        let (address, is_stopped) = (bank.nodes[name].peer_address.clone(), is_stopped.clone());
+        tokio::spawn(on_own_thread(async move || {
+            let mut opened = 0;
             let mut held = Vec::new();
-            while !over.load(Ordering::Relaxed) {
+            while !is_stopped.load(Ordering::Relaxed) {
                 // Close the previous connections only after the new ones are open.
-                held = come(&address, 200, &[]).await;
-                came += held.len();
+                held = open_connections(&address, 200, &[]).await;
+                opened += held.len();
             }
             drop(held);
-            came
+            opened
         }))
     });
     // A connects to both other nodes.
@@ -68,9 +69,9 @@ async fn strangers_that_come_all_the_time_lock_out_no_peer() {
     bank.run("A").await;
     bank.all_ready().await;
     let address = bank.nodes["A"].client_address.clone();
-    let habits = [Habit::Steady, Habit::Settled];
-    meanwhile("silent strangers at the peer ports", &habits, &address, ["A", "B"], async {}).await;
-    over.store(true, Ordering::Relaxed);
+    let behaviours = [Behaviour::Steady, Behaviour::Settled];
+    with_honest_clients("silent strangers at the peer ports", &behaviours, &address, ["A", "B"], async {}).await;
+    is_stopped.store(true, Ordering::Relaxed);
     for flood in floods {
         println!("silent strangers at a peer port: {} came", flood.await.unwrap());
     }
@@ -78,23 +79,23 @@ async fn strangers_that_come_all_the_time_lock_out_no_peer() {
 }
 
 #[tokio::test]
-async fn strangers_with_ever_new_faults_do_not_fill_the_log_and_disturb_no_link() {
+async fn varied_invalid_handshakes_neither_fill_the_log_nor_break_a_link() {
     let bank = Bank::start(Stores::Redb, OPENING).await;
     let address = bank.nodes["B"].peer_address.clone();
     let cluster = Genesis::with_equal_openings(NAMES.map(node), Amount::new(OPENING)).unwrap().id();
     let before = bank.nodes["B"].log().lines().count();
-    let attack = apart(async move || {
-        for number in 0..u64::try_from(crowd() / 4).unwrap() {
+    let attack = on_own_thread(async move || {
+        for number in 0..u64::try_from(hostile_count() / 4).unwrap() {
             // Each connection is refused with a different message.
-            drop(come(&address, 1, &frame_of(&hello(number, cluster))).await);
-            drop(come(&address, 1, &frame_of(&hello(number, Hash::ZERO))).await);
-            drop(come(&address, 1, b"GET / HTTP/1.1\r\n\r\n").await);
-            drop(come(&address, 1, &frame_of(&format!("\u{1b}[2J{number}"))).await);
+            drop(open_connections(&address, 1, &frame_of(&hello(number, cluster))).await);
+            drop(open_connections(&address, 1, &frame_of(&hello(number, Hash::ZERO))).await);
+            drop(open_connections(&address, 1, b"GET / HTTP/1.1\r\n\r\n").await);
+            drop(open_connections(&address, 1, &frame_of(&format!("\u{1b}[2J{number}"))).await);
         }
     });
     let client = bank.nodes["B"].client_address.clone();
-    let habits = [Habit::Steady, Habit::Fresh];
-    meanwhile("faults at the peer port", &habits, &client, ["B", "A"], attack).await;
+    let behaviours = [Behaviour::Steady, Behaviour::Fresh];
+    with_honest_clients("faults at the peer port", &behaviours, &client, ["B", "A"], attack).await;
     let log = bank.nodes["B"].log();
     let lines = log.lines().count() - before;
     println!("faults at the peer port: {lines} lines in the log");

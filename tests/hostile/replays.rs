@@ -23,11 +23,11 @@ const LIMITS: FrameLimits = FrameLimits { bytes_max: 32 << 20, idle: PATIENCE, f
 
 /// Sends recorded frames, and returns the answers to all transfers and openings by tag and index. Waits for `outcomes`
 /// answers. The settled height is removed, because it may change.
-async fn replayed(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<(u64, u32), Answer> {
+async fn replay(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<(u64, u32), Answer> {
     let mut client = Client::connect(node.client_address()).await;
     client.raw(&frames.concat()).await;
-    let mut told = BTreeMap::new();
-    while told.len() < outcomes {
+    let mut answers = BTreeMap::new();
+    while answers.len() < outcomes {
         let Reply { tag, told: answer } = client.reply().await.unwrap();
         match answer {
             Told::Outcomes(some) => {
@@ -37,14 +37,14 @@ async fn replayed(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<
                         Answer::Approved(approval) => Answer::Approved(Approval { height: None, ..approval }),
                         other => other,
                     };
-                    assert_eq!(told.insert((tag, index), answer), None, "told once");
+                    assert_eq!(answers.insert((tag, index), answer), None, "told once");
                 }
             }
             Told::Welcome(_) => {}
             other => panic!("{other:?}"),
         }
     }
-    told
+    answers
 }
 
 async fn spendable(node: &Node, account: AccountId) -> Option<Amount> {
@@ -69,7 +69,7 @@ async fn r10_a_clients_calls_sent_again_in_any_order_execute_nothing_twice() {
         frame_of(&Call { tag: 4, ask: open }),
     ];
     let recorded = [&[hello.clone()][..], &calls].concat();
-    let first = replayed(&node, &recorded, 6).await;
+    let first = replay(&node, &recorded, 6).await;
     let balances = [spendable(&node, account(x)).await, spendable(&node, account(y)).await];
     assert_eq!(balances, [Some(Amount::new(999_988)), Some(Amount::new(1_000_012))]);
     let [two, three, four] = calls.clone();
@@ -80,7 +80,7 @@ async fn r10_a_clients_calls_sent_again_in_any_order_execute_nothing_twice() {
         vec![hello.clone(), three, hello.clone(), two, hello.clone(), four],
     ];
     for order in orders {
-        assert_eq!(replayed(&node, &order, 6).await, first);
+        assert_eq!(replay(&node, &order, 6).await, first);
     }
     let mut late = Client::connect(node.client_address()).await;
     late.raw(&[&calls[..], &[hello]].concat().concat()).await;
@@ -94,8 +94,8 @@ async fn r10_a_clients_calls_sent_again_in_any_order_execute_nothing_twice() {
 /// Starts a proxy to `target`. It records the bytes that are sent to `target` on the last connection.
 async fn recorder(target: String) -> (String, Arc<Mutex<Vec<u8>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, tape) = (listener.local_addr().unwrap().to_string(), Arc::new(Mutex::new(Vec::new())));
-    let recording = tape.clone();
+    let (address, captured) = (listener.local_addr().unwrap().to_string(), Arc::new(Mutex::new(Vec::new())));
+    let recording = captured.clone();
     tokio::spawn(async move {
         while let Ok((near, _)) = listener.accept().await {
             let Ok(far) = TcpStream::connect(&target).await else { continue };
@@ -103,15 +103,15 @@ async fn recorder(target: String) -> (String, Arc<Mutex<Vec<u8>>>) {
             tokio::spawn(record(near, far, recording.clone()));
         }
     });
-    (address, tape)
+    (address, captured)
 }
 
-async fn record(near: TcpStream, far: TcpStream, tape: Arc<Mutex<Vec<u8>>>) {
+async fn record(near: TcpStream, far: TcpStream, captured: Arc<Mutex<Vec<u8>>>) {
     let ((mut near_from, mut near_to), (mut far_from, mut far_to)) = (near.into_split(), far.into_split());
     let there = async {
         let mut buffer = vec![0; 1 << 16];
         while let Ok(count @ 1..) = near_from.read(&mut buffer).await {
-            tape.lock().unwrap().extend(&buffer[..count]);
+            captured.lock().unwrap().extend(&buffer[..count]);
             if far_to.write_all(&buffer[..count]).await.is_err() {
                 return;
             }
@@ -124,16 +124,16 @@ async fn record(near: TcpStream, far: TcpStream, tape: Arc<Mutex<Vec<u8>>>) {
 }
 
 /// Decodes recorded messages. The last one may be incomplete.
-async fn messages(mut tape: &[u8]) -> Vec<Message> {
+async fn messages(mut captured: &[u8]) -> Vec<Message> {
     let mut messages = Vec::new();
-    while let Ok(frame) = read_frame(&mut tape, &LIMITS).await {
+    while let Ok(frame) = read_frame(&mut captured, &LIMITS).await {
         messages.push(codec::decode(&frame).unwrap());
     }
     messages
 }
 
 /// Sends messages to a peer port, and reads until the node closes the connection. Returns the reason of a refusal.
-pub async fn say(address: &str, messages: &[Message]) -> Option<String> {
+pub async fn send_to_peer_port(address: &str, messages: &[Message]) -> Option<String> {
     let mut stranger = TcpStream::connect(address).await.unwrap();
     let frames: Vec<u8> = messages.iter().flat_map(frame_of).collect();
     drop(stranger.write_all(&frames).await);
@@ -147,10 +147,10 @@ pub async fn say(address: &str, messages: &[Message]) -> Option<String> {
 }
 
 #[tokio::test]
-async fn what_a_peer_said_sent_again_in_any_order_changes_no_balance_and_no_chain() {
+async fn peer_messages_replayed_in_any_order_change_no_balance_and_no_chain() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     let target = bank.nodes["B"].peer_address.clone();
-    let (through, tape) = recorder(target.clone()).await;
+    let (through, captured) = recorder(target.clone()).await;
     bank.way("A", "B").set_target(&through);
     bank.set_between("A", "B", Way::Cut);
     bank.until("A", |status| !status.peers_up.contains(&node("B"))).await;
@@ -163,27 +163,27 @@ async fn what_a_peer_said_sent_again_in_any_order_changes_no_balance_and_no_chai
     }
     // B collects the logs of all nodes, so A answers with a PROMISE.
     client.settle(Some(node("B")), Duration::from_secs(30)).await.unwrap();
-    let tape = tape.lock().unwrap().clone();
-    let said = messages(&tape).await;
-    let count = |name: &str| said.iter().filter(|message| message.name() == name).count();
-    assert!(count("PREPARE") > 0 && count("ACCEPT") > 0 && count("PROMISE") > 0, "{} messages", said.len());
+    let captured = captured.lock().unwrap().clone();
+    let sent = messages(&captured).await;
+    let count = |name: &str| sent.iter().filter(|message| message.name() == name).count();
+    assert!(count("PREPARE") > 0 && count("ACCEPT") > 0 && count("PROMISE") > 0, "{} messages", sent.len());
 
-    let mut backwards = said.clone();
+    let mut backwards = sent.clone();
     backwards[1..].reverse();
-    for order in [&said, &backwards, &said] {
+    for order in [&sent, &backwards, &sent] {
         // B takes the sender for A until A connects again. No message has an effect twice.
-        assert_eq!(say(&target, order).await, None);
+        assert_eq!(send_to_peer_port(&target, order).await, None);
         bank.approved(&client, "A", "B", 5, Wait::Settled).await;
         bank.approved(&client, "B", "C", 5, Wait::Settled).await;
     }
-    let without_hello: Vec<_> = said.iter().filter(|message| message.name() != "HELLO").cloned().collect();
-    let reason = say(&target, &without_hello).await.unwrap();
+    let without_hello: Vec<_> = sent.iter().filter(|message| message.name() != "HELLO").cloned().collect();
+    let reason = send_to_peer_port(&target, &without_hello).await.unwrap();
     assert!(reason.contains("not HELLO"), "{reason}");
 
     bank.kill("A").await;
     bank.run("A").await;
     bank.all_ready().await;
-    let reason = say(&target, &said).await.unwrap();
+    let reason = send_to_peer_port(&target, &sent).await.unwrap();
     assert!(reason.contains("epoch"), "an older process's connection is none any more: {reason}");
     bank.settled().await;
     let chain = bank.chain("A").await;

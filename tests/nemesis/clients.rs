@@ -24,22 +24,22 @@ const DEADLINE: Duration = Duration::from_millis(1_500);
 const OPENED_MAX: u64 = 5;
 
 /// State that all clients share.
-pub struct Town {
+pub struct ClientContext {
     began: Instant,
     file: Mutex<BufWriter<File>>,
     accounts: Mutex<Vec<AccountId>>,
-    closed: AtomicBool,
+    is_stopped: AtomicBool,
 }
 
-impl Town {
+impl ClientContext {
     pub fn new(history: &Path) -> Arc<Self> {
         let file = Mutex::new(BufWriter::new(File::create_new(history).unwrap()));
         let accounts = Mutex::new(NAMES.map(account).into());
-        Arc::new(Self { began: Instant::now(), file, accounts, closed: AtomicBool::new(false) })
+        Arc::new(Self { began: Instant::now(), file, accounts, is_stopped: AtomicBool::new(false) })
     }
 
-    pub fn close(&self) {
-        self.closed.store(true, Ordering::Relaxed);
+    pub fn stop(&self) {
+        self.is_stopped.store(true, Ordering::Relaxed);
     }
 
     fn now(&self) -> u64 {
@@ -57,14 +57,14 @@ impl Town {
 
 /// A client's request.
 #[derive(Clone, Copy)]
-enum Asked {
+enum Operation {
     Transfer(Request),
     Open(Opening),
 }
 
 /// Number of results of each kind.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Heard {
+pub struct ResultCounts {
     pub approved: u64,
     pub refused: u64,
     pub unknown: u64,
@@ -73,26 +73,26 @@ pub struct Heard {
     pub repeated: u64,
 }
 
-pub struct Walker {
+pub struct RandomClient {
     name: String,
-    town: Arc<Town>,
+    context: Arc<ClientContext>,
     client: Client,
     entropy: Entropy,
-    unknown: Vec<Asked>,
-    decided: Vec<Asked>,
+    unknown: Vec<Operation>,
+    decided: Vec<Operation>,
     opened: u64,
-    pub heard: Heard,
+    pub results: ResultCounts,
 }
 
-impl Walker {
-    pub fn new(name: String, town: Arc<Town>, client: Client, entropy: Entropy) -> Self {
+impl RandomClient {
+    pub fn new(name: String, context: Arc<ClientContext>, client: Client, entropy: Entropy) -> Self {
         let (unknown, decided) = (Vec::new(), Vec::new());
-        Self { name, town, client, entropy, unknown, decided, opened: 0, heard: Heard::default() }
+        Self { name, context, client, entropy, unknown, decided, opened: 0, results: ResultCounts::default() }
     }
 
-    /// Sends random requests until the run closes the town.
+    /// Sends random requests until the run stops the clients.
     pub async fn run(mut self) -> Self {
-        while !self.town.closed.load(Ordering::Relaxed) {
+        while !self.context.is_stopped.load(Ordering::Relaxed) {
             match self.entropy.below(100) {
                 0..70 => {
                     let transfer = self.transfer();
@@ -110,15 +110,15 @@ impl Walker {
         among[usize::try_from(self.entropy.below(among.len() as u64)).unwrap()]
     }
 
-    fn transfer(&mut self) -> Asked {
-        let accounts = self.town.accounts.lock().unwrap().clone();
+    fn transfer(&mut self) -> Operation {
+        let accounts = self.context.accounts.lock().unwrap().clone();
         let from = self.pick(&accounts);
         let others: Vec<_> = accounts.into_iter().filter(|other| *other != from).collect();
         let to = self.pick(&others);
         let wait = if self.entropy.below(10) == 0 { Wait::Settled } else { Wait::Local };
         // Some payments are large, so that homes run out of money.
         let amount = 1 + if self.entropy.below(12) == 0 { self.entropy.below(1_500) } else { self.entropy.below(40) };
-        Asked::Transfer(Request { id: self.client.new_id_for(from), from, to, amount: Amount::new(amount), wait })
+        Operation::Transfer(Request { id: self.client.new_id_for(from), from, to, amount: Amount::new(amount), wait })
     }
 
     async fn open(&mut self) {
@@ -127,20 +127,20 @@ impl Walker {
         let new: AccountId = format!("{}-{}@{home}", self.name, self.opened).parse().unwrap();
         let opening = Opening { id: self.client.new_id_for(new), account: new, wait: Wait::Local };
         // All clients use the account from now on, even if it is never opened.
-        self.town.accounts.lock().unwrap().push(new);
-        self.heard.opened += 1;
-        self.ask(Asked::Open(opening), DEADLINE).await;
+        self.context.accounts.lock().unwrap().push(new);
+        self.results.opened += 1;
+        self.ask(Operation::Open(opening), DEADLINE).await;
     }
 
     /// Repeats a request with the same id.
     async fn ask_again(&mut self) {
-        self.heard.repeated += 1;
+        self.results.repeated += 1;
         if !self.unknown.is_empty() {
-            let asked = self.unknown.remove(0);
-            self.ask(asked, DEADLINE).await;
+            let operation = self.unknown.remove(0);
+            self.ask(operation, DEADLINE).await;
         } else if !self.decided.is_empty() {
-            let asked = self.pick(&self.decided.clone());
-            self.ask(asked, DEADLINE).await;
+            let operation = self.pick(&self.decided.clone());
+            self.ask(operation, DEADLINE).await;
         }
     }
 
@@ -148,57 +148,61 @@ impl Walker {
     ///
     /// A request is finished if it is decided, or if its home turns it away without knowing it. Homes do that with ids
     /// that were created while their clock was years ahead.
-    async fn ask(&mut self, asked: Asked, deadline: Duration) -> bool {
-        let call = self.town.now();
-        let (line, told) = match asked {
-            Asked::Transfer(request) => {
+    async fn ask(&mut self, operation: Operation, deadline: Duration) -> bool {
+        let call = self.context.now();
+        let (line, result) = match operation {
+            Operation::Transfer(request) => {
                 let Request { id, from, to, amount, .. } = request;
                 let line = Line::transfer(&self.name, call, id, from, (to, amount));
                 (line, self.client.transfer(request, deadline).await)
             }
-            Asked::Open(opening) => {
+            Operation::Open(opening) => {
                 let line = Line::open(&self.name, call, opening.id, opening.account);
                 (line, self.client.open(opening, deadline).await)
             }
         };
-        self.town.write(&outcome_line(line, self.town.now(), &told));
-        let decided = self.note(&told);
-        if decided { &mut self.decided } else { &mut self.unknown }.push(asked);
-        decided || matches!(told, Err(ClientError::NotReady(_)))
+        self.context.write(&outcome_line(line, self.context.now(), &result));
+        let decided = self.count_result(&result);
+        if decided { &mut self.decided } else { &mut self.unknown }.push(operation);
+        decided || matches!(result, Err(ClientError::NotReady(_)))
     }
 
-    fn note(&mut self, told: &Result<Outcome, ClientError>) -> bool {
-        match told {
-            Ok(Outcome::Approved(_)) => self.heard.approved += 1,
-            Ok(Outcome::Refused(_)) => self.heard.refused += 1,
-            Ok(Outcome::Unknown(_)) => self.heard.unknown += 1,
-            Err(error) if !error.may_have_been_sent() => self.heard.unknown += 1,
+    fn count_result(&mut self, result: &Result<Outcome, ClientError>) -> bool {
+        match result {
+            Ok(Outcome::Approved(_)) => self.results.approved += 1,
+            Ok(Outcome::Refused(_)) => self.results.refused += 1,
+            Ok(Outcome::Unknown(_)) => self.results.unknown += 1,
+            Err(error) if !error.may_have_been_sent() => self.results.unknown += 1,
             Err(error) => panic!("no client here uses an id twice, or asks for nonsense: {error}"),
         }
-        matches!(told, Ok(Outcome::Approved(_) | Outcome::Refused(_)))
+        matches!(result, Ok(Outcome::Approved(_) | Outcome::Refused(_)))
     }
 
     async fn read(&mut self) {
-        let accounts = self.town.accounts.lock().unwrap().clone();
+        let accounts = self.context.accounts.lock().unwrap().clone();
         let account = self.pick(&accounts);
         let read = self.pick(&[ReadLevel::Local, ReadLevel::Settled, ReadLevel::Fresh]);
-        let line = Line::balance(&self.name, self.town.now(), account, read, self.client.seen());
-        let told = self.client.balance(account, read, DEADLINE).await;
-        self.heard.reads += u64::from(told.is_ok());
-        self.town.write(&balance_line(line, self.town.now(), &told));
+        let line = Line::balance(&self.name, self.context.now(), account, read, self.client.seen());
+        let result = self.client.balance(account, read, DEADLINE).await;
+        self.results.reads += u64::from(result.is_ok());
+        self.context.write(&balance_line(line, self.context.now(), &result));
     }
 
     /// Repeats all requests with an unknown outcome until the outcome is known.
     pub async fn finish(&mut self) {
-        for asked in std::mem::take(&mut self.unknown) {
-            assert!(self.ask(asked, PATIENCE).await, "{} has no outcome, with nothing wrong any more", id(&asked));
+        for operation in std::mem::take(&mut self.unknown) {
+            assert!(
+                self.ask(operation, PATIENCE).await,
+                "{} has no outcome, with nothing wrong any more",
+                id(&operation)
+            );
         }
     }
 }
 
-fn id(asked: &Asked) -> TransferId {
-    match asked {
-        Asked::Transfer(request) => request.id,
-        Asked::Open(opening) => opening.id,
+fn id(operation: &Operation) -> TransferId {
+    match operation {
+        Operation::Transfer(request) => request.id,
+        Operation::Open(opening) => opening.id,
     }
 }

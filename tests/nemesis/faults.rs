@@ -29,6 +29,7 @@ pub trait Faults {
 /// Active faults, each with the node that it affects. The oldest is first.
 pub type Active<F> = Vec<(F, &'static str)>;
 
+/// Injects and ends faults, and counts those that had an effect.
 pub struct Nemesis<F: Faults> {
     pub faults: F,
     entropy: Entropy,
@@ -43,7 +44,7 @@ impl<F: Faults> Nemesis<F> {
     }
 
     /// Injects faults for this time, and until each fault had its turn. Then ends all faults.
-    pub async fn rage(&mut self, time: Duration) {
+    pub async fn inject_for(&mut self, time: Duration) {
         let began = Instant::now();
         while began.elapsed() < time {
             let mut deck = F::ALL.to_vec();
@@ -86,14 +87,14 @@ impl<F: Faults> Nemesis<F> {
 }
 
 /// Returns a random node for which `free` is true, if there is one.
-pub fn one_of(free: impl Fn(&str) -> bool, entropy: &mut Entropy) -> Option<&'static str> {
+pub fn random_node(free: impl Fn(&str) -> bool, entropy: &mut Entropy) -> Option<&'static str> {
     let free: Vec<_> = NAMES.into_iter().filter(|name| free(name)).collect();
     let index = entropy.below(free.len().max(1) as u64);
     free.get(usize::try_from(index).unwrap()).copied()
 }
 
 /// Returns the peer at the other end of a link that a fault affects.
-pub fn next(name: &str) -> &'static str {
+pub fn next_node(name: &str) -> &'static str {
     let index = NAMES.iter().position(|other| *other == name).unwrap();
     NAMES[(index + 1) % NAMES.len()]
 }

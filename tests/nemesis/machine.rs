@@ -6,7 +6,7 @@ use std::time::Duration;
 use paxos_banking::entropy::Entropy;
 
 use crate::bank::{Bank, NAMES};
-use crate::faults::{Active, Faults, next, one_of};
+use crate::faults::{Active, Faults, next_node, random_node};
 use crate::preload::PreloadedLibrary;
 use crate::proxy::Way;
 
@@ -36,6 +36,7 @@ pub enum Fault {
     DiskFull,
 }
 
+/// A bank whose nodes all run on this machine.
 pub struct Machine {
     pub bank: Bank,
     pub preload: PreloadedLibrary,
@@ -75,11 +76,11 @@ impl Faults for Machine {
         let idle = |name: &str| !active.iter().any(|other| touches(other, name));
         let on_redis = |name: &str| self.bank.redis.contains_key(name);
         match fault {
-            Fault::RedisKill | Fault::RedisPause => one_of(|name| idle(name) && on_redis(name), entropy),
-            Fault::DiskFull => one_of(|name| idle(name) && !on_redis(name), entropy),
+            Fault::RedisKill | Fault::RedisPause => random_node(|name| idle(name) && on_redis(name), entropy),
+            Fault::DiskFull => random_node(|name| idle(name) && !on_redis(name), entropy),
             Fault::KillAll if !active.is_empty() => None,
-            fault if touches_process(fault) => one_of(idle, entropy),
-            _ => one_of(|_| true, entropy),
+            fault if touches_process(fault) => random_node(idle, entropy),
+            _ => random_node(|_| true, entropy),
         }
     }
 
@@ -98,7 +99,7 @@ impl Faults for Machine {
             Fault::FreezePeers => self.bank.set_around(victim, Way::Frozen),
             Fault::OneWay => {
                 let way = if entropy.below(2) == 0 { Way::HeldThere } else { Way::HeldBack };
-                self.bank.way(victim, next(victim)).set(way);
+                self.bank.way(victim, next_node(victim)).set(way);
             }
             Fault::SlowPeers => self.bank.set_around(victim, slow),
             Fault::CutClients => self.bank.client_way(victim).set(Way::Cut),
@@ -124,7 +125,7 @@ impl Faults for Machine {
             }
             Fault::Pause => self.bank.nodes[victim].signal("-CONT"),
             Fault::CutPeers | Fault::FreezePeers | Fault::SlowPeers => self.bank.set_around(victim, Way::Open),
-            Fault::OneWay => self.bank.way(victim, next(victim)).set(Way::Open),
+            Fault::OneWay => self.bank.way(victim, next_node(victim)).set(Way::Open),
             Fault::CutClients | Fault::DeafClients | Fault::SlowClients => {
                 self.bank.client_way(victim).set(Way::Open);
             }

@@ -36,14 +36,14 @@ mod tills;
 use paxos_banking::entropy::Entropy;
 
 use bank::{Bank, NAMES};
-use judge::{Run, withstands};
+use judge::{Run, run_under_faults};
 use machine::Machine;
 use preload::PreloadedLibrary;
 use process::Place;
 
 #[tokio::test]
-async fn what_clients_are_told_under_every_fault_is_what_the_bank_holds() {
-    let run = Run::wanted(20);
+async fn answers_to_clients_match_the_bank_under_every_fault() {
+    let run = Run::from_env(20);
     let mut entropy = Entropy::from_seed(run.seed);
     let preload = PreloadedLibrary::new();
     // There is at least one node with each kind of store.
@@ -57,6 +57,6 @@ async fn what_clients_are_told_under_every_fault_is_what_the_bank_holds() {
         bank.run(name).await;
     }
     println!("{on_redis:?} on a Redis");
-    let machine = withstands(Machine { bank, preload, ended: 0 }, &run, entropy).await;
+    let machine = run_under_faults(Machine { bank, preload, ended: 0 }, &run, entropy).await;
     println!("{} nodes ended by themselves", machine.ended);
 }

@@ -10,8 +10,8 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::bank::{Bank, NAMES, Stores, node};
-use crate::faults::{Active, Faults, next, one_of};
-use crate::judge::{Run, withstands};
+use crate::faults::{Active, Faults, next_node, random_node};
+use crate::judge::{Run, run_under_faults};
 use crate::network::{Network, Rule};
 use crate::process::PATIENCE;
 
@@ -32,12 +32,12 @@ enum Fault {
 }
 
 /// A bank in a network that can have faults.
-struct Wires<'a> {
+struct NetworkedBank<'a> {
     network: &'a Network,
     bank: Bank,
 }
 
-impl Faults for Wires<'_> {
+impl Faults for NetworkedBank<'_> {
     type Fault = Fault;
     const ALL: &'static [Fault] =
         &[Fault::DropOneWay, Fault::DropBothWays, Fault::Isolated, Fault::Reset, Fault::LinkDown, Fault::Flapping];
@@ -49,27 +49,32 @@ impl Faults for Wires<'_> {
     /// A node has at most one fault at a time. Otherwise, a fault could wait forever for the packets that prove its
     /// effect.
     fn victim(&self, fault: Fault, active: &Active<Fault>, entropy: &mut Entropy) -> Option<&'static str> {
-        let touched = |name: &str| active.iter().any(|(other, victim)| about(*other, victim).contains(&name));
+        let touched = |name: &str| active.iter().any(|(other, victim)| affected_nodes(*other, victim).contains(&name));
         match fault {
             // The peers must be reachable, to ask them whether they have noticed the fault.
             Fault::Isolated if !active.is_empty() => None,
-            fault => one_of(|name| about(fault, name).into_iter().all(|name| !touched(name)), entropy),
+            fault => random_node(|name| affected_nodes(fault, name).into_iter().all(|name| !touched(name)), entropy),
         }
     }
 
     async fn inject(&mut self, fault: Fault, victim: &'static str, entropy: &mut Entropy) {
         rules(fault, victim).into_iter().for_each(|rule| self.network.add(rule));
         match fault {
-            Fault::LinkDown => self.link(victim, false).await,
+            Fault::LinkDown => self.switch_link(victim, false).await,
             Fault::Flapping => {
                 for _ in 0..2 + entropy.below(3) {
                     for up in [false, true] {
-                        self.link(victim, up).await;
+                        self.switch_link(victim, up).await;
                         sleep(Duration::from_millis(entropy.below(200))).await;
                     }
                 }
             }
-            _ => until(async || about(fault, victim).into_iter().any(|name| self.network.met(name) > 0)).await,
+            _ => {
+                wait_until(async || {
+                    affected_nodes(fault, victim).into_iter().any(|name| self.network.matched_packets(name) > 0)
+                })
+                .await
+            }
         }
         if fault == Fault::Isolated {
             for name in NAMES.into_iter().filter(|name| *name != victim) {
@@ -82,24 +87,24 @@ impl Faults for Wires<'_> {
     async fn repair(&mut self, fault: Fault, victim: &'static str) -> bool {
         rules(fault, victim).into_iter().for_each(|rule| self.network.remove(rule));
         if fault == Fault::LinkDown {
-            self.link(victim, true).await;
+            self.switch_link(victim, true).await;
         }
         true
     }
 }
 
-impl Wires<'_> {
+impl NetworkedBank<'_> {
     /// Switches the network interface of a node on or off, and waits for the effect.
-    async fn link(&self, name: &str, up: bool) {
+    async fn switch_link(&self, name: &str, up: bool) {
         self.network.set_link(name, up);
         let address = self.bank.client_address(name);
         let tried = || timeout(Duration::from_millis(300), TcpStream::connect(&address));
-        until(async || tried().await.is_ok_and(|connected| connected.is_ok()) == up).await;
+        wait_until(async || tried().await.is_ok_and(|connected| connected.is_ok()) == up).await;
     }
 }
 
 fn rules(fault: Fault, victim: &'static str) -> Vec<Rule> {
-    let (at, from) = (victim, next(victim));
+    let (at, from) = (victim, next_node(victim));
     match fault {
         Fault::DropOneWay => vec![Rule::Drop { at, from }],
         Fault::DropBothWays => vec![Rule::Drop { at, from }, Rule::Drop { at: from, from: at }],
@@ -110,24 +115,24 @@ fn rules(fault: Fault, victim: &'static str) -> Vec<Rule> {
 }
 
 /// Returns the nodes whose packets are affected by a fault.
-fn about(fault: Fault, victim: &str) -> Vec<&str> {
+fn affected_nodes(fault: Fault, victim: &str) -> Vec<&str> {
     match fault {
-        Fault::DropOneWay | Fault::DropBothWays | Fault::Reset => vec![victim, next(victim)],
+        Fault::DropOneWay | Fault::DropBothWays | Fault::Reset => vec![victim, next_node(victim)],
         Fault::Isolated | Fault::LinkDown | Fault::Flapping => vec![victim],
     }
 }
 
 /// Waits until a condition is true.
-async fn until(is_so: impl AsyncFn() -> bool) {
+async fn wait_until(condition: impl AsyncFn() -> bool) {
     let began = Instant::now();
-    while !is_so().await {
+    while !condition().await {
         assert!(began.elapsed() < PATIENCE, "a fault has no effect");
         sleep(Duration::from_millis(20)).await;
     }
 }
 
-async fn wires_that_lose_packets(network: &Network) {
-    let mut run = Run::wanted(8);
+async fn run_with_packet_loss(network: &Network) {
+    let mut run = Run::from_env(8);
     run.history = run.history.map(|file| file.with_extension("namespaces.jsonl"));
     let mut bank = Bank::prepared(Stores::Redb, 1_000).await;
     bank.places = NAMES.map(|name| (name, network.place(name))).into();
@@ -135,7 +140,7 @@ async fn wires_that_lose_packets(network: &Network) {
         bank.run(name).await;
     }
     let entropy = Entropy::from_seed(run.seed);
-    withstands(Wires { network, bank }, &run, entropy).await;
+    run_under_faults(NetworkedBank { network, bank }, &run, entropy).await;
 }
 
 /// Runs a test in its own network. Skips it if network namespaces are not available.
@@ -158,6 +163,6 @@ pub fn in_a_network(test: impl AsyncFnOnce(&Network) + Send) {
 }
 
 #[test]
-fn what_clients_are_told_while_packets_vanish_is_what_the_bank_holds() {
-    in_a_network(wires_that_lose_packets);
+fn answers_to_clients_match_the_bank_while_packets_are_lost() {
+    in_a_network(run_with_packet_loss);
 }

@@ -15,7 +15,7 @@ use crate::process::Place;
 const DIRECTORY: &str = "/var/run/netns";
 const HUB: &str = "hub";
 /// Name of each node's network interface.
-const WIRE: &str = "eth0";
+const INTERFACE: &str = "eth0";
 
 /// A rule for the packets that the node `at` receives or sends.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +45,7 @@ impl Rule {
         }
     }
 
-    fn words(self) -> Vec<String> {
+    fn arguments(self) -> Vec<String> {
         let text = match self {
             Self::Drop { from, .. } => format!("INPUT -s {} -j DROP", host(from)),
             Self::Reset { from, .. } => format!("INPUT -s {} -p tcp -j REJECT --reject-with tcp-reset", host(from)),
@@ -73,8 +73,8 @@ impl Network {
         for rule in
             [Rule::Drop { at: "A", from: "B" }, Rule::Reset { at: "A", from: "B" }, Rule::DropAllOut { at: "A" }]
         {
-            network.changed("-A", rule)?;
-            network.changed("-D", rule)?;
+            network.change_rule("-A", rule)?;
+            network.change_rule("-D", rule)?;
         }
         on_a_thread(|| network.enter())?;
         Ok(network)
@@ -83,7 +83,7 @@ impl Network {
     /// Creates the namespaces and links. Returns an error for features that a kernel may lack or forbid, and panics if
     /// another step fails.
     fn make(&self) -> Result<(), String> {
-        let hub = space(HUB);
+        let hub = namespace(HUB);
         run(&["ip", "netns", "add", &hub])?;
         self.ip(HUB, "link add bridge type bridge")?;
         self.ip(HUB, &format!("addr add {}/24 dev bridge", host(HUB))).unwrap();
@@ -91,11 +91,11 @@ impl Network {
             self.ip(HUB, &format!("link set {interface} up")).unwrap();
         }
         for name in NAMES {
-            run(&["ip", "netns", "add", &space(name)])?;
-            self.ip(HUB, &format!("link add {name} type veth peer name {WIRE} netns {}", space(name)))?;
+            run(&["ip", "netns", "add", &namespace(name)])?;
+            self.ip(HUB, &format!("link add {name} type veth peer name {INTERFACE} netns {}", namespace(name)))?;
             self.ip(HUB, &format!("link set {name} master bridge up")).unwrap();
-            self.ip(name, &format!("addr add {}/24 dev {WIRE}", host(name))).unwrap();
-            for interface in ["lo", WIRE] {
+            self.ip(name, &format!("addr add {}/24 dev {INTERFACE}", host(name))).unwrap();
+            for interface in ["lo", INTERFACE] {
                 self.ip(name, &format!("link set {interface} up")).unwrap();
             }
         }
@@ -103,32 +103,32 @@ impl Network {
     }
 
     /// Runs `ip` in a namespace.
-    fn ip(&self, name: &str, words: &str) -> Result<String, String> {
-        let space = space(name);
-        run(&["ip", "-n", &space].into_iter().chain(words.split(' ')).collect::<Vec<_>>())
+    fn ip(&self, name: &str, arguments: &str) -> Result<String, String> {
+        let namespace = namespace(name);
+        run(&["ip", "-n", &namespace].into_iter().chain(arguments.split(' ')).collect::<Vec<_>>())
     }
 
-    fn iptables(&self, name: &str, words: &[&str]) -> Result<String, String> {
-        let space = space(name);
+    fn iptables(&self, name: &str, arguments: &[&str]) -> Result<String, String> {
+        let namespace = namespace(name);
         // With `-w`, iptables waits for other processes that change tables, even in other namespaces.
-        run(&[&["ip", "netns", "exec", &space, "iptables", "-w"], words].concat())
+        run(&[&["ip", "netns", "exec", &namespace, "iptables", "-w"], arguments].concat())
     }
 
-    fn changed(&self, how: &str, rule: Rule) -> Result<String, String> {
-        let words = rule.words();
-        self.iptables(rule.at(), &[&[how], &*words.iter().map(String::as_str).collect::<Vec<_>>()].concat())
+    fn change_rule(&self, flag: &str, rule: Rule) -> Result<String, String> {
+        let arguments = rule.arguments();
+        self.iptables(rule.at(), &[&[flag], &*arguments.iter().map(String::as_str).collect::<Vec<_>>()].concat())
     }
 
     pub fn add(&self, rule: Rule) {
-        self.changed("-A", rule).unwrap();
+        self.change_rule("-A", rule).unwrap();
     }
 
     pub fn remove(&self, rule: Rule) {
-        self.changed("-D", rule).unwrap();
+        self.change_rule("-D", rule).unwrap();
     }
 
     /// Returns the number of packets that matched a rule of this node.
-    pub fn met(&self, name: &str) -> u64 {
+    pub fn matched_packets(&self, name: &str) -> u64 {
         let rules = self.iptables(name, &["-v", "-S"]).unwrap();
         let count = |rule: &str| rule.split(" -c ").nth(1)?.split(' ').next()?.parse::<u64>().ok();
         rules.lines().filter(|rule| rule.starts_with("-A")).filter_map(count).sum()
@@ -136,12 +136,12 @@ impl Network {
 
     /// Switches the network interface of a node on or off.
     pub fn set_link(&self, name: &str, up: bool) {
-        self.ip(name, &format!("link set {WIRE} {}", if up { "up" } else { "down" })).unwrap();
+        self.ip(name, &format!("link set {INTERFACE} {}", if up { "up" } else { "down" })).unwrap();
     }
 
-    /// Returns the place in which a node has to run.
+    /// Returns the settings that start a node's process in its namespace.
     pub fn place(&self, name: &str) -> Place {
-        let enter = ["ip", "netns", "exec", &space(name)].map(str::to_owned).into();
+        let enter = ["ip", "netns", "exec", &namespace(name)].map(str::to_owned).into();
         Place { enter, host: Some(host(name)), ..Place::default() }
     }
 
@@ -156,23 +156,23 @@ impl Network {
 
     /// Moves this thread to the namespace of the bridge for good. Other threads are not affected.
     fn enter(&self) -> Result<(), String> {
-        let hub = File::open(Path::new(DIRECTORY).join(space(HUB))).map_err(|error| error.to_string())?;
+        let hub = File::open(Path::new(DIRECTORY).join(namespace(HUB))).map_err(|error| error.to_string())?;
         setns(hub, CloneFlags::CLONE_NEWNET).map_err(|error| format!("a thread cannot enter a namespace: {error}"))
     }
 }
 
 impl Drop for Network {
     fn drop(&mut self) {
-        for name in NAMES.into_iter().chain([HUB]).filter(|name| Path::new(DIRECTORY).join(space(name)).exists()) {
-            if let Err(why) = run(&["ip", "netns", "del", &space(name)]) {
-                eprintln!("{why}");
+        for name in NAMES.into_iter().chain([HUB]).filter(|name| Path::new(DIRECTORY).join(namespace(name)).exists()) {
+            if let Err(error_text) = run(&["ip", "netns", "del", &namespace(name)]) {
+                eprintln!("{error_text}");
             }
         }
     }
 }
 
 /// Returns the name of a namespace. It is unique among the test programs that are running.
-fn space(name: &str) -> String {
+fn namespace(name: &str) -> String {
     format!("paxbank-{}-{name}", std::process::id())
 }
 
@@ -182,12 +182,12 @@ fn on_a_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 }
 
 /// Runs a short command. An error is described in one line.
-fn run(words: &[&str]) -> Result<String, String> {
-    let told = Command::new(words[0]).args(&words[1..]).output();
-    let told = told.map_err(|error| format!("{} cannot be run: {error}", words[0]))?;
-    let why = String::from_utf8_lossy(&told.stderr);
-    if told.status.success() {
-        return Ok(String::from_utf8_lossy(&told.stdout).into_owned());
+fn run(arguments: &[&str]) -> Result<String, String> {
+    let output = Command::new(arguments[0]).args(&arguments[1..]).output();
+    let output = output.map_err(|error| format!("{} cannot be run: {error}", arguments[0]))?;
+    let error_text = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    Err(format!("`{}`: {}", words.join(" "), why.lines().next().unwrap_or("it fails, and says nothing")))
+    Err(format!("`{}`: {}", arguments.join(" "), error_text.lines().next().unwrap_or("it fails, and says nothing")))
 }

@@ -1,6 +1,8 @@
 //! Sells the same stock at all sites while one of them is disconnected. The other sites must not wait for it, and no
 //! unit may be sold twice.
 //!
+//! A site is the location of a node, and a till is a client that sells there.
+//!
 //! `TILLS_ROUNDS` sets the number of rounds (default 10).
 
 use std::time::Duration;
@@ -60,16 +62,16 @@ async fn round(network: &Network, client: &Client, number: usize) -> [u64; 3] {
         .flat_map(|other| [Rule::Drop { at: alone, from: other }, Rule::Drop { at: other, from: alone }])
         .collect();
     rules.iter().for_each(|rule| network.add(*rule));
-    let meanwhile = sell_everywhere(client, stock, Duration::from_millis(400)).await;
+    let sold_while_cut = sell_everywhere(client, stock, Duration::from_millis(400)).await;
     rules.iter().for_each(|rule| network.remove(*rule));
     let rest = sell_everywhere(client, stock, PATIENCE).await;
-    let sold = 3 + meanwhile.iter().chain(&rest).sum::<u64>();
-    assert_eq!(sold, STOCK, "round {number}, {alone} cut off: {meanwhile:?}, then {rest:?}");
+    let sold = 3 + sold_while_cut.iter().chain(&rest).sum::<u64>();
+    assert_eq!(sold, STOCK, "round {number}, {alone} cut off: {sold_while_cut:?}, then {rest:?}");
     for site in NAMES {
         let left = client.balance(stock.at(node(site)).unwrap(), ReadLevel::Fresh, PATIENCE).await.unwrap().told;
         assert_eq!(left.spendable, Some(Amount::ZERO), "round {number}: {site}");
     }
-    meanwhile
+    sold_while_cut
 }
 
 async fn tills(network: &Network) {
@@ -83,9 +85,9 @@ async fn tills(network: &Network) {
     let client = bank.client();
     let mut sold = [0; 3];
     for number in 0..rounds {
-        let meanwhile = round(network, &client, number).await;
-        sold[0] += meanwhile[number % 3];
-        sold[1] += meanwhile.iter().sum::<u64>();
+        let sold_while_cut = round(network, &client, number).await;
+        sold[0] += sold_while_cut[number % 3];
+        sold[1] += sold_while_cut.iter().sum::<u64>();
     }
     println!("{rounds} rounds; while a site was cut off {} were sold, {} of them there", sold[1], sold[0]);
     assert!(sold[0] > 0, "who is cut off sells what it has");
