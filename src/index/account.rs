@@ -1,4 +1,7 @@
 //! The data of each account that the index keeps in memory.
+//!
+//! A *position* is the number of a row in the file. A *span* summarizes consecutive entries of an account, so that a
+//! search can skip them: 16 entries at level 1, 256 at level 2, and so on.
 
 use super::row::Span;
 use crate::types::Amount;
@@ -14,7 +17,7 @@ pub(super) struct Account {
     open: [OpenSpan; 2],
 }
 
-/// A number of rows, a place or a time, below 2^48.
+/// A number of rows, a position or a time, below 2^48.
 #[derive(Clone, Copy, Debug)]
 struct Packed([u8; 6]);
 
@@ -36,19 +39,19 @@ impl Packed {
 /// Entries that are not in a span of some level yet.
 #[derive(Clone, Copy, Debug)]
 struct OpenSpan {
-    /// The place of the last entry in a span.
+    /// The position of the last entry in a span.
     before: Packed,
     earliest_ms: Packed,
     latest_ms: Packed,
 }
 
 impl OpenSpan {
-    /// Creates an empty part after this place.
-    fn behind(place: Packed) -> Self {
-        Self { before: place, earliest_ms: Packed::MAX, latest_ms: Packed::ZERO }
+    /// Creates an empty span after this position.
+    fn after(position: Packed) -> Self {
+        Self { before: position, earliest_ms: Packed::MAX, latest_ms: Packed::ZERO }
     }
 
-    fn take(&mut self, earliest_ms: u64, latest_ms: u64) {
+    fn include(&mut self, earliest_ms: u64, latest_ms: u64) {
         self.earliest_ms = Packed::new(self.earliest_ms.get().min(earliest_ms));
         self.latest_ms = Packed::new(self.latest_ms.get().max(latest_ms));
     }
@@ -72,23 +75,23 @@ impl Account {
         self.entries.get()
     }
 
-    /// Returns the place of the last entry.
+    /// Returns the position of the last entry.
     pub(super) fn last(&self) -> u64 {
         self.last.get()
     }
 
-    /// Adds an entry at this place.
-    pub(super) fn add(&mut self, place: u64, time_ms: u64, balance: Amount) {
-        (self.balance, self.last) = (balance, Packed::new(place));
+    /// Adds an entry at this position.
+    pub(super) fn add(&mut self, position: u64, time_ms: u64, balance: Amount) {
+        (self.balance, self.last) = (balance, Packed::new(position));
         self.entries = Packed::new(self.entries() + 1);
-        self.open[0].take(time_ms, time_ms);
+        self.open[0].include(time_ms, time_ms);
     }
 
     /// Returns the span of level 1 or 2 that would end with the last entry.
     pub(super) fn open_span(&self, number: u32, level: u8) -> Span {
         let [narrow, wide] = &self.open;
-        let part = if level == 1 { narrow } else { wide };
-        part.span(number, level)
+        let open = if level == 1 { narrow } else { wide };
+        open.span(number, level)
     }
 
     /// Ends a span of level 1 or 2 with the last entry.
@@ -96,10 +99,10 @@ impl Account {
         let [narrow, wide] = &mut self.open;
         match level {
             1 => {
-                wide.take(narrow.earliest_ms.get(), narrow.latest_ms.get());
-                *narrow = OpenSpan::behind(self.last);
+                wide.include(narrow.earliest_ms.get(), narrow.latest_ms.get());
+                *narrow = OpenSpan::after(self.last);
             }
-            2 => *wide = OpenSpan::behind(self.last),
+            2 => *wide = OpenSpan::after(self.last),
             _ => {}
         }
     }

@@ -1,13 +1,17 @@
 //! The file of the index: how blocks are added, and how a start reads it.
+//!
+//! The file is a sequence of rows of equal size, and a *position* is the number of a row. A *seal* is a row with a
+//! checksum that ends a batch of blocks. A *span* is a row that summarizes consecutive entries of an account, so that
+//! a search can skip them.
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::account::Account;
-use super::references::Ends;
+use super::references::ChainEnds;
 use super::row::{
-    DETAILS_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, TOGETHER_MAX, details_of, details_rows, transfer,
+    DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details, details_rows, encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
 use crate::ledger::{
@@ -25,114 +29,114 @@ pub(super) struct ChainIndex {
     pub(super) nodes: Vec<NodeId>,
     /// The accounts by their numbers.
     pub(super) accounts: Accounts<Account>,
-    pub(super) ends: Ends,
+    pub(super) chain_ends: ChainEnds,
     pub(super) height: Height,
     tip: Hash,
 }
 
 /// Returns the error for a file that does not fit the chain. The index must be built again.
-fn misfit(what: impl std::fmt::Display) -> io::Error {
+fn mismatch_error(what: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_string())
 }
 
 impl ChainIndex {
     /// Opens or creates the file. Keeps the part that belongs to the chain with the block `tip` at `height`, and cuts
-    /// off the rest. Reports the height that it has read to `reached`.
+    /// off the rest. Reports the height that it has read to `on_progress`.
     pub(super) fn open(
         path: &Path,
         genesis: Arc<Genesis>,
         added: Vec<NodeId>,
         (height, tip): (Height, Hash),
-        reached: impl Fn(Height),
+        on_progress: impl Fn(Height),
     ) -> io::Result<Self> {
         // Added nodes come last, so that all numbers stay valid.
         let nodes = genesis.nodes().iter().copied().chain(added).collect();
         let (accounts, begin) = (Accounts::new(), Height(0));
         let rows = Rows::open(path)?;
-        let mut book = Self { rows, genesis, nodes, accounts, ends: Ends::default(), height: begin, tip };
+        let mut index = Self { rows, genesis, nodes, accounts, chain_ends: ChainEnds::default(), height: begin, tip };
         // If a damaged end had changed the accounts, read the intact part again.
-        while !book.load(height, &reached)? {}
-        let is_of_chain = book.height < height || book.tip == tip;
-        if book.rows.len() == 0 || !is_of_chain {
-            book.begin()?;
+        while !index.load(height, &on_progress)? {}
+        let matches_chain = index.height < height || index.tip == tip;
+        if index.rows.len() == 0 || !matches_chain {
+            index.reset()?;
         }
-        Ok(book)
+        Ok(index)
     }
 
     /// Reads the file up to the block at `height`, and cuts off everything after the last valid seal. Returns false if
-    /// the accounts contain a part of that. The file must then be read again.
-    fn load(&mut self, height: Height, reached: &impl Fn(Height)) -> io::Result<bool> {
-        (self.accounts, self.ends) = (Accounts::new(), Ends::default());
-        let (mut place, mut sound, mut sum) = (0, 0, RowsChecksum::default());
+    /// removed rows were already applied to the accounts. The file must then be read again.
+    fn load(&mut self, height: Height, on_progress: &impl Fn(Height)) -> io::Result<bool> {
+        (self.accounts, self.chain_ends) = (Accounts::new(), ChainEnds::default());
+        let (mut position, mut valid_rows, mut running_checksum) = (0, 0, RowsChecksum::default());
         // The rows of the last transfer with details, as far as they were read.
-        let mut noted: Vec<Row> = Vec::new();
+        let mut transfer_rows: Vec<Row> = Vec::new();
         let mut window = vec![0; WINDOW_BYTES];
         'file: loop {
-            let length = self.rows.read(place, &mut window)?;
+            let length = self.rows.read(position, &mut window)?;
             let (rows, _) = window[..length].as_chunks::<ROW_BYTES>();
             if rows.is_empty() {
                 break;
             }
             for bytes in rows {
-                let row = Row::decode(bytes, &self.nodes).filter(|row| place > 0 || *row == self.head());
+                let row = Row::decode(bytes, &self.nodes).filter(|row| position > 0 || *row == self.head());
                 let Some(row) = row else { break 'file };
-                place += 1;
+                position += 1;
                 if let Row::Seal { height: sealed, tip, checksum } = row {
-                    self.note(&mut noted, place - 1);
+                    self.link_details(&mut transfer_rows, position - 1);
                     // The store may have lost the last of these blocks.
-                    if sum.seal(bytes) != checksum || sealed > height {
+                    if running_checksum.seal(bytes) != checksum || sealed > height {
                         break 'file;
                     }
-                    (sound, self.height, self.tip) = (place, sealed, tip);
-                    reached(sealed);
+                    (valid_rows, self.height, self.tip) = (position, sealed, tip);
+                    on_progress(sealed);
                     if sealed == height {
                         break 'file;
                     }
                     continue;
                 }
-                sum.add(bytes);
+                running_checksum.add(bytes);
                 if matches!(row, Row::Details(_) | Row::Text(_)) {
-                    noted.push(row);
+                    transfer_rows.push(row);
                     continue;
                 }
-                self.note(&mut noted, place - 1);
-                if !self.take(place - 1, &row) {
+                self.link_details(&mut transfer_rows, position - 1);
+                if !self.apply_row(position - 1, &row) {
                     break 'file;
                 }
                 if let Row::Transfer { .. } = row {
-                    noted.push(row);
+                    transfer_rows.push(row);
                 }
             }
         }
-        self.rows.cut(sound)?;
-        Ok(place == sound || sound == 0)
+        self.rows.truncate(valid_rows)?;
+        Ok(position == valid_rows || valid_rows == 0)
     }
 
-    /// Adds a transfer with details to its chains. Its rows end before `end`.
-    fn note(&mut self, rows: &mut Vec<Row>, end: u64) {
-        if let [Row::Transfer { sides, .. }, said @ ..] = &rows[..]
-            && let Some((_, details)) = details_of(said)
+    /// Links a transfer with details into the hash chains of references and refunds. Its rows end before `end`.
+    fn link_details(&mut self, rows: &mut Vec<Row>, end: u64) {
+        if let [Row::Transfer { sides, .. }, details_part @ ..] = &rows[..]
+            && let Some((_, details)) = decode_details(details_part)
         {
-            self.ends.add(end - rows.len() as u64, sides[0].account, &details);
+            self.chain_ends.add(end - rows.len() as u64, sides[0].account, &details);
         }
         rows.clear();
     }
 
     /// Applies a row to the accounts. Returns false if the row is invalid.
-    fn take(&mut self, place: u64, row: &Row) -> bool {
+    fn apply_row(&mut self, position: u64, row: &Row) -> bool {
         match row {
             Row::Account { account, balance, time_ms, .. } => {
-                return self.open_account(place, *account, *time_ms, *balance);
+                return self.open_account(position, *account, *time_ms, *balance);
             }
             Row::Transfer { time_ms, sides, .. } => {
                 for side in sides {
                     let Some(account) = self.accounts.nth_mut(side.account) else { return false };
-                    account.add(place, *time_ms, side.balance);
+                    account.add(position, *time_ms, side.balance);
                 }
             }
             Row::Supply { time_ms, side, .. } => {
                 let Some(account) = self.accounts.nth_mut(side.account) else { return false };
-                account.add(place, *time_ms, side.balance);
+                account.add(position, *time_ms, side.balance);
             }
             Row::Span(span) => match self.accounts.nth_mut(span.account) {
                 Some(account) => account.end_span(span.level),
@@ -144,9 +148,9 @@ impl ChainIndex {
     }
 
     /// Returns false if the account exists already.
-    fn open_account(&mut self, place: u64, name: AccountId, time_ms: u64, balance: Amount) -> bool {
+    fn open_account(&mut self, position: u64, name: AccountId, time_ms: u64, balance: Amount) -> bool {
         let mut account = Account::NEW;
-        account.add(place, time_ms, balance);
+        account.add(position, time_ms, balance);
         self.accounts.push(name, account)
     }
 
@@ -155,25 +159,25 @@ impl ChainIndex {
     }
 
     /// Empties the file, and adds the opening balances.
-    pub(super) fn begin(&mut self) -> io::Result<()> {
-        self.rows.cut(0)?;
-        (self.accounts, self.ends) = (Accounts::new(), Ends::default());
+    pub(super) fn reset(&mut self) -> io::Result<()> {
+        self.rows.truncate(0)?;
+        (self.accounts, self.chain_ends) = (Accounts::new(), ChainEnds::default());
         self.push(&self.head());
         let genesis = self.genesis.clone();
         for (account, balance) in genesis.opening() {
             let (account, balance) = (*account, *balance);
             let row = Row::Account { account, id: None, height: Height(0), balance, time_ms: 0 };
-            let place = self.push(&row);
-            self.take(place, &row);
-            self.rows.write_parts()?;
+            let position = self.push(&row);
+            self.apply_row(position, &row);
+            self.rows.write_if_full()?;
         }
         self.seal(Height(0), genesis.id())
     }
 
     fn push(&mut self, row: &Row) -> u64 {
-        let place = self.rows.len();
+        let position = self.rows.len();
         self.rows.push(&row.encode(&self.nodes));
-        place
+        position
     }
 
     fn seal(&mut self, height: Height, tip: Hash) -> io::Result<()> {
@@ -191,68 +195,68 @@ impl ChainIndex {
     /// error, the file must be opened again.
     pub(super) fn add(&mut self, blocks: &[Arc<Block>]) -> io::Result<()> {
         for block in blocks {
-            self.block(block)?;
+            self.add_block(block)?;
         }
         self.seal(self.height, self.tip)
     }
 
-    fn block(&mut self, block: &Block) -> io::Result<()> {
+    fn add_block(&mut self, block: &Block) -> io::Result<()> {
         let height = block.height();
         if height != self.height.next() {
             return Err(io::Error::other(format!("block {height} does not come after block {}", self.height)));
         }
         if block.parent() != self.tip {
-            return Err(misfit(format!("block {height} does not follow block {} of the index", self.height)));
+            return Err(mismatch_error(format!("block {height} does not follow block {} of the index", self.height)));
         }
         if let Some(Change::Add(Addition { node, .. })) = block.change()
             && !self.nodes.contains(node)
         {
             self.nodes.push(*node);
         }
-        if let Some(Change::Supply(more)) = block.change() {
-            self.supply(height, more)?;
+        if let Some(Change::Supply(supply)) = block.change() {
+            self.add_supply(height, supply)?;
         }
         let mut found = Vec::with_capacity(LOOKED_FOR_AT_ONCE);
         for run in block.runs() {
             let extras = block.extras_of(run.origin);
             let (mut times, mut seq) = (extras.times_ms(), run.first);
-            for some in run.operations.chunks(LOOKED_FOR_AT_ONCE) {
-                let accounts = some.iter().map(|operation| {
+            for chunk in run.operations.chunks(LOOKED_FOR_AT_ONCE) {
+                let accounts = chunk.iter().map(|operation| {
                     let (from, to, _) = operation.parts();
                     [from, to]
                 });
                 self.accounts.find_all(accounts, &mut found);
-                for (operation, numbers) in some.iter().zip(&found) {
+                for (operation, numbers) in chunk.iter().zip(&found) {
                     // Entries from before format level 2 have no time. Clients draw ids by the clock of the home.
                     let time_ms = times.next().flatten().unwrap_or(operation.id.unix_ms());
-                    self.operation(height, (operation, time_ms), *numbers, (seq, extras.details(seq)))?;
+                    self.add_operation(height, (operation, time_ms), *numbers, (seq, extras.details(seq)))?;
                     seq = seq.next();
                 }
-                self.rows.write_parts()?;
+                self.rows.write_if_full()?;
             }
         }
         (self.height, self.tip) = (height, block.hash());
         Ok(())
     }
 
-    fn supply(&mut self, height: Height, more: &Supply) -> io::Result<()> {
-        let unfit = || misfit(format!("the money of block {height} does not fit the accounts of the index"));
-        let number = self.accounts.number(more.to).ok_or_else(unfit)?;
-        let account = self.accounts.nth_mut(number).ok_or_else(unfit)?;
-        let balance = account.balance.checked_add(more.added()).ok_or_else(unfit)?;
+    fn add_supply(&mut self, height: Height, supply: &Supply) -> io::Result<()> {
+        let mismatch = || mismatch_error(format!("the money of block {height} does not fit the accounts of the index"));
+        let number = self.accounts.number(supply.to).ok_or_else(mismatch)?;
+        let account = self.accounts.nth_mut(number).ok_or_else(mismatch)?;
+        let balance = account.balance.checked_add(supply.added()).ok_or_else(mismatch)?;
         let side = Side { account: number, balance, previous: account.last() };
-        let time_ms = more.id.unix_ms();
-        let row = Row::Supply { id: more.id, height, amount: more.added(), side, time_ms };
-        let place = self.push(&row);
-        if !self.take(place, &row) {
-            return Err(unfit());
+        let time_ms = supply.id.unix_ms();
+        let row = Row::Supply { id: supply.id, height, amount: supply.added(), side, time_ms };
+        let position = self.push(&row);
+        if !self.apply_row(position, &row) {
+            return Err(mismatch());
         }
         let ends_span = self.accounts.nth_mut(number).is_some_and(|account| account.entries().is_multiple_of(SPAN));
         if ends_span { self.end_spans(number) } else { Ok(()) }
     }
 
     /// Adds an operation. `numbers` are those of its accounts, unless they were opened just now.
-    fn operation(
+    fn add_operation(
         &mut self,
         height: Height,
         (operation, time_ms): (&Operation, u64),
@@ -260,13 +264,14 @@ impl ChainIndex {
         (seq, details): (Seq, Option<&Details>),
     ) -> io::Result<()> {
         let id = operation.id;
-        let unfit = || misfit(format!("transfer {id} of block {height} does not fit the accounts of the index"));
+        let mismatch =
+            || mismatch_error(format!("transfer {id} of block {height} does not fit the accounts of the index"));
         let (from, to, amount) = match operation.action {
             Action::Transfer { from, to, amount } => (from, to, amount),
             Action::Open { account } => {
                 let row = Row::Account { account, id: Some(id), height, balance: Amount::ZERO, time_ms };
-                let place = self.push(&row);
-                return if self.take(place, &row) { Ok(()) } else { Err(unfit()) };
+                let position = self.push(&row);
+                return if self.apply_row(position, &row) { Ok(()) } else { Err(mismatch()) };
             }
             // These operations move no money.
             Action::Hold { .. } | Action::Set { .. } => return Ok(()),
@@ -276,19 +281,19 @@ impl ChainIndex {
             let account = self.accounts.nth_mut(number)?;
             Some(Side { account: number, balance: balance(account.balance, amount)?, previous: account.last() })
         };
-        let debit = side(from, numbers[0], Amount::checked_sub).ok_or_else(unfit)?;
-        let credit = side(to, numbers[1], Amount::checked_add).ok_or_else(unfit)?;
-        let place = self.rows.len();
-        self.rows.push(&transfer((id, time_ms), height, amount, &[debit, credit]));
+        let debit = side(from, numbers[0], Amount::checked_sub).ok_or_else(mismatch)?;
+        let credit = side(to, numbers[1], Amount::checked_add).ok_or_else(mismatch)?;
+        let position = self.rows.len();
+        self.rows.push(&encode_transfer((id, time_ms), height, amount, &[debit, credit]));
         if let Some(details) = details {
-            let before = self.ends.add(place, debit.account, details);
+            let before = self.chain_ends.add(position, debit.account, details);
             for row in details_rows(details, seq, before) {
                 self.push(&row);
             }
         }
         for side in [debit, credit] {
-            let Some(account) = self.accounts.nth_mut(side.account) else { return Err(unfit()) };
-            account.add(place, time_ms, side.balance);
+            let Some(account) = self.accounts.nth_mut(side.account) else { return Err(mismatch()) };
+            account.add(position, time_ms, side.balance);
             if account.entries().is_multiple_of(SPAN) {
                 self.end_spans(side.account)?;
             }
@@ -298,8 +303,8 @@ impl ChainIndex {
 
     /// Ends the span with the last entry of an account, and wider spans that are full.
     fn end_spans(&mut self, number: u32) -> io::Result<()> {
-        let unfit = || misfit(format!("account {number} of the index is missing"));
-        let account = self.accounts.nth_mut(number).ok_or_else(unfit)?;
+        let mismatch = || mismatch_error(format!("account {number} of the index is missing"));
+        let account = self.accounts.nth_mut(number).ok_or_else(mismatch)?;
         let narrow = account.open_span(number, 1);
         account.end_span(1);
         let (entries, mut span) = (account.entries(), account.open_span(number, 2));
@@ -314,9 +319,9 @@ impl ChainIndex {
         while entries.is_multiple_of(span.entries().saturating_mul(SPAN)) {
             let mut wider = Span { level: span.level + 1, ..span };
             for _ in 1..SPAN {
-                let ends = self.together(wider.before, true)?;
-                let narrow = ends.spans().find(|one| (one.account, one.level) == (number, span.level));
-                let narrow = narrow.ok_or_else(|| misfit("a span of the index is missing"))?;
+                let rows = self.read_entry(wider.before, true)?;
+                let narrow = rows.spans().find(|one| (one.account, one.level) == (number, span.level));
+                let narrow = narrow.ok_or_else(|| mismatch_error("a span of the index is missing"))?;
                 wider.earliest_ms = wider.earliest_ms.min(narrow.earliest_ms);
                 wider.latest_ms = wider.latest_ms.max(narrow.latest_ms);
                 wider.before = narrow.before;
@@ -328,36 +333,36 @@ impl ChainIndex {
     }
 
     /// Reads an entry with its details. Also reads the spans that end with it if `with_spans` is true.
-    pub(super) fn together(&self, place: u64, with_spans: bool) -> io::Result<Together> {
-        self.rows_at(place, if with_spans { TOGETHER_MAX } else { 1 + DETAILS_ROWS_MAX }).map(Together)
+    pub(super) fn read_entry(&self, position: u64, with_spans: bool) -> io::Result<EntryRows> {
+        self.rows_at(position, if with_spans { ENTRY_ROWS_MAX } else { 1 + DETAILS_ROWS_MAX }).map(EntryRows)
     }
 
     /// Reads an entry and the rows after it, `count` at most.
-    pub(super) fn rows_at(&self, place: u64, count: usize) -> io::Result<Vec<Row>> {
-        let mut bytes = [0; TOGETHER_MAX * ROW_BYTES];
-        let length = self.rows.read(place, &mut bytes[..count * ROW_BYTES])?;
+    pub(super) fn rows_at(&self, position: u64, count: usize) -> io::Result<Vec<Row>> {
+        let mut bytes = [0; ENTRY_ROWS_MAX * ROW_BYTES];
+        let length = self.rows.read(position, &mut bytes[..count * ROW_BYTES])?;
         let (rows, _) = bytes[..length].as_chunks::<ROW_BYTES>();
         let rows: Vec<Row> = rows.iter().map_while(|bytes| Row::decode(bytes, &self.nodes)).collect();
-        if rows.is_empty() { Err(misfit("an entry of the index cannot be read")) } else { Ok(rows) }
+        if rows.is_empty() { Err(mismatch_error("an entry of the index cannot be read")) } else { Ok(rows) }
     }
 }
 
 /// An entry with the rows that belong to it.
-pub(super) struct Together(Vec<Row>);
+pub(super) struct EntryRows(Vec<Row>);
 
-impl Together {
+impl EntryRows {
     pub(super) fn entry(&self) -> Row {
         self.0[0]
     }
 
     pub(super) fn details(&self) -> Option<Details> {
-        details_of(&self.0[1..]).map(|(_, details)| details)
+        decode_details(&self.0[1..]).map(|(_, details)| details)
     }
 
     /// Returns the spans that end with the entry, those of each account from the narrowest to the widest.
     pub(super) fn spans(&self) -> impl DoubleEndedIterator<Item = Span> {
-        let said = |row: &&Row| matches!(row, Row::Details(_) | Row::Text(_));
-        let spans = self.0[1..].iter().skip_while(said).map_while(|row| match row {
+        let is_details = |row: &&Row| matches!(row, Row::Details(_) | Row::Text(_));
+        let spans = self.0[1..].iter().skip_while(is_details).map_while(|row| match row {
             Row::Span(span) => Some(*span),
             _ => None,
         });

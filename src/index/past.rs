@@ -1,9 +1,9 @@
 //! Statements and past balances. A search begins at the newest entry of an account, and skips spans without wanted
-//! entries.
+//! entries. A *span* is a row of the file that gives the time range of consecutive entries of an account.
 
 use std::io;
 
-use super::book::{ChainIndex, Together};
+use super::book::{ChainIndex, EntryRows};
 use super::row::{Row, SPAN, Span};
 use crate::types::{AccountId, Amount, Height, TransferId};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
@@ -15,21 +15,21 @@ pub(super) const PAGE_READS: u64 = 20_000;
 /// Maximum number of entries that are read to find one payment. That takes some tenths of a second.
 const PAYMENT_READS: u64 = 25 * PAGE_READS;
 
-/// Longest time between the time in an id and the approval of its payment in the first search.
-const SOON_MS: u64 = 600_000;
+/// The first search for a payment covers this much time before and after the time in its id.
+const USUAL_APPROVAL_MS: u64 = 600_000;
 
-/// An entry of an account: its number, and its place in the file.
+/// An entry of an account: its number, and its position (row number) in the file.
 #[derive(Clone, Copy, Debug)]
-struct At {
+struct EntryLocation {
     number: u64,
-    place: u64,
+    position: u64,
 }
 
 /// An entry that was read.
 struct FoundEntry {
     entry: StatementEntry,
     /// The previous entry of the account.
-    previous: At,
+    previous: EntryLocation,
     /// The spans of this account that end with the entry, the widest first.
     spans: Vec<Span>,
 }
@@ -42,36 +42,36 @@ impl FoundEntry {
 }
 
 /// A balance that is being computed.
-pub(super) struct Adding {
+pub(super) struct BalanceScan {
     /// The height and the newest entry at the beginning. Later blocks do not count.
     height: Height,
-    newest: At,
-    at: At,
+    newest: EntryLocation,
+    at: EntryLocation,
     sum: i128,
-    /// The balance after the last skipped entries, if they count.
+    /// The balance after the entries that were passed last, if they are before the end of the period.
     counted: Option<Amount>,
 }
 
 impl ChainIndex {
     /// Returns the number of the account and its newest entry.
-    fn newest(&self, query: &StatementQuery) -> Option<(u32, At)> {
+    fn newest(&self, query: &StatementQuery) -> Option<(u32, EntryLocation)> {
         let number = self.accounts.number(query.account)?;
         let (_, account) = self.accounts.nth(number as usize)?;
-        Some((number, At { number: account.entries(), place: account.last() }))
+        Some((number, EntryLocation { number: account.entries(), position: account.last() }))
     }
 
-    fn find(&self, account: u32, at: At) -> io::Result<FoundEntry> {
+    fn find(&self, account: u32, at: EntryLocation) -> io::Result<FoundEntry> {
         let ends_spans = at.number.is_multiple_of(SPAN);
-        let together = self.together(at.place, ends_spans)?;
-        let spans = together.spans().rev().filter(|span| ends_spans && span.account == account).collect();
-        let (entry, previous) = self.seen_from(account, at.number, &together)?;
-        Ok(FoundEntry { entry, previous: At { number: at.number - 1, place: previous }, spans })
+        let rows = self.read_entry(at.position, ends_spans)?;
+        let spans = rows.spans().rev().filter(|span| ends_spans && span.account == account).collect();
+        let (entry, previous) = self.statement_entry(account, at.number, &rows)?;
+        Ok(FoundEntry { entry, previous: EntryLocation { number: at.number - 1, position: previous }, spans })
     }
 
-    /// Returns an entry as this account sees it, and the place of the previous one.
-    fn seen_from(&self, account: u32, number: u64, together: &Together) -> io::Result<(StatementEntry, u64)> {
+    /// Returns an entry as this account sees it, and the position of the previous one.
+    fn statement_entry(&self, account: u32, number: u64, rows: &EntryRows) -> io::Result<(StatementEntry, u64)> {
         let new = StatementEntry::new(number);
-        match together.entry() {
+        match rows.entry() {
             Row::Account { id, height, balance, time_ms, .. } => {
                 let time_ms = id.map(|_| time_ms);
                 Ok((StatementEntry { height, time_ms, id, credit: balance, balance, ..new }, 0))
@@ -82,7 +82,7 @@ impl ChainIndex {
                 let other = self.accounts.nth(other.account as usize).map(|(name, _)| name);
                 let (debit, credit) = if is_debit { (amount, Amount::ZERO) } else { (Amount::ZERO, amount) };
                 let (time_ms, id, balance) = (Some(time_ms), Some(id), side.balance);
-                let details = together.details();
+                let details = rows.details();
                 let entry = StatementEntry { height, time_ms, id, other, credit, debit, balance, details, ..new };
                 Ok((entry, side.previous))
             }
@@ -94,21 +94,25 @@ impl ChainIndex {
         }
     }
 
-    /// Returns how much `payer` has paid to an account under this id, at all sites together.
+    /// Returns how much `payer` has paid to an account under this id, from its main account and all its shares.
     ///
     /// Most payments are approved soon after the time in their id. The rest of an account is only searched if that
     /// is quick, or if nothing was found.
-    pub(super) fn paid_by(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Amount> {
-        let (drawn, mut sum) = (id.unix_ms(), Amount::ZERO);
-        let soon = (drawn.saturating_sub(SOON_MS), drawn.saturating_add(SOON_MS));
-        let mut parts = self.parts_of(payer);
-        parts.sort_by_key(|part| self.entries_of(*part));
-        for period in [soon, (0, u64::MAX)] {
+    pub(super) fn amount_paid(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Amount> {
+        let (id_ms, mut sum) = (id.unix_ms(), Amount::ZERO);
+        let usual_period = (id_ms.saturating_sub(USUAL_APPROVAL_MS), id_ms.saturating_add(USUAL_APPROVAL_MS));
+        let mut parts = self.purse_accounts(payer);
+        parts.sort_by_key(|part| self.entry_count(*part));
+        for period in [usual_period, (0, u64::MAX)] {
             let mut not_found = Vec::new();
             for part in parts {
-                let is_quick = period == soon || self.entries_of(part).min(self.entries_of(account)) <= PAGE_READS;
-                let found =
-                    if is_quick || sum == Amount::ZERO { self.payment(part, account, id, period)? } else { None };
+                let is_quick =
+                    period == usual_period || self.entry_count(part).min(self.entry_count(account)) <= PAGE_READS;
+                let found = if is_quick || sum == Amount::ZERO {
+                    self.search_payment(part, account, id, period)?
+                } else {
+                    None
+                };
                 match found {
                     Some(amount) => sum = sum.checked_add(amount).unwrap_or(Amount::new(u64::MAX)),
                     None => not_found.push(part),
@@ -119,36 +123,36 @@ impl ChainIndex {
         Ok(sum)
     }
 
-    /// Returns the existing accounts that have the money of `account` at the sites.
-    pub(super) fn parts_of(&self, account: AccountId) -> Vec<AccountId> {
+    /// Returns the existing accounts of the purse of `account`: its main account, and its shares at other nodes.
+    pub(super) fn purse_accounts(&self, account: AccountId) -> Vec<AccountId> {
         let exists = |account: &AccountId| self.accounts.number(*account).is_some();
         let whole = Some(account.purse()).filter(exists).unwrap_or(account);
         let shares = self.nodes.iter().filter(|node| **node != whole.home()).filter_map(|node| whole.at(*node).ok());
         std::iter::once(whole).chain(shares).filter(exists).collect()
     }
 
-    fn entries_of(&self, account: AccountId) -> u64 {
+    fn entry_count(&self, account: AccountId) -> u64 {
         let number = self.accounts.number(account).and_then(|number| self.accounts.nth(number as usize));
         number.map_or(0, |(_, account)| account.entries())
     }
 
     /// Returns the amount of a payment that was approved in this period. Searches the account with fewer entries.
-    fn payment(
+    fn search_payment(
         &self,
         from: AccountId,
         to: AccountId,
         id: TransferId,
         (from_ms, to_ms): (u64, u64),
     ) -> io::Result<Option<Amount>> {
-        let is_payer = self.entries_of(from) < self.entries_of(to);
+        let is_payer = self.entry_count(from) < self.entry_count(to);
         let (account, other) = if is_payer { (from, to) } else { (to, from) };
         let mut query = StatementQuery { from_ms, to_ms, ..StatementQuery::new(account) };
         let mut reads = PAYMENT_READS;
         while reads > 0 {
             let Some(page) = self.page(&query, None, PAGE_READS)? else { return Ok(None) };
             let amount = |entry: &StatementEntry| if is_payer { entry.debit } else { entry.credit };
-            let is_it = |entry: &&StatementEntry| entry.id == Some(id) && entry.other == Some(other);
-            let mut found = page.entries.iter().filter(is_it).map(amount).filter(|amount| *amount > Amount::ZERO);
+            let is_wanted = |entry: &&StatementEntry| entry.id == Some(id) && entry.other == Some(other);
+            let mut found = page.entries.iter().filter(is_wanted).map(amount).filter(|amount| *amount > Amount::ZERO);
             if let Some(amount) = found.next() {
                 return Ok(Some(amount));
             }
@@ -165,11 +169,11 @@ impl ChainIndex {
     pub(super) fn page(
         &self,
         query: &StatementQuery,
-        added: Option<&Adding>,
+        scan: Option<&BalanceScan>,
         mut reads: u64,
     ) -> io::Result<Option<StatementPage>> {
         let Some((account, newest)) = self.newest(query) else { return Ok(None) };
-        let (height, mut at) = added.map_or((self.height, newest), |added| (added.height, added.newest));
+        let (height, mut at) = scan.map_or((self.height, newest), |scan| (scan.height, scan.newest));
         let mut page = StatementPage::new(query.account, height);
         let count = usize::try_from(query.count).unwrap_or(usize::MAX).min(STATEMENT_PAGE_MAX);
         let before = query.before.unwrap_or(u64::MAX);
@@ -180,12 +184,12 @@ impl ChainIndex {
             }
             reads -= 1;
             let found = self.find(account, at)?;
-            let is_past = |span: &&Span| {
+            let can_skip = |span: &&Span| {
                 let first = at.number - span.entries() + 1;
                 first >= before || span.latest_ms < query.from_ms || span.earliest_ms >= query.to_ms
             };
-            if let Some(span) = found.spans.iter().find(is_past) {
-                at = At { number: at.number - span.entries(), place: span.before };
+            if let Some(span) = found.spans.iter().find(can_skip) {
+                at = EntryLocation { number: at.number - span.entries(), position: span.before };
                 continue;
             }
             at = found.previous;
@@ -197,39 +201,44 @@ impl ChainIndex {
     }
 
     /// Begins to compute the balance at the end of the period.
-    pub(super) fn begin_adding(&self, query: &StatementQuery) -> Option<Adding> {
+    pub(super) fn begin_balance(&self, query: &StatementQuery) -> Option<BalanceScan> {
         let (_, at) = self.newest(query)?;
-        Some(Adding { height: self.height, newest: at, at, sum: 0, counted: None })
+        Some(BalanceScan { height: self.height, newest: at, at, sum: 0, counted: None })
     }
 
     /// Reads up to `reads` more entries. Returns true when the balance is complete.
-    pub(super) fn add_up(&self, query: &StatementQuery, adding: &mut Adding, reads: u64) -> io::Result<bool> {
+    pub(super) fn continue_balance(
+        &self,
+        query: &StatementQuery,
+        scan: &mut BalanceScan,
+        reads: u64,
+    ) -> io::Result<bool> {
         let Some((account, _)) = self.newest(query) else { return Ok(true) };
         for _ in 0..reads {
-            let found = if adding.at.number > 0 { Some(self.find(account, adding.at)?) } else { None };
+            let found = if scan.at.number > 0 { Some(self.find(account, scan.at)?) } else { None };
             let balance = found.as_ref().map_or(Amount::ZERO, |found| found.entry.balance);
-            if let Some(after) = adding.counted.take() {
-                adding.sum += i128::from(after.units()) - i128::from(balance.units());
+            if let Some(after) = scan.counted.take() {
+                scan.sum += i128::from(after.units()) - i128::from(balance.units());
             }
             let Some(found) = found else { return Ok(true) };
-            let is_one_side = |span: &&Span| span.latest_ms < query.to_ms || span.earliest_ms >= query.to_ms;
-            let counts = match found.spans.iter().find(is_one_side) {
+            let is_on_one_side = |span: &&Span| span.latest_ms < query.to_ms || span.earliest_ms >= query.to_ms;
+            let counts = match found.spans.iter().find(is_on_one_side) {
                 Some(span) => {
-                    adding.at = At { number: adding.at.number - span.entries(), place: span.before };
+                    scan.at = EntryLocation { number: scan.at.number - span.entries(), position: span.before };
                     span.latest_ms < query.to_ms
                 }
                 None => {
-                    adding.at = found.previous;
+                    scan.at = found.previous;
                     found.time_ms() < query.to_ms
                 }
             };
-            adding.counted = counts.then_some(balance);
+            scan.counted = counts.then_some(balance);
         }
         Ok(false)
     }
 }
 
-impl Adding {
+impl BalanceScan {
     /// Returns the balance, and the amount by which debits exceed credits.
     pub(super) fn sum(&self) -> (Amount, Amount) {
         let amount = |sum: i128| Amount::new(u64::try_from(sum.max(0)).unwrap_or(u64::MAX));

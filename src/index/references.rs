@@ -1,7 +1,8 @@
 //! References and refunds of settled payments.
 //!
-//! Each payment with details is in up to three chains of the file: by account and canonical reference, by reference,
-//! and by account and refunded payment. The memory has the end of each chain, by the hash of its key.
+//! Each payment with details is in up to three hash chains, which are linked lists in the file: by account and
+//! canonical reference, by reference, and by account and refunded payment. The position (row number) of each chain's
+//! newest payment is kept in memory, by the hash of its key.
 
 use std::io;
 
@@ -9,7 +10,7 @@ use highway::{HighwayHash as _, HighwayHasher, Key};
 
 use super::book::ChainIndex;
 use super::past::PAGE_READS;
-use super::row::{DETAILS_ROWS_MAX, DetailsRow, Row, Side, details_of};
+use super::row::{DETAILS_ROWS_MAX, DetailsRow, Row, Side, decode_details};
 use crate::ledger::details::canonical;
 use crate::ledger::{Details, Paid, Used};
 use crate::types::{AccountId, Amount, Height, TransferId};
@@ -20,13 +21,13 @@ const CHAINS: usize = 1 << 20;
 
 /// A key by which payments are found.
 #[derive(Clone, Copy)]
-enum By<'a> {
+enum SearchKey<'a> {
     Use(u32, &'a str),
     Reference(&'a str),
     Refund(u32, TransferId),
 }
 
-impl By<'_> {
+impl SearchKey<'_> {
     fn kind(self) -> usize {
         match self {
             Self::Use(..) => 0,
@@ -52,38 +53,42 @@ impl By<'_> {
     }
 
     /// Returns all keys of a payment out of `account` with this canonical reference and this refunded payment.
-    fn all(account: u32, reference: Option<&str>, refund_of: Option<TransferId>) -> impl Iterator<Item = By<'_>> {
-        let uses = reference.map(|reference| By::Use(account, reference));
-        let refund = refund_of.map(|payment| By::Refund(account, payment));
-        uses.into_iter().chain(reference.map(By::Reference)).chain(refund)
+    fn all(
+        account: u32,
+        reference: Option<&str>,
+        refund_of: Option<TransferId>,
+    ) -> impl Iterator<Item = SearchKey<'_>> {
+        let uses = reference.map(|reference| SearchKey::Use(account, reference));
+        let refund = refund_of.map(|payment| SearchKey::Refund(account, payment));
+        uses.into_iter().chain(reference.map(SearchKey::Reference)).chain(refund)
     }
 }
 
-/// The last place of each chain, or 0. Empty for kinds that never occurred.
+/// The position of the newest payment in each chain, or 0. Empty for kinds that never occurred.
 #[derive(Default)]
-pub(super) struct Ends([Vec<u64>; 3]);
+pub(super) struct ChainEnds([Vec<u64>; 3]);
 
-impl Ends {
+impl ChainEnds {
     /// Adds a payment to its chains. Returns the previous end of each chain.
-    pub(super) fn add(&mut self, place: u64, account: u32, details: &Details) -> [u64; 3] {
+    pub(super) fn add(&mut self, position: u64, account: u32, details: &Details) -> [u64; 3] {
         let (mut before, reference) = ([0; 3], details.reference_key());
-        for by in By::all(account, reference.as_deref(), details.refund_of) {
-            let ends = &mut self.0[by.kind()];
+        for search_key in SearchKey::all(account, reference.as_deref(), details.refund_of) {
+            let ends = &mut self.0[search_key.kind()];
             if ends.is_empty() {
                 ends.resize(CHAINS, 0);
             }
-            before[by.kind()] = std::mem::replace(&mut ends[by.chain()], place);
+            before[search_key.kind()] = std::mem::replace(&mut ends[search_key.chain()], position);
         }
         before
     }
 
-    fn of(&self, by: By<'_>) -> u64 {
-        self.0[by.kind()].get(by.chain()).copied().unwrap_or_default()
+    fn of(&self, search_key: SearchKey<'_>) -> u64 {
+        self.0[search_key.kind()].get(search_key.chain()).copied().unwrap_or_default()
     }
 }
 
 /// A payment with details.
-struct Noted {
+struct DetailedPayment {
     id: TransferId,
     height: Height,
     time_ms: u64,
@@ -93,39 +98,40 @@ struct Noted {
     details: Details,
 }
 
-impl Noted {
+impl DetailedPayment {
     fn has_reference(&self, key: &str) -> bool {
         self.details.reference_key().as_deref() == Some(key)
     }
 }
 
 impl ChainIndex {
-    /// Reads a chain from its end while `take` returns true.
-    fn follow(&self, by: By<'_>, mut take: impl FnMut(Noted) -> bool) -> io::Result<()> {
-        let mut place = self.ends.of(by);
-        while place > 0 {
-            let rows = self.rows_at(place, 1 + DETAILS_ROWS_MAX)?;
-            let unfit = || io::Error::new(io::ErrorKind::InvalidData, "the index points to an entry without details");
-            let Row::Transfer { id, height, amount, sides, time_ms } = rows[0] else { return Err(unfit()) };
-            let (row, details) = details_of(&rows[1..]).ok_or_else(unfit)?;
-            place = row.before[by.kind()];
-            if !take(Noted { id, height, time_ms, amount, sides, row, details }) {
+    /// Reads a chain from its end while `visit` returns true.
+    fn follow(&self, search_key: SearchKey<'_>, mut visit: impl FnMut(DetailedPayment) -> bool) -> io::Result<()> {
+        let mut position = self.chain_ends.of(search_key);
+        while position > 0 {
+            let rows = self.rows_at(position, 1 + DETAILS_ROWS_MAX)?;
+            let mismatch =
+                || io::Error::new(io::ErrorKind::InvalidData, "the index points to an entry without details");
+            let Row::Transfer { id, height, amount, sides, time_ms } = rows[0] else { return Err(mismatch()) };
+            let (row, details) = decode_details(&rows[1..]).ok_or_else(mismatch)?;
+            position = row.before[search_key.kind()];
+            if !visit(DetailedPayment { id, height, time_ms, amount, sides, row, details }) {
                 break;
             }
         }
         Ok(())
     }
 
-    /// Returns the payment for which an account used a reference. Old chains may have several spellings: the same one
-    /// is preferred.
-    pub(super) fn used(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
+    /// Returns the payment for which an account used a reference. Old banks may have used several spellings of
+    /// it. Then the payment with exactly this spelling is preferred.
+    pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
         let (key, mut used) = (canonical(reference), None);
-        self.follow(By::Use(number, &key), |noted| {
-            if noted.sides[0].account != number || !noted.has_reference(&key) {
+        self.follow(SearchKey::Use(number, &key), |entry| {
+            if entry.sides[0].account != number || !entry.has_reference(&key) {
                 return true;
             }
-            let Noted { id, height, amount, sides, row, details, .. } = noted;
+            let DetailedPayment { id, height, amount, sides, row, details, .. } = entry;
             let to = self.accounts.nth(sides[1].account as usize).map(|(to, _)| to);
             used = to.map(|to| Used { id, to, amount, seq: row.seq, height: Some(height) });
             details.reference.as_deref() != Some(reference)
@@ -142,13 +148,14 @@ impl ChainIndex {
         id: TransferId,
     ) -> io::Result<(Amount, bool)> {
         let (mut sum, mut by_this) = (Amount::ZERO, false);
-        // The refund may go to another part of the payer's money than the one that paid.
-        let payers: Vec<_> = self.parts_of(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
-        self.follow(By::Refund(account, payment), |noted| {
-            let [from, to] = noted.sides.map(|side| side.account);
-            if from == account && payers.contains(&to) && noted.details.refund_of == Some(payment) {
-                sum = sum.checked_add(noted.amount).unwrap_or(Amount::new(u64::MAX));
-                by_this |= noted.id == id;
+        // The refund may go to another of the payer's accounts (the main account or a share) than the one that paid.
+        let payers: Vec<_> =
+            self.purse_accounts(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
+        self.follow(SearchKey::Refund(account, payment), |entry| {
+            let [from, to] = entry.sides.map(|side| side.account);
+            if from == account && payers.contains(&to) && entry.details.refund_of == Some(payment) {
+                sum = sum.checked_add(entry.amount).unwrap_or(Amount::new(u64::MAX));
+                by_this |= entry.id == id;
             }
             true
         })?;
@@ -157,15 +164,15 @@ impl ChainIndex {
 
     /// Returns the payments that an account got from `payer` under one id, and the sum of its refunds.
     ///
-    /// There is more than one payment if several sites approved the same id.
-    pub(super) fn paid(
+    /// There is more than one payment if several sites (nodes with a share of the payer) approved the same id.
+    pub(super) fn find_payment(
         &self,
         account: AccountId,
         (payer, payment): (AccountId, TransferId),
         refund: TransferId,
     ) -> io::Result<Option<Paid>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
-        let amount = self.paid_by(payer, account, payment)?;
+        let amount = self.amount_paid(payer, account, payment)?;
         if amount == Amount::ZERO {
             return Ok(None);
         }
@@ -174,18 +181,18 @@ impl ChainIndex {
     }
 
     /// Returns the payments of all accounts with a reference, the newest first.
-    pub(super) fn referred(
+    pub(super) fn find_by_reference(
         &self,
         reference: &str,
         count: usize,
         may_read: &dyn Fn(AccountId) -> bool,
     ) -> io::Result<Vec<Referred>> {
         let (key, mut found, mut reads) = (canonical(reference), Vec::new(), 0);
-        self.follow(By::Reference(&key), |noted| {
+        self.follow(SearchKey::Reference(&key), |entry| {
             reads += 1;
-            if noted.has_reference(&key) {
+            if entry.has_reference(&key) {
                 let name = |side: Side| self.accounts.nth(side.account as usize).map(|(name, _)| name);
-                let Noted { id, height, time_ms, amount, sides: [from, to], details, .. } = noted;
+                let DetailedPayment { id, height, time_ms, amount, sides: [from, to], details, .. } = entry;
                 if let (Some(from), Some(to)) = (name(from), name(to))
                     && (may_read(from) || may_read(to))
                 {

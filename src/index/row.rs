@@ -13,7 +13,7 @@ pub(super) const SPAN: u64 = 16;
 const LEVELS_MAX: usize = 10;
 
 /// The largest number of rows for one transfer: its own, its details, and the spans that end with it on both accounts.
-pub(super) const TOGETHER_MAX: usize = 1 + DETAILS_ROWS_MAX + 2 * LEVELS_MAX;
+pub(super) const ENTRY_ROWS_MAX: usize = 1 + DETAILS_ROWS_MAX + 2 * LEVELS_MAX;
 
 /// The largest number of rows for details. The first one has the beginning of the texts.
 pub(super) const DETAILS_ROWS_MAX: usize = 4;
@@ -26,7 +26,7 @@ const _: () = assert!(FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES >= 
 /// written.
 const FORMAT: u64 = 3;
 
-/// A row of the file. Places are numbers of rows. No row refers to the first one, so 0 means "none".
+/// A row of the file. A position is the number of a row. No row refers to the first one, so 0 means "none".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Row {
     /// The first row, which names the bank.
@@ -40,11 +40,11 @@ pub(super) enum Row {
     Supply { id: TransferId, height: Height, amount: Amount, side: Side, time_ms: u64 },
     /// The details of the transfer before it.
     Details(DetailsRow),
-    /// More of the texts of these details.
+    /// The continuation of the reference and the note in these details.
     Text([u8; TEXT_BYTES]),
     /// A span, which follows the last of its entries.
     Span(Span),
-    /// The end of some blocks, up to this height. The checksum covers all rows since the previous seal, and this one.
+    /// The end of a batch of blocks, up to this height. The checksum covers this row and all since the previous seal.
     Seal { height: Height, tip: Hash, checksum: u64 },
 }
 
@@ -54,16 +54,17 @@ pub(super) struct Side {
     pub(super) account: u32,
     /// The balance after the transfer.
     pub(super) balance: Amount,
-    /// The place of the account's previous entry.
+    /// The position of the account's previous entry.
     pub(super) previous: u64,
 }
 
-/// The last entries of an account up to some entry. A search that needs none of them continues before the first.
+/// A summary of consecutive entries of an account: 16 at level 1, 256 at level 2, and so on. A search that needs none
+/// of them continues before the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) account: u32,
     pub(super) level: u8,
-    /// The place of the account's entry before the span.
+    /// The position of the account's entry before the span.
     pub(super) before: u64,
     pub(super) earliest_ms: u64,
     pub(super) latest_ms: u64,
@@ -79,7 +80,7 @@ impl Span {
 /// The first row of the details of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DetailsRow {
-    /// The places of the previous payments in its chains: see `references`.
+    /// The positions of the previous payments in its three hash chains: see `references`.
     pub(super) before: [u64; 3],
     /// The seq of the entry at its home.
     pub(super) seq: Seq,
@@ -97,9 +98,9 @@ pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec
     let (first, rest) = all.split_at(all.len().min(FIRST_TEXT_BYTES));
     let mut text = [0; FIRST_TEXT_BYTES];
     text[..first.len()].copy_from_slice(first);
-    let more = rest.chunks(TEXT_BYTES).map(|some| {
+    let more = rest.chunks(TEXT_BYTES).map(|chunk| {
         let mut text = [0; TEXT_BYTES];
-        text[..some.len()].copy_from_slice(some);
+        text[..chunk.len()].copy_from_slice(chunk);
         Row::Text(text)
     });
     let head = DetailsRow { before, seq, refund_of: details.refund_of, lengths, text };
@@ -107,7 +108,7 @@ pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec
 }
 
 /// Reads the details of a transfer from the rows after its own.
-pub(super) fn details_of(rows: &[Row]) -> Option<(DetailsRow, Details)> {
+pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     let Some(Row::Details(head)) = rows.first().copied() else { return None };
     let mut all = head.text.to_vec();
     all.extend(rows[1..].iter().map_while(|row| if let Row::Text(text) = row { Some(text) } else { None }).flatten());
@@ -117,10 +118,11 @@ pub(super) fn details_of(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     Some((head, Details::as_stored(text(reference)?, text(note)?, head.refund_of).ok()?))
 }
 
+// The first byte of each kind of row.
 const HEAD: u64 = 1;
 const ACCOUNT: u64 = 2;
 const TRANSFER: u64 = 3;
-const SPAN_OF: u64 = 4;
+const SPAN_KIND: u64 = 4;
 const SEAL: u64 = 5;
 const DETAILS: u64 = 6;
 const TEXT: u64 = 7;
@@ -148,11 +150,11 @@ impl Row {
                 to.number::<6>(*time_ms);
             }
             Self::Transfer { id, height, amount, sides, time_ms } => {
-                return transfer((*id, *time_ms), *height, *amount, sides);
+                return encode_transfer((*id, *time_ms), *height, *amount, sides);
             }
             // The row has the form of a transfer, with the same account twice.
             Self::Supply { id, height, amount, side, time_ms } => {
-                let mut bytes = transfer((*id, *time_ms), *height, *amount, &[*side, *side]);
+                let mut bytes = encode_transfer((*id, *time_ms), *height, *amount, &[*side, *side]);
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
@@ -170,7 +172,7 @@ impl Row {
                 to.bytes(text);
             }
             Self::Span(span) => {
-                to.number::<1>(SPAN_OF);
+                to.number::<1>(SPAN_KIND);
                 to.number::<4>(span.account.into());
                 to.number::<1>(span.level.into());
                 to.number::<5>(span.before);
@@ -223,7 +225,7 @@ impl Row {
                 Self::Details(DetailsRow { before, seq, refund_of, lengths: from.bytes(), text: from.bytes() })
             }
             TEXT => Self::Text(from.bytes()),
-            SPAN_OF => Self::Span(Span {
+            SPAN_KIND => Self::Span(Span {
                 account: u32::try_from(from.number::<4>()).ok()?,
                 level: u8::try_from(from.number::<1>()).ok()?,
                 before: from.number::<5>(),
@@ -241,7 +243,7 @@ impl Row {
 }
 
 /// Encodes a transfer. Separate from [`Row::encode`], because there are millions of them.
-pub(super) fn transfer(
+pub(super) fn encode_transfer(
     (id, time_ms): (TransferId, u64),
     height: Height,
     amount: Amount,
@@ -320,7 +322,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_row_reads_back_as_it_is_also_where_all_is_as_large_as_it_can_be() {
+    fn every_kind_of_row_is_decoded_as_encoded_even_with_the_largest_values() {
         let home: NodeId = "n".repeat(16).parse().unwrap();
         let nodes = ["A".parse().unwrap(), home];
         let account = AccountId::new(&"a".repeat(32), home).unwrap();
@@ -344,7 +346,7 @@ mod tests {
             let details = Details::new(reference, note, Some(id)).unwrap();
             let rows = details_rows(&details, Seq(u64::MAX), [side.previous; 3]);
             let back: Vec<_> = rows.iter().map(|row| Row::decode(&row.encode(&nodes), &nodes).unwrap()).collect();
-            assert_eq!(details_of(&back).unwrap().1, details);
+            assert_eq!(decode_details(&back).unwrap().1, details);
         }
     }
 }

@@ -1,5 +1,5 @@
 //! The file of the index as a sequence of rows. Rows are appended at the end and read anywhere. The file is never
-//! synced.
+//! synced. A *seal* is a row with the checksum of all rows since the previous seal.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -11,8 +11,8 @@ use redb::StorageBackend as _;
 use super::row::{CHECKED_BYTES, ROW_BYTES};
 use crate::store::redb::Lock;
 
-/// Number of bytes that are collected before a write. So many are still in the processor's cache.
-const PART_BYTES: usize = 1 << 17;
+/// Number of bytes that are collected before a write. This many still fit in the processor's cache.
+const BUFFER_BYTES: usize = 1 << 17;
 
 /// Free disk space that is left to the store. Without space there, the node cannot continue. The operator gets a
 /// warning before.
@@ -23,8 +23,8 @@ pub(super) struct Rows {
     file: Lock,
     /// Number of rows in the file.
     written: u64,
-    waiting: Vec<u8>,
-    /// Number of waiting bytes that are in the checksum.
+    buffer: Vec<u8>,
+    /// Number of buffered bytes that are in the checksum.
     summed: usize,
     sum: RowsChecksum,
 }
@@ -60,78 +60,78 @@ impl Rows {
         })?;
         let file = Lock(file);
         let written = file.len()? / ROW_BYTES as u64;
-        Ok(Self { file, written, waiting: Vec::new(), summed: 0, sum: RowsChecksum::default() })
+        Ok(Self { file, written, buffer: Vec::new(), summed: 0, sum: RowsChecksum::default() })
     }
 
-    /// Returns the number of rows, which is also the place of the next one.
+    /// Returns the number of rows, which is also the position of the next one.
     pub(super) fn len(&self) -> u64 {
-        self.written + (self.waiting.len() / ROW_BYTES) as u64
+        self.written + (self.buffer.len() / ROW_BYTES) as u64
     }
 
     pub(super) fn push(&mut self, row: &[u8; ROW_BYTES]) {
-        self.waiting.extend_from_slice(row);
+        self.buffer.extend_from_slice(row);
     }
 
-    /// Completes a seal with its checksum, appends it, and writes all waiting rows.
+    /// Completes a seal with its checksum, appends it, and writes all buffered rows.
     pub(super) fn seal(&mut self, mut seal: [u8; ROW_BYTES]) -> io::Result<()> {
-        self.sum.add(&self.waiting[self.summed..]);
-        self.summed = self.waiting.len();
+        self.sum.add(&self.buffer[self.summed..]);
+        self.summed = self.buffer.len();
         let checksum = self.sum.seal(&seal);
         seal[CHECKED_BYTES..].copy_from_slice(&checksum.to_le_bytes());
         self.push(&seal);
-        self.summed = self.waiting.len();
+        self.summed = self.buffer.len();
         self.write()
     }
 
-    /// Writes the waiting rows if they are many.
-    pub(super) fn write_parts(&mut self) -> io::Result<()> {
-        if self.waiting.len() < PART_BYTES {
+    /// Writes the buffered rows if the buffer is full.
+    pub(super) fn write_if_full(&mut self) -> io::Result<()> {
+        if self.buffer.len() < BUFFER_BYTES {
             return Ok(());
         }
-        self.sum.add(&self.waiting[self.summed..]);
+        self.sum.add(&self.buffer[self.summed..]);
         self.write()
     }
 
     fn write(&mut self) -> io::Result<()> {
-        leave_room(&self.file.0, LEFT_TO_STORE_BYTES)?;
-        self.file.write(self.written * ROW_BYTES as u64, &self.waiting)?;
+        require_free_bytes(&self.file.0, LEFT_TO_STORE_BYTES)?;
+        self.file.write(self.written * ROW_BYTES as u64, &self.buffer)?;
         self.written = self.len();
-        self.waiting.clear();
+        self.buffer.clear();
         self.summed = 0;
         Ok(())
     }
 
-    /// Reads rows from `place` on, as many as exist and fit. Returns the number of bytes.
-    pub(super) fn read(&self, place: u64, out: &mut [u8]) -> io::Result<usize> {
-        if place >= self.written {
-            let from = usize::try_from(place - self.written).map_err(io::Error::other)?.saturating_mul(ROW_BYTES);
-            let rows = self.waiting.get(from..).unwrap_or_default();
+    /// Reads rows from `position` on, as many as exist and fit. Returns the number of bytes.
+    pub(super) fn read(&self, position: u64, out: &mut [u8]) -> io::Result<usize> {
+        if position >= self.written {
+            let from = usize::try_from(position - self.written).map_err(io::Error::other)?.saturating_mul(ROW_BYTES);
+            let rows = self.buffer.get(from..).unwrap_or_default();
             let length = rows.len().min(out.len());
             out[..length].copy_from_slice(&rows[..length]);
             return Ok(length);
         }
-        let there = (self.written - place).saturating_mul(ROW_BYTES as u64);
-        let length = usize::try_from(there).unwrap_or(usize::MAX).min(out.len());
-        self.file.read(place * ROW_BYTES as u64, &mut out[..length])?;
+        let available = (self.written - position).saturating_mul(ROW_BYTES as u64);
+        let length = usize::try_from(available).unwrap_or(usize::MAX).min(out.len());
+        self.file.read(position * ROW_BYTES as u64, &mut out[..length])?;
         Ok(length)
     }
 
     /// Keeps the first `count` rows, and drops all others.
-    pub(super) fn cut(&mut self, count: u64) -> io::Result<()> {
+    pub(super) fn truncate(&mut self, count: u64) -> io::Result<()> {
         (self.written, self.summed, self.sum) = (count, 0, RowsChecksum::default());
-        self.waiting.clear();
+        self.buffer.clear();
         self.file.set_len(count * ROW_BYTES as u64)
     }
 }
 
 /// Returns an error if the disk of this file is nearly full.
-pub(super) fn has_room(path: &Path) -> io::Result<()> {
-    leave_room(&File::open(path)?, LEFT_TO_STORE_BYTES)
+pub(super) fn check_free_space(path: &Path) -> io::Result<()> {
+    require_free_bytes(&File::open(path)?, LEFT_TO_STORE_BYTES)
 }
 
 /// Returns an error unless more than `bytes` of the disk are free.
 #[cfg(unix)]
-fn leave_room(file: &File, bytes: u64) -> io::Result<()> {
+fn require_free_bytes(file: &File, bytes: u64) -> io::Result<()> {
     let disk = rustix::fs::fstatvfs(file)?;
     if disk.f_bavail.saturating_mul(disk.f_frsize) > bytes {
         return Ok(());
@@ -144,7 +144,7 @@ fn leave_room(file: &File, bytes: u64) -> io::Result<()> {
 }
 
 #[cfg(not(unix))]
-fn leave_room(_: &File, _: u64) -> io::Result<()> {
+fn require_free_bytes(_: &File, _: u64) -> io::Result<()> {
     Ok(())
 }
 
@@ -153,9 +153,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_room_of_a_disk_is_left_to_the_store() {
+    fn the_index_leaves_the_last_free_disk_space_to_the_store() {
         let file = tempfile::tempfile().unwrap();
-        leave_room(&file, 0).unwrap();
-        assert_eq!(leave_room(&file, u64::MAX).unwrap_err().kind(), ErrorKind::StorageFull);
+        require_free_bytes(&file, 0).unwrap();
+        assert_eq!(require_free_bytes(&file, u64::MAX).unwrap_err().kind(), ErrorKind::StorageFull);
     }
 }

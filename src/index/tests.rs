@@ -55,13 +55,13 @@ impl RandomChain {
         }
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    fn random_below(&mut self, bound: usize) -> usize {
         usize::try_from(self.entropy.number() % bound as u64).unwrap()
     }
 
-    /// Returns a random account among the first `some`.
-    fn one_of(&mut self, some: usize) -> AccountId {
-        let number = self.below(some);
+    /// Returns a random account among the first `count`.
+    fn random_account(&mut self, count: usize) -> AccountId {
+        let number = self.random_below(count);
         self.accounts[number]
     }
 
@@ -70,18 +70,19 @@ impl RandomChain {
     }
 
     /// Adds an expected entry of an account.
-    fn note(&mut self, account: AccountId, entry: StatementEntry) {
+    fn expect_entry(&mut self, account: AccountId, entry: StatementEntry) {
         let entries = self.entries.entry(account).or_default();
         entries.push(StatementEntry { number: entries.len() as u64 + 1, ..entry });
     }
 
     /// Returns random details of a payment: sometimes a new reference, sometimes a refund of an earlier payment.
     fn details(&mut self, (from, to): (AccountId, AccountId), (id, amount): (TransferId, u64)) -> Option<Details> {
-        let reference = format!("R-{}", self.below(200));
-        let is_new = self.below(4) == 0 && !self.uses.contains_key(&(reference.clone(), from));
+        let reference = format!("R-{}", self.random_below(200));
+        let is_new = self.random_below(4) == 0 && !self.uses.contains_key(&(reference.clone(), from));
         let credits = self.entries[&from].iter().filter(|entry| entry.credit > Amount::ZERO && entry.other == Some(to));
         let credits: Vec<_> = credits.filter_map(|entry| entry.id).collect();
-        let refund_of = (!credits.is_empty() && self.below(4) == 0).then(|| credits[self.below(credits.len())]);
+        let refund_of =
+            (!credits.is_empty() && self.random_below(4) == 0).then(|| credits[self.random_below(credits.len())]);
         let details = Details::new(if is_new { &reference } else { "" }, "", refund_of).unwrap();
         if is_new {
             self.uses.insert((reference, from), id);
@@ -97,7 +98,7 @@ impl RandomChain {
     /// Returns a random entry for the block at this height. Every second block has times and details.
     fn operation(&mut self, home: NodeId, height: Height) -> (Operation, u64, Option<Details>) {
         // Most times increase, and some are long ago.
-        let late = if self.below(8) == 0 { self.below(TIMES as usize) as u64 } else { 0 };
+        let late = if self.random_below(8) == 0 { self.random_below(TIMES as usize) as u64 } else { 0 };
         let now = height.0 * 7 % TIMES;
         let id = TransferId::from_parts(now.saturating_sub(late), self.entropy.wide());
         let is_plain = !height.0.is_multiple_of(2);
@@ -105,25 +106,25 @@ impl RandomChain {
         let new = StatementEntry { height, time_ms: Some(time_ms), id: Some(id), ..StatementEntry::new(1) };
         // A few accounts have most of the entries.
         let payer = |chain: &mut Self| {
-            let some = if chain.below(2) == 0 { 3 } else { chain.accounts.len() };
-            let account = chain.one_of(some);
+            let count = if chain.random_below(2) == 0 { 3 } else { chain.accounts.len() };
+            let account = chain.random_account(count);
             (account.home() == home && chain.balances[&account] > 0).then_some(account)
         };
-        let from = (0..100).find_map(|_| payer(self)).filter(|_| self.below(50) > 0);
+        let from = (0..100).find_map(|_| payer(self)).filter(|_| self.random_below(50) > 0);
         let Some(from) = from else {
             let account = AccountId::new(&format!("n{}", self.accounts.len()), home).unwrap();
             self.accounts.push(account);
             self.balances.insert(account, 0);
-            self.note(account, new);
+            self.expect_entry(account, new);
             return (Operation { id, action: Action::Open { account } }, time_ms, None);
         };
         let to = loop {
-            let account = self.one_of(self.accounts.len());
+            let account = self.random_account(self.accounts.len());
             if account != from {
                 break account;
             }
         };
-        let units = 1 + self.below(usize::try_from(self.balances[&from]).unwrap()) as u64 / 4;
+        let units = 1 + self.random_below(usize::try_from(self.balances[&from]).unwrap()) as u64 / 4;
         let amount = Amount::new(units);
         *self.balances.get_mut(&from).unwrap() -= units;
         *self.balances.get_mut(&to).unwrap() += units;
@@ -132,8 +133,8 @@ impl RandomChain {
         let balance = |account| Amount::new(self.balances[&account]);
         let debit = StatementEntry { other: Some(to), debit: amount, balance: balance(from), ..new.clone() };
         let credit = StatementEntry { other: Some(from), credit: amount, balance: balance(to), ..new };
-        self.note(from, debit);
-        self.note(to, credit);
+        self.expect_entry(from, debit);
+        self.expect_entry(to, credit);
         (Operation { id, action: Action::Transfer { from, to, amount } }, time_ms, details)
     }
 
@@ -145,11 +146,11 @@ impl RandomChain {
             let (mut runs, mut all_extras) = (Vec::new(), Vec::new());
             for origin in nodes {
                 let (mut operations, mut extras) = (Vec::new(), Extras::default());
-                for place in 0..1 + self.below(entries) {
+                for position in 0..1 + self.random_below(entries) {
                     let (operation, time_ms, details) = self.operation(origin, height);
                     if height.0.is_multiple_of(2) {
-                        extras.push(place, 1, time_ms);
-                        extras.put(Seq(1 + place as u64), details.unwrap_or_default());
+                        extras.push(position, 1, time_ms);
+                        extras.put(Seq(1 + position as u64), details.unwrap_or_default());
                     }
                     operations.push(operation);
                 }
@@ -170,12 +171,12 @@ impl RandomChain {
     }
 
     /// Adds the blocks that the index lacks.
-    fn feed(&self, book: &mut ChainIndex) {
-        let from = usize::try_from(book.height.0).unwrap();
-        // Add up to four blocks at once, in groups that do not depend on the first block, so that the seals stay in
-        // place.
-        for some in self.blocks[from..].chunk_by(|one, next| one.height().0 / 4 == next.height().0 / 4) {
-            book.add(some).unwrap();
+    fn add_missing_blocks(&self, index: &mut ChainIndex) {
+        let from = usize::try_from(index.height.0).unwrap();
+        // Add up to four blocks at once, in groups that do not depend on the first block, so that the checksum rows
+        // (seals) are always at the same positions.
+        for batch in self.blocks[from..].chunk_by(|one, next| one.height().0 / 4 == next.height().0 / 4) {
+            index.add(batch).unwrap();
         }
     }
 
@@ -187,14 +188,14 @@ impl RandomChain {
 }
 
 /// Returns the entries of all pages, and the balance.
-fn ask(book: &ChainIndex, mut query: StatementQuery) -> (Vec<StatementEntry>, i128) {
-    let mut adding = book.begin_adding(&query).unwrap();
-    while !book.add_up(&query, &mut adding, 7).unwrap() {}
-    let (settled, uncovered) = adding.sum();
+fn read_statement(index: &ChainIndex, mut query: StatementQuery) -> (Vec<StatementEntry>, i128) {
+    let mut scan = index.begin_balance(&query).unwrap();
+    while !index.continue_balance(&query, &mut scan, 7).unwrap() {}
+    let (settled, uncovered) = scan.sum();
     let mut entries = Vec::new();
     loop {
         // With so few reads, some pages end before they are full.
-        let StatementPage { entries: more, next, .. } = book.page(&query, None, 200).unwrap().unwrap();
+        let StatementPage { entries: more, next, .. } = index.page(&query, None, 200).unwrap().unwrap();
         entries.extend(more);
         query.before = next;
         if next.is_none() {
@@ -204,7 +205,7 @@ fn ask(book: &ChainIndex, mut query: StatementQuery) -> (Vec<StatementEntry>, i1
 }
 
 #[test]
-fn a_statement_is_what_the_blocks_add_up_to_in_every_period() {
+fn statements_and_balances_match_the_model_for_every_period() {
     for seed in 0..4 {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("A.redb.index");
@@ -212,11 +213,11 @@ fn a_statement_is_what_the_blocks_add_up_to_in_every_period() {
         chain.grow(300, 12);
         // First with a new index, then with the same file after a restart.
         for start in [Height(0), Height(300)] {
-            let mut book = chain.open(&path);
-            assert_eq!(book.height, start);
-            chain.feed(&mut book);
+            let mut index = chain.open(&path);
+            assert_eq!(index.height, start);
+            chain.add_missing_blocks(&mut index);
             assert_eq!(
-                (book.height, book.rows.len() * ROW_BYTES as u64),
+                (index.height, index.rows.len() * ROW_BYTES as u64),
                 (Height(300), path.metadata().unwrap().len())
             );
             for (account, expected) in &chain.entries {
@@ -224,7 +225,7 @@ fn a_statement_is_what_the_blocks_add_up_to_in_every_period() {
                 for (from_ms, to_ms) in [(0, u64::MAX), (one.min(other), one.max(other)), (one, u64::MAX)] {
                     let count = 1 + chain.entropy.number() % 40;
                     let query = StatementQuery { from_ms, to_ms, count, ..StatementQuery::new(*account) };
-                    let (found, sum) = ask(&book, query);
+                    let (found, sum) = read_statement(&index, query);
                     let within = |entry: &&StatementEntry| (from_ms..to_ms).contains(&entry.time_ms.unwrap_or(0));
                     let expected: Vec<_> = expected.iter().rev().filter(within).cloned().collect();
                     assert_eq!(found, expected, "seed {seed}, {account}, {from_ms}..{to_ms}");
@@ -236,23 +237,23 @@ fn a_statement_is_what_the_blocks_add_up_to_in_every_period() {
 }
 
 #[test]
-fn a_payment_is_found_by_its_reference_and_so_is_what_was_given_back_of_one() {
+fn payments_are_found_by_reference_with_their_refunded_amounts() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("index");
     let mut chain = RandomChain::new(5, 12);
     chain.grow(300, 6);
     // First with a new index, then with the same file after a restart.
     for _ in 0..2 {
-        let mut book = chain.open(&path);
-        chain.feed(&mut book);
+        let mut index = chain.open(&path);
+        chain.add_missing_blocks(&mut index);
         assert!(chain.uses.len() > 300 && chain.refunds.len() > 100, "hardly anything was tried");
         for ((reference, account), id) in &chain.uses {
-            assert_eq!(book.used(*account, reference).unwrap().map(|used| used.id), Some(*id), "{reference}");
+            assert_eq!(index.find_use(*account, reference).unwrap().map(|used| used.id), Some(*id), "{reference}");
         }
-        assert_eq!(book.used(chain.accounts[0], "R-200").unwrap(), None);
+        assert_eq!(index.find_use(chain.accounts[0], "R-200").unwrap(), None);
         for number in 0..200 {
             let reference = format!("R-{number}");
-            let found = book.referred(&reference, 1_000, &|_| true).unwrap();
+            let found = index.find_by_reference(&reference, 1_000, &|_| true).unwrap();
             assert!(found.is_sorted_by_key(|found| std::cmp::Reverse(found.height)), "{reference}");
             for paid in &found {
                 let back = chain.refunds.get(&(paid.to, paid.id)).map_or(0, |(sum, _)| *sum);
@@ -267,14 +268,14 @@ fn a_payment_is_found_by_its_reference_and_so_is_what_was_given_back_of_one() {
             let (by, amount, refunded) = (entry.other.unwrap(), entry.credit, Amount::new(*sum));
             for (id, by_this) in [(ids[0], true), (*payment, false)] {
                 let paid = Some(Paid { by, amount, refunded, by_this });
-                assert_eq!(book.paid(*account, (by, *payment), id).unwrap(), paid, "{payment}");
+                assert_eq!(index.find_payment(*account, (by, *payment), id).unwrap(), paid, "{payment}");
             }
         }
     }
 }
 
 #[test]
-fn payments_with_one_id_at_several_sites_are_refunded_together_and_those_of_others_are_not() {
+fn payments_with_one_id_are_summed_for_refunds_only_across_the_payers_own_shares() {
     let directory = tempfile::tempdir().unwrap();
     let chain = RandomChain::new(1, 6);
     let account = |text: &str| text.parse::<AccountId>().unwrap();
@@ -304,9 +305,9 @@ fn payments_with_one_id_at_several_sites_are_refunded_together_and_those_of_othe
         tip = (block.height(), block.hash());
         settled.push(Arc::new(block));
     }
-    let mut book = chain.open_at(&directory.path().join("index"), tip);
-    book.add(&settled).unwrap();
-    let paid = |payer, refund: u128| book.paid(shop, (payer, 7.into()), refund.into()).unwrap();
+    let mut index = chain.open_at(&directory.path().join("index"), tip);
+    index.add(&settled).unwrap();
+    let paid = |payer, refund: u128| index.find_payment(shop, (payer, 7.into()), refund.into()).unwrap();
     let both = |by, by_this| Some(Paid { by, amount: Amount::new(8), refunded: Amount::new(6), by_this });
     assert_eq!((paid(payer, 8), paid(share, 9)), (both(payer, true), both(share, false)));
     let (amount, refunded) = (Amount::new(11), Amount::new(10));
@@ -316,15 +317,15 @@ fn payments_with_one_id_at_several_sites_are_refunded_together_and_those_of_othe
 
 /// Releases before 0.3.0 treated each spelling as a separate reference.
 #[test]
-fn a_reference_is_found_in_every_spelling_and_in_its_own_first() {
+fn a_reference_is_found_in_any_spelling_and_the_exact_spelling_is_preferred() {
     let directory = tempfile::tempdir().unwrap();
     let chain = RandomChain::new(1, 6);
     let [from, to] = [chain.accounts[0], chain.accounts[1]];
     let capital = "919108F7-52D1-4320-9BAC-F847DB4148A8";
     let (small, marked) = (capital.to_lowercase(), format!("{capital}\u{200e}"));
-    let said = [capital, &small, "Mu\u{308}ller"];
+    let spellings = [capital, &small, "Mu\u{308}ller"];
     let (mut operations, mut extras) = (Vec::new(), Extras::default());
-    for (number, reference) in (1..).zip(said) {
+    for (number, reference) in (1..).zip(spellings) {
         let action = Action::Transfer { from, to, amount: Amount::new(number) };
         operations.push(Operation { id: u128::from(number).into(), action });
         extras.push(operations.len() - 1, 1, 1);
@@ -333,84 +334,84 @@ fn a_reference_is_found_in_every_spelling_and_in_its_own_first() {
     let run = Run { origin: from.home(), first: Seq(1), operations };
     let block = Block::with_extras(Height(1), chain.tip().1, Hash::ZERO, vec![run], vec![extras]).unwrap();
     let tip = (Height(1), block.hash());
-    let mut book = chain.open_at(&directory.path().join("index"), tip);
-    book.add(&[Arc::new(block)]).unwrap();
+    let mut index = chain.open_at(&directory.path().join("index"), tip);
+    index.add(&[Arc::new(block)]).unwrap();
     let wanted = [(capital, 1), (&small, 2), (&marked, 1), ("M\u{fc}ller", 3)];
     for (reference, id) in wanted {
-        assert_eq!(book.used(from, reference).unwrap().map(|used| used.id), Some(u128::from(id as u64).into()));
+        assert_eq!(index.find_use(from, reference).unwrap().map(|used| used.id), Some(u128::from(id as u64).into()));
     }
-    assert_eq!(book.referred(&small, 10, &|_| true).unwrap().len(), 2);
+    assert_eq!(index.find_by_reference(&small, 10, &|_| true).unwrap().len(), 2);
 }
 
 #[test]
-fn a_page_begins_where_the_one_before_ended_whatever_was_settled_meanwhile() {
+fn a_page_continues_the_previous_page_even_if_blocks_were_added_in_between() {
     let directory = tempfile::tempdir().unwrap();
     let mut chain = RandomChain::new(7, 3);
     chain.grow(40, 10);
-    let mut book = chain.open(&directory.path().join("index"));
-    chain.feed(&mut book);
+    let mut index = chain.open(&directory.path().join("index"));
+    chain.add_missing_blocks(&mut index);
     let query = StatementQuery { count: 10, ..StatementQuery::new(chain.accounts[0]) };
     let expected: Vec<_> = chain.entries[&chain.accounts[0]].iter().rev().cloned().collect();
-    let first = book.page(&query, None, u64::MAX).unwrap().unwrap();
+    let first = index.page(&query, None, u64::MAX).unwrap().unwrap();
     chain.grow(40, 10);
-    chain.feed(&mut book);
-    let second = book.page(&StatementQuery { before: first.next, ..query }, None, u64::MAX).unwrap().unwrap();
+    chain.add_missing_blocks(&mut index);
+    let second = index.page(&StatementQuery { before: first.next, ..query }, None, u64::MAX).unwrap().unwrap();
     assert_eq!([first.entries, second.entries].concat(), expected[..20]);
 }
 
 #[test]
-fn a_file_that_was_cut_or_spoilt_anywhere_becomes_the_same_again() {
+fn a_truncated_or_damaged_file_is_rebuilt_to_the_same_bytes() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("A.redb.index");
     let mut chain = RandomChain::new(1, 10);
     chain.grow(30, 6);
-    let mut book = chain.open(&path);
-    chain.feed(&mut book);
-    drop(book);
+    let mut index = chain.open(&path);
+    chain.add_missing_blocks(&mut index);
+    drop(index);
     let whole = std::fs::read(&path).unwrap();
-    let places: Vec<usize> = (0..200).map(|_| chain.below(whole.len())).collect();
-    for (number, place) in places.into_iter().chain([0, 1, ROW_BYTES, whole.len() - 1]).enumerate() {
+    let positions: Vec<usize> = (0..200).map(|_| chain.random_below(whole.len())).collect();
+    for (number, position) in positions.into_iter().chain([0, 1, ROW_BYTES, whole.len() - 1]).enumerate() {
         let mut bytes = whole.clone();
         match number % 3 {
-            0 => bytes.truncate(place),
-            1 => bytes[place] ^= 1,
+            0 => bytes.truncate(position),
+            1 => bytes[position] ^= 1,
             // This page never reached the disk.
-            _ => bytes[place..].iter_mut().take(4_096).for_each(|byte| *byte = 0),
+            _ => bytes[position..].iter_mut().take(4_096).for_each(|byte| *byte = 0),
         }
         std::fs::write(&path, &bytes).unwrap();
-        let mut book = chain.open(&path);
-        chain.feed(&mut book);
-        drop(book);
-        assert!(std::fs::read(&path).unwrap() == whole, "{number}: at byte {place}");
+        let mut index = chain.open(&path);
+        chain.add_missing_blocks(&mut index);
+        drop(index);
+        assert!(std::fs::read(&path).unwrap() == whole, "{number}: at byte {position}");
     }
 }
 
 #[test]
-fn an_index_that_does_not_fit_the_chain_is_built_anew_and_one_that_is_ahead_of_it_is_cut() {
+fn an_index_of_another_chain_is_rebuilt_and_an_index_ahead_of_its_chain_is_truncated() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("index");
     let (mut chain, mut other) = (RandomChain::new(1, 10), RandomChain::new(2, 10));
     chain.grow(20, 4);
     other.grow(20, 4);
-    let mut book = other.open(&path);
-    other.feed(&mut book);
-    drop(book);
+    let mut index = other.open(&path);
+    other.add_missing_blocks(&mut index);
+    drop(index);
     // This chain has the same length as that of the index, but other blocks.
-    let mut book = chain.open(&path);
-    assert_eq!(book.height, Height(0));
-    book.add(&chain.blocks[..12]).unwrap();
-    book.add(&chain.blocks[12..]).unwrap();
-    drop(book);
+    let mut index = chain.open(&path);
+    assert_eq!(index.height, Height(0));
+    index.add(&chain.blocks[..12]).unwrap();
+    index.add(&chain.blocks[12..]).unwrap();
+    drop(index);
     // The store is behind its index, so the index drops the blocks that the store does not have.
     let block = &chain.blocks[14];
-    let book = chain.open_at(&path, (block.height(), block.hash()));
-    assert_eq!(book.height, Height(12), "the last seal that is not above it");
-    drop(book);
+    let index = chain.open_at(&path, (block.height(), block.hash()));
+    assert_eq!(index.height, Height(12), "the last seal that is not above it");
+    drop(index);
     // The next block reveals that this chain continues differently.
-    let mut book = other.open(&path);
-    assert_eq!(book.height, Height(12));
-    assert_eq!(book.add(&other.blocks[12..]).unwrap_err().kind(), std::io::ErrorKind::InvalidData);
-    drop(book);
+    let mut index = other.open(&path);
+    assert_eq!(index.height, Height(12));
+    assert_eq!(index.add(&other.blocks[12..]).unwrap_err().kind(), std::io::ErrorKind::InvalidData);
+    drop(index);
     // The index belongs to another bank.
     let stranger = RandomChain::new(1, 11);
     assert_eq!(stranger.open(&path).accounts.len(), 11);
@@ -418,18 +419,18 @@ fn an_index_that_does_not_fit_the_chain_is_built_anew_and_one_that_is_ahead_of_i
 
 /// Many entries have early times, so a search can skip hardly any span.
 #[test]
-fn a_page_has_a_bound_of_reads_also_where_the_times_have_no_order() {
+fn the_reads_for_a_page_are_bounded_even_if_the_times_are_unordered() {
     let directory = tempfile::tempdir().unwrap();
     let mut chain = RandomChain::new(3, 3);
     chain.grow(400, 8);
-    let mut book = chain.open(&directory.path().join("index"));
-    chain.feed(&mut book);
+    let mut index = chain.open(&directory.path().join("index"));
+    chain.add_missing_blocks(&mut index);
     let account = chain.accounts[0];
     let query = StatementQuery { from_ms: 5, to_ms: 6, ..StatementQuery::new(account) };
-    let page = book.page(&query, None, 50).unwrap().unwrap();
+    let page = index.page(&query, None, 50).unwrap().unwrap();
     assert!(page.entries.len() < 50 && page.next.is_some_and(|next| next > 1), "{page:?}");
     assert_eq!(
-        ask(&book, query).0.len(),
+        read_statement(&index, query).0.len(),
         chain.entries[&account].iter().filter(|entry| entry.time_ms == Some(5)).count()
     );
 }
@@ -447,9 +448,9 @@ fn a_page_of_a_long_history_takes_few_reads() {
     let opening = accounts.iter().map(|account| (*account, Amount::new(1 << 40)));
     let genesis = Arc::new(Genesis::new(nodes, opening).unwrap());
     let mut entropy = Entropy::from_seed(1);
-    let mut book = ChainIndex::open(&path, genesis.clone(), Vec::new(), (Height(0), genesis.id()), |_| {}).unwrap();
+    let mut index = ChainIndex::open(&path, genesis.clone(), Vec::new(), (Height(0), genesis.id()), |_| {}).unwrap();
     let (mut tip, mut took) = ((Height(0), genesis.id()), std::time::Duration::ZERO);
-    let (mut count, accounts_alone) = (0, book.rows.len());
+    let (mut count, accounts_alone) = (0, index.rows.len());
     while count < transfers {
         let operation = |number: usize| {
             // The first account takes part in every transfer.
@@ -462,27 +463,30 @@ fn a_page_of_a_long_history_takes_few_reads() {
         let block = Block::new(tip.0.next(), tip.1, Hash::ZERO, vec![run]).unwrap();
         let block = [Arc::new(block)];
         let began = Instant::now();
-        book.add(&block).unwrap();
+        index.add(&block).unwrap();
         took += began.elapsed();
         tip = (block[0].height(), block[0].hash());
         count += 4_000;
     }
-    let bytes = ((book.rows.len() - accounts_alone) * ROW_BYTES as u64) as f64 / count as f64;
+    let bytes = ((index.rows.len() - accounts_alone) * ROW_BYTES as u64) as f64 / count as f64;
     println!("{count} transfers: {:.0} ns and {bytes:.1} bytes each", took.as_nanos() as f64 / count as f64);
     assert!(bytes < 85.0, "{bytes}");
-    drop(book);
+    drop(index);
     let began = Instant::now();
-    let book = ChainIndex::open(&path, genesis, Vec::new(), tip, |_| {}).unwrap();
+    let index = ChainIndex::open(&path, genesis, Vec::new(), tip, |_| {}).unwrap();
     println!("opened in {:?}", began.elapsed());
     for (name, number) in [("busy", 0), ("other", 1)] {
         for part in [0, 1, 2, 3] {
             let to_ms = (count * (4 - part) / 4) as u64;
             let query = StatementQuery { to_ms, count: 100, ..StatementQuery::new(accounts[number]) };
             let began = Instant::now();
-            let page = book.page(&query, None, 100 + 250).unwrap().unwrap();
+            let page = index.page(&query, None, 100 + 250).unwrap().unwrap();
             let paged = began.elapsed();
-            let mut adding = book.begin_adding(&query).unwrap();
-            assert!(book.add_up(&query, &mut adding, 400).unwrap(), "a balance of long ago takes few reads, too");
+            let mut scan = index.begin_balance(&query).unwrap();
+            assert!(
+                index.continue_balance(&query, &mut scan, 400).unwrap(),
+                "a balance of long ago takes few reads, too"
+            );
             println!("{name} account, before {to_ms}: a page in {paged:?}, page and balance in {:?}", began.elapsed());
             assert!(number > 0 || page.entries.len() == 100, "{}", page.entries.len());
         }

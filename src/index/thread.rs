@@ -1,4 +1,4 @@
-//! The thread of the index. Its calls block, so that the thread of the node never waits for the disk.
+//! The thread of the index. All blocking file access happens there, so the node's thread never waits for the disk.
 
 use std::collections::VecDeque;
 use std::io;
@@ -10,8 +10,8 @@ use std::sync::mpsc;
 use tokio::sync::oneshot;
 
 use super::book::ChainIndex;
-use super::past::{Adding, PAGE_READS};
-use super::rows::has_room;
+use super::past::{BalanceScan, PAGE_READS};
+use super::rows::check_free_space;
 use crate::ledger::{Block, Details, Genesis, Past};
 use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
 use crate::wire::client::{Failure, FailureCode, Referred, StatementPage, StatementQuery};
@@ -69,8 +69,9 @@ impl IndexThread {
         let (jobs, queue) = mpsc::channel();
         let reached = Arc::<AtomicU64>::default();
         let unreadable = Arc::<AtomicBool>::default();
-        let (told, adding) = ((reached.clone(), unreadable.clone()), VecDeque::new());
-        let worker = Worker { path, genesis, reached: told.0, unreadable: told.1, book: None, is_full: false, adding };
+        let (shared, scans) = ((reached.clone(), unreadable.clone()), VecDeque::new());
+        let worker =
+            Worker { path, genesis, reached: shared.0, unreadable: shared.1, index: None, is_disk_full: false, scans };
         std::thread::Builder::new().name("index".to_owned()).spawn(move || worker.run(&queue))?;
         Ok(Self { jobs, reached, unreadable })
     }
@@ -89,23 +90,23 @@ impl IndexThread {
     /// of the index.
     pub(crate) fn open(&self, tip: (Height, Hash), added: Vec<NodeId>) -> oneshot::Receiver<Reached> {
         let (reply_to, reached) = oneshot::channel();
-        self.give(Job::Open(tip, added, reply_to));
+        self.send_job(Job::Open(tip, added, reply_to));
         reached
     }
 
     /// Adds the next blocks. After an error, the file must be opened again.
     pub(crate) fn add(&self, blocks: Vec<Arc<Block>>) -> oneshot::Receiver<Reached> {
         let (reply_to, reached) = oneshot::channel();
-        self.give(Job::Add(blocks, reply_to));
+        self.send_job(Job::Add(blocks, reply_to));
         reached
     }
 
-    /// Answers a question from all blocks that were added before.
+    /// Answers a question. The answer covers all blocks that were added before this call.
     pub(crate) fn answer(&self, question: Question) {
-        self.give(Job::Answer(question));
+        self.send_job(Job::Answer(question));
     }
 
-    fn give(&self, job: Job) {
+    fn send_job(&self, job: Job) {
         // If the thread has ended, the job is dropped, and its sender gets an error.
         drop(self.jobs.send(job));
     }
@@ -117,17 +118,17 @@ struct Worker {
     reached: Arc<AtomicU64>,
     unreadable: Arc<AtomicBool>,
     /// `None` until the file is open, and after an error.
-    book: Option<ChainIndex>,
+    index: Option<ChainIndex>,
     /// True if the disk was full.
-    is_full: bool,
+    is_disk_full: bool,
     /// Questions whose balance is being computed.
-    adding: VecDeque<(Statement, Adding)>,
+    scans: VecDeque<(Statement, BalanceScan)>,
 }
 
 impl Worker {
     fn run(mut self, queue: &mpsc::Receiver<Job>) {
         loop {
-            let job = if self.adding.is_empty() {
+            let job = if self.scans.is_empty() {
                 queue.recv().map_err(|_| mpsc::TryRecvError::Disconnected)
             } else {
                 queue.try_recv()
@@ -135,125 +136,125 @@ impl Worker {
             match job {
                 Ok(Job::Open(tip, added, reply_to)) => drop(reply_to.send(self.open(tip, added))),
                 Ok(Job::Add(blocks, reply_to)) => drop(reply_to.send(self.add(&blocks))),
-                Ok(Job::Answer(Question::Statement(statement))) => self.take(statement),
+                Ok(Job::Answer(Question::Statement(statement))) => self.begin_statement(statement),
                 Ok(Job::Answer(Question::Past(queries, reply_to))) => {
-                    let told = self.look_up(|book| queries.iter().map(|query| past(book, query)).collect());
-                    drop(reply_to.send(told));
+                    let result = self.look_up(|index| queries.iter().map(|query| find_past(index, query)).collect());
+                    drop(reply_to.send(result));
                 }
                 Ok(Job::Answer(Question::Referred(reference, count, may_read, reply_to))) => {
-                    drop(reply_to.send(self.look_up(|book| book.referred(&reference, count, &may_read))));
+                    drop(reply_to.send(self.look_up(|index| index.find_by_reference(&reference, count, &may_read))));
                 }
                 Err(mpsc::TryRecvError::Empty) => {}
                 Err(mpsc::TryRecvError::Disconnected) => return,
             }
-            self.go_on_adding();
+            self.continue_next_balance();
         }
     }
 
     fn open(&mut self, tip: (Height, Hash), added: Vec<NodeId>) -> Reached {
         // Release the lock of the old file first.
-        self.book = None;
-        if self.is_full {
+        self.index = None;
+        if self.is_disk_full {
             // Reading the whole file again would take long, and change nothing.
-            has_room(&self.path).map_err(|error| self.told(&error))?;
-            self.is_full = false;
+            check_free_space(&self.path).map_err(|error| self.describe_error(&error))?;
+            self.is_disk_full = false;
         }
         let reached = |height: Height| self.reached.store(height.0, Ordering::Relaxed);
         let opened = ChainIndex::open(&self.path, self.genesis.clone(), added, tip, reached);
-        let book = opened.map_err(|error| self.told(&error))?;
-        let height = book.height;
+        let index = opened.map_err(|error| self.describe_error(&error))?;
+        let height = index.height;
         reached(height);
         self.unreadable.store(false, Ordering::Relaxed);
-        self.book = Some(book);
+        self.index = Some(index);
         Ok(height)
     }
 
     fn add(&mut self, blocks: &[Arc<Block>]) -> Reached {
-        let Some(mut book) = self.book.take() else { return Err("it is not open".to_owned()) };
-        if let Err(error) = book.add(blocks) {
+        let Some(mut index) = self.index.take() else { return Err("it is not open".to_owned()) };
+        if let Err(error) = index.add(blocks) {
             if error.kind() == io::ErrorKind::InvalidData {
                 // The content is useless. If the file cannot be emptied, the next start will find the same error.
-                drop(book.rows.cut(0));
+                drop(index.rows.truncate(0));
             }
-            self.is_full = error.kind() == io::ErrorKind::StorageFull;
-            return Err(self.told(&error));
+            self.is_disk_full = error.kind() == io::ErrorKind::StorageFull;
+            return Err(self.describe_error(&error));
         }
-        let height = book.height;
+        let height = index.height;
         self.reached.store(height.0, Ordering::Relaxed);
-        self.book = Some(book);
+        self.index = Some(index);
         Ok(height)
     }
 
-    fn told(&self, error: &io::Error) -> String {
+    fn describe_error(&self, error: &io::Error) -> String {
         format!("{}: {error}", self.path.display())
     }
 
     fn look_up<T>(&mut self, find: impl FnOnce(&ChainIndex) -> io::Result<T>) -> Result<T, Failure> {
         let failure = |code, message| Failure { code, message };
-        let Some(book) = &self.book else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
-        find(book).map_err(|error| {
+        let Some(index) = &self.index else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
+        find(index).map_err(|error| {
             if error.kind() == io::ErrorKind::TimedOut {
                 return failure(FailureCode::TimedOut, error.to_string());
             }
-            let told = self.told(&error);
-            self.book = None;
+            let message = self.describe_error(&error);
+            self.index = None;
             self.unreadable.store(true, Ordering::Relaxed);
-            failure(FailureCode::Store, told)
+            failure(FailureCode::Store, message)
         })
     }
 
-    fn take(&mut self, statement: Statement) {
-        let Some(book) = &self.book else { return statement.fail(FailureCode::NotReady, OPENING) };
+    fn begin_statement(&mut self, statement: Statement) {
+        let Some(index) = &self.index else { return statement.fail(FailureCode::NotReady, OPENING) };
         let query = &statement.query;
-        match book.begin_adding(query) {
+        match index.begin_balance(query) {
             None => {
-                let message = format!("there is no account {} at height {}", query.account, book.height);
+                let message = format!("there is no account {} at height {}", query.account, index.height);
                 statement.fail(FailureCode::UnknownAccount, message);
             }
-            Some(adding) if query.before.is_none() => self.adding.push_back((statement, adding)),
-            Some(_) => self.tell(statement, None),
+            Some(scan) if query.before.is_none() => self.scans.push_back((statement, scan)),
+            Some(_) => self.reply_with_page(statement, None),
         }
     }
 
     /// Continues with the balance of the first question. Moves the question to the end if the balance is not complete.
-    fn go_on_adding(&mut self) {
-        let Some((statement, mut adding)) = self.adding.pop_front() else { return };
+    fn continue_next_balance(&mut self) {
+        let Some((statement, mut scan)) = self.scans.pop_front() else { return };
         if statement.reply_to.is_closed() {
             return;
         }
-        let Some(book) = &self.book else { return statement.fail(FailureCode::NotReady, OPENING) };
-        match book.add_up(&statement.query, &mut adding, TURN_READS) {
-            Ok(true) => self.tell(statement, Some(&adding)),
-            Ok(false) => self.adding.push_back((statement, adding)),
-            Err(error) => self.unread(statement, &error),
+        let Some(index) = &self.index else { return statement.fail(FailureCode::NotReady, OPENING) };
+        match index.continue_balance(&statement.query, &mut scan, TURN_READS) {
+            Ok(true) => self.reply_with_page(statement, Some(&scan)),
+            Ok(false) => self.scans.push_back((statement, scan)),
+            Err(error) => self.fail_unreadable(statement, &error),
         }
     }
 
-    fn unread(&mut self, statement: Statement, error: &io::Error) {
-        self.book = None;
+    fn fail_unreadable(&mut self, statement: Statement, error: &io::Error) {
+        self.index = None;
         self.unreadable.store(true, Ordering::Relaxed);
-        statement.fail(FailureCode::Store, self.told(error));
+        statement.fail(FailureCode::Store, self.describe_error(error));
     }
 
-    fn tell(&mut self, statement: Statement, added: Option<&Adding>) {
-        let page = self.book.as_ref().map(|book| book.page(&statement.query, added, PAGE_READS));
+    fn reply_with_page(&mut self, statement: Statement, scan: Option<&BalanceScan>) {
+        let page = self.index.as_ref().map(|index| index.page(&statement.query, scan, PAGE_READS));
         match page {
             Some(Ok(Some(mut page))) => {
-                if let Some((settled, uncovered)) = added.map(Adding::sum) {
+                if let Some((settled, uncovered)) = scan.map(BalanceScan::sum) {
                     (page.settled, page.uncovered) = (Some(settled), Some(uncovered));
                 }
                 drop(statement.reply_to.send(Ok(page)));
             }
-            Some(Err(error)) => self.unread(statement, &error),
+            Some(Err(error)) => self.fail_unreadable(statement, &error),
             Some(Ok(None)) | None => statement.fail(FailureCode::NotReady, OPENING),
         }
     }
 }
 
-fn past(book: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery) -> io::Result<Past> {
-    let used = details.reference.as_deref().map(|reference| book.used(*from, reference)).transpose()?.flatten();
-    let paid = details.refund_of.map(|payment| book.paid(*from, (*to, payment), *id)).transpose()?.flatten();
-    Ok(Past { reached: book.height, used, paid, not_heard: None })
+fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery) -> io::Result<Past> {
+    let used = details.reference.as_deref().map(|reference| index.find_use(*from, reference)).transpose()?.flatten();
+    let paid = details.refund_of.map(|payment| index.find_payment(*from, (*to, payment), *id)).transpose()?.flatten();
+    Ok(Past { reached: index.height, used, paid, not_heard: None })
 }
 
 impl Question {
