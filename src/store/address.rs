@@ -17,7 +17,7 @@ pub const STORE_WAIT: Duration = Duration::from_secs(10);
 const RETRY_MIN: Duration = Duration::from_millis(20);
 const RETRY_MAX: Duration = Duration::from_millis(500);
 /// Ending of errors from a store that is still loading its data. The node waits for such a store without a limit.
-pub(super) const UNDER_WAY: &str = "wait until that is done";
+pub(super) const IN_PROGRESS_SUFFIX: &str = "wait until that is done";
 /// Pause between two log lines about waiting for the store.
 const LOG_INTERVAL: Duration = Duration::from_secs(4);
 
@@ -62,7 +62,7 @@ impl FromStr for StoreAddress {
         };
         match text.split_once(':') {
             None if text == "memory" => Ok(Self::Memory),
-            Some(("redb", directory)) if !directory.is_empty() => match at_home(directory.into()) {
+            Some(("redb", directory)) if !directory.is_empty() => match expand_home(directory.into()) {
                 directory if is_unexpanded(&directory) => Err(StoreAddressError(
                     "this directory begins with ~ or $, which is not expanded here; give its full path".to_owned(),
                 )),
@@ -78,7 +78,7 @@ impl FromStr for StoreAddress {
 /// Replaces `~/` by the home directory, because settings files are read without a shell.
 ///
 /// Release 0.2.0 created directories that are named `~`. If such a directory exists, it is used.
-fn at_home(directory: PathBuf) -> PathBuf {
+fn expand_home(directory: PathBuf) -> PathBuf {
     match (directory.strip_prefix("~"), env::home_dir()) {
         (Ok(inside), Some(home)) if !home.as_os_str().is_empty() && !directory.exists() => home.join(inside),
         _ => directory,
@@ -133,7 +133,7 @@ impl StoreAddress {
     /// [`NoArchive`] if a directory is given and the store is not a Redis.
     pub fn with_archive(mut self, archive: Option<PathBuf>) -> Result<Self, NoArchive> {
         match (&mut self, archive) {
-            (Self::Redis(address), archive) => address.archive = archive.map(at_home),
+            (Self::Redis(address), archive) => address.archive = archive.map(expand_home),
             (_, Some(directory)) => return Err(NoArchive { store: self.to_string(), directory }),
             (_, None) => {}
         }
@@ -207,12 +207,12 @@ pub async fn patiently<T>(wait: Duration, mut attempt: impl FnMut() -> Result<T,
     let mut logged: Option<Instant> = None;
     loop {
         match attempt() {
-            Err(error) if error.may_be_retried() && (began.elapsed() < wait || is_under_way(&error)) => {
+            Err(error) if error.may_be_retried() && (began.elapsed() < wait || is_in_progress(&error)) => {
                 if logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL) {
                     logged = Some(Instant::now());
                     info!(%error, "waiting for the store");
                 }
-                let left = if is_under_way(&error) { RETRY_MAX } else { wait.saturating_sub(began.elapsed()) };
+                let left = if is_in_progress(&error) { RETRY_MAX } else { wait.saturating_sub(began.elapsed()) };
                 sleep(pause.min(left)).await;
                 pause = (pause * 2).min(RETRY_MAX);
             }
@@ -221,8 +221,8 @@ pub async fn patiently<T>(wait: Duration, mut attempt: impl FnMut() -> Result<T,
     }
 }
 
-fn is_under_way(error: &StoreError) -> bool {
-    matches!(error, StoreError::Unread(what) if what.ends_with(UNDER_WAY))
+fn is_in_progress(error: &StoreError) -> bool {
+    matches!(error, StoreError::Unread(what) if what.ends_with(IN_PROGRESS_SUFFIX))
 }
 
 #[cfg(test)]

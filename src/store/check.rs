@@ -26,23 +26,23 @@ pub(super) enum WriteCheck {
 /// Returns the next epoch, for the process that drew `token`.
 pub(super) fn next_epoch(view: &impl CheckedStore, token: u64) -> Result<Epoch, StoreError> {
     let stored = view.field(field::EPOCH)?;
-    let mut used = view.field(field::HEAD)?.is_some() || view.field(field::IDENTITY)?.is_some();
+    let mut has_data = view.field(field::HEAD)?.is_some() || view.field(field::IDENTITY)?.is_some();
     for stream in Stream::ALL {
-        used |= view.last_id(stream)?.is_some();
+        has_data |= view.last_id(stream)?.is_some();
     }
-    epoch_after(stored.as_deref(), used, token)
+    epoch_after(stored.as_deref(), has_data, token)
 }
 
-/// Returns the epoch after `stored`, for the process that drew `token`. `used` is true if the store holds any other
+/// Returns the epoch after `stored`, for the process that drew `token`. `has_data` is true if the store holds any other
 /// data.
-pub(super) fn epoch_after(stored: Option<&[u8]>, used: bool, token: u64) -> Result<Epoch, StoreError> {
+pub(super) fn epoch_after(stored: Option<&[u8]>, has_data: bool, token: u64) -> Result<Epoch, StoreError> {
     let number = match stored {
         Some(bytes) => {
             let stored: Epoch = record::decode(field::EPOCH, Kind::Epoch, bytes)?;
             stored.number.checked_add(1).ok_or_else(|| StoreError::corrupt(field::EPOCH, "no higher number is left"))?
         }
         // A new store has no epoch yet.
-        None if used => return Err(StoreError::missing(field::EPOCH)),
+        None if has_data => return Err(StoreError::missing(field::EPOCH)),
         None => 1,
     };
     Ok(Epoch { number, token })
@@ -102,8 +102,8 @@ fn check_ends(view: &impl CheckedStore, write: &Write) -> Result<(), StoreError>
             None => view.last_id(append.stream)?,
         };
         if end != append.after || end.is_some_and(|end| end >= append.id) {
-            let there = end.or(append.after).unwrap_or(append.id);
-            return Err(conflict(&append.stream.key(there), write));
+            let conflicting_id = end.or(append.after).unwrap_or(append.id);
+            return Err(conflict(&append.stream.key(conflicting_id), write));
         }
         ends.insert(append.stream, append.id);
     }

@@ -9,7 +9,7 @@ use crate::types::Height;
 
 /// Largest number of damaged blocks in the list. If there are more, it keeps the highest ones, which are replaced
 /// first.
-const KNOWN_MAX: usize = 1_000;
+const LISTED_MAX: usize = 1_000;
 
 /// Damaged blocks of one store. All clones share one list.
 ///
@@ -19,21 +19,21 @@ pub struct DamagedBlocks {
     blocks: Arc<Mutex<DamageList>>,
     /// True if the store keeps settled blocks in a separate file. In other stores, a damaged block means that the whole
     /// store is damaged.
-    apart: bool,
+    has_blocks_file: bool,
 }
 
 #[derive(Debug, Default)]
 struct DamageList {
     errors: BTreeMap<u64, StoreError>,
     /// Earlier errors of blocks that were repaired.
-    mended: BTreeMap<u64, StoreError>,
+    repaired: BTreeMap<u64, StoreError>,
     copy: Option<Arc<Block>>,
 }
 
 impl DamagedBlocks {
     /// Creates the list of a store that keeps settled blocks in a separate file.
     pub(crate) fn apart() -> Self {
-        Self { apart: true, ..Self::default() }
+        Self { has_blocks_file: true, ..Self::default() }
     }
 
     fn blocks(&self) -> MutexGuard<'_, DamageList> {
@@ -44,25 +44,25 @@ impl DamagedBlocks {
     pub fn height_of(&self, error: &StoreError) -> Option<Height> {
         let StoreError::Corrupt { key, .. } = error else { return None };
         let height = key.strip_prefix("chain/")?.parse().ok().filter(|height| *height > 0);
-        height.filter(|_| self.apart).map(Height)
+        height.filter(|_| self.has_blocks_file).map(Height)
     }
 
     /// Adds a damaged block. Returns true if it is new.
     pub(crate) fn note(&self, height: u64, error: &StoreError) -> bool {
         let errors = &mut self.blocks().errors;
-        if errors.len() >= KNOWN_MAX {
+        if errors.len() >= LISTED_MAX {
             errors.pop_first();
         }
         errors.insert(height, error.clone()).is_none()
     }
 
     /// Marks a block as repaired, because it was read and is intact.
-    pub(super) fn is_intact(&self, height: u64) {
+    pub(super) fn mark_intact(&self, height: u64) {
         let mut blocks = self.blocks();
         if let Some(error) = blocks.errors.remove(&height)
-            && blocks.mended.len() < KNOWN_MAX
+            && blocks.repaired.len() < LISTED_MAX
         {
-            blocks.mended.insert(height, error);
+            blocks.repaired.insert(height, error);
         }
     }
 
@@ -84,8 +84,8 @@ impl DamagedBlocks {
     /// Returns a message about blocks that are damaged, or were repaired since the start. `None` if there are none.
     pub fn told(&self) -> Option<String> {
         let found = self.blocks();
-        let (blocks, state, then) = if found.errors.is_empty() {
-            (&found.mended, "was", "it has been repaired. Check the disk: it may lose more data")
+        let (blocks, state, advice) = if found.errors.is_empty() {
+            (&found.repaired, "was", "it has been repaired. Check the disk: it may lose more data")
         } else {
             (&found.errors, "is", "this node continues without it, and replaces it with a copy from another node")
         };
@@ -98,6 +98,6 @@ impl DamagedBlocks {
             0 => String::new(),
             more => format!(", as {state} {more} more"),
         };
-        Some(format!("{} {state} damaged here{more} ({what}): {then}", Stream::Chain.key(*height)))
+        Some(format!("{} {state} damaged here{more} ({what}): {advice}", Stream::Chain.key(*height)))
     }
 }

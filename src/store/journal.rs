@@ -6,6 +6,8 @@
 //!
 //! All waiting records become one atomic write (R8). Each write contains a new head, which describes the complete
 //! store. So missing data is always detected (R13).
+//!
+//! A checkpoint is a saved state of the bank. It is stored in *parts*, one in each write.
 
 mod unwritten;
 
@@ -33,7 +35,7 @@ pub struct Head {
     pub height: Height,
     /// Hash of the last block, or the cluster id if there is none.
     pub tip: Hash,
-    /// The first unsettled entry of this node: its watermark + 1.
+    /// The first unsettled entry of this node: its watermark (the seq of its last settled entry) + 1.
     pub log_first: Seq,
     /// The last entry of this node, which may be settled.
     pub log_last: Seq,
@@ -47,7 +49,7 @@ pub struct Head {
     pub accepted: Option<Accepted>,
     /// True if this node may vote and approve (R11).
     pub admitted: bool,
-    /// Number of fields with horizons.
+    /// Number of fields with horizons. A horizon is the largest forgotten transfer id of an account.
     pub horizons: u64,
     /// Number of fields with peers.
     pub peers: u64,
@@ -163,7 +165,7 @@ struct Draft {
 }
 
 /// Returns the write that creates a store.
-pub(super) fn creation(identity: &Identity, genesis: &Genesis, epoch: Epoch) -> Write {
+pub(super) fn creation_write(identity: &Identity, genesis: &Genesis, epoch: Epoch) -> Write {
     let head = Head::at_genesis(genesis);
     let id = head.height.0;
     let bytes = record::genesis(&Stream::Chain.key(id), genesis);
@@ -226,21 +228,21 @@ impl Journal {
         let before = self.head.clone();
         let mut draft = Draft::default();
         for record in records {
-            self.take(record, &mut draft);
+            self.add_record(record, &mut draft);
         }
-        self.put_together(&before, draft)
+        self.build_plan(&before, draft)
     }
 
-    fn take(&mut self, record: Record, draft: &mut Draft) {
+    fn add_record(&mut self, record: Record, draft: &mut Draft) {
         match record {
-            Record::Log { first, operations } => self.take_log(first, operations, draft),
+            Record::Log { first, operations } => self.add_log(first, operations, draft),
             Record::Extras { first, extras } => {
                 let begin = draft.log.as_ref().map_or(first, |(begin, _)| *begin);
                 let [before, count] = [first.0 - begin.0, self.head.log_last.next().0 - first.0];
-                let count_of = |entries| usize::try_from(entries).unwrap_or(usize::MAX);
-                draft.extras.append(count_of(before), count_of(count), extras);
+                let to_usize = |entries| usize::try_from(entries).unwrap_or(usize::MAX);
+                draft.extras.append(to_usize(before), to_usize(count), extras);
             }
-            Record::Block(block) => self.take_block(block, draft),
+            Record::Block(block) => self.add_block(block, draft),
             Record::Promise(ballot) => self.raise_promise(ballot),
             Record::Accepted(slot) => {
                 self.raise_promise(slot.ballot);
@@ -273,18 +275,18 @@ impl Journal {
                 self.head.peers = self.peers.len() as u64;
             }
             Record::Admitted => self.head.admitted = true,
-            Record::Checkpoint { parts, complete } => self.unwritten.take(parts, complete, self.head.state_last + 1),
+            Record::Checkpoint { parts, complete } => self.unwritten.add(parts, complete, self.head.state_last + 1),
         }
     }
 
-    fn take_log(&mut self, first: Seq, operations: Vec<Operation>, draft: &mut Draft) {
+    fn add_log(&mut self, first: Seq, operations: Vec<Operation>, draft: &mut Draft) {
         assert_eq!(first, self.head.log_last.next(), "entries are numbered densely, and no seq is used twice (R7)");
         assert!(!operations.is_empty(), "a batch of no entries has no last seq");
         self.head.log_last = self.head.log_last.plus(operations.len() as u64);
         draft.log.get_or_insert_with(|| (first, Vec::new())).1.push(operations);
     }
 
-    fn take_block(&mut self, block: Arc<Block>, draft: &mut Draft) {
+    fn add_block(&mut self, block: Arc<Block>, draft: &mut Draft) {
         assert_eq!(block.height(), self.head.height.next(), "blocks are applied in height order (R5)");
         assert_eq!(block.parent(), self.head.tip, "a block follows on the tip (R5)");
         if let Some(run) = block.run_of(self.me) {
@@ -319,13 +321,13 @@ impl Journal {
         self.head.promise = self.head.promise.max(Some(ballot));
     }
 
-    fn take_part(&mut self, part: Checkpoint) -> Append<Payload> {
+    fn append_part(&mut self, part: Checkpoint) -> Append<Payload> {
         let after = self.head.last_state_record();
         self.head.state_last += 1;
         Append { stream: Stream::State, after, id: self.head.state_last, bytes: Payload::Checkpoint(Box::new(part)) }
     }
 
-    fn put_together(&mut self, before: &Head, draft: Draft) -> Plan {
+    fn build_plan(&mut self, before: &Head, draft: Draft) -> Plan {
         let Draft { blocks, log, mut extras, refused, slot, mut fields } = draft;
         let mut appends = Vec::new();
         for block in blocks {
@@ -350,7 +352,7 @@ impl Journal {
         let mut trims = Vec::new();
         if let Some(part) = self.unwritten.current.parts.pop_front() {
             let height = part.at.height;
-            appends.push(self.take_part(part));
+            appends.push(self.append_part(part));
             let Unwritten { current, first, next } = &mut self.unwritten;
             if current.complete && current.parts.is_empty() {
                 let last = self.head.state_last;

@@ -194,15 +194,15 @@ fn each_write_contains_one_part_of_a_checkpoint_and_the_last_part_makes_it_valid
 #[test]
 fn a_checkpoint_that_arrives_in_parts_is_valid_after_its_last_part() {
     let (mut journal, bank) = (journal(), Bank::new(&genesis()));
-    let some = |count, complete| match checkpoint(&bank, count) {
+    let parts_record = |count, complete| match checkpoint(&bank, count) {
         Record::Checkpoint { parts, .. } => Record::Checkpoint { parts, complete },
         other => panic!("{other:?}"),
     };
     for first in [1, 4] {
         let before = journal.head().saved;
-        journal.write(vec![some(1, false)]);
+        journal.write(vec![parts_record(1, false)]);
         assert_eq!((journal.head().saved, journal.is_saving()), (before, false), "there is nothing to write by now");
-        journal.write(vec![some(1, false), some(1, true)]);
+        journal.write(vec![parts_record(1, false), parts_record(1, true)]);
         assert_eq!((journal.head().saved, journal.is_saving()), (before, true));
         let write = journal.write(Vec::new());
         let saved = Saved { height: Height(0), first, last: first + 2 };
@@ -222,11 +222,11 @@ fn a_checkpoint_is_completed_before_the_newest_later_one_begins() {
     assert_eq!((journal.head().saved, trim_of_state(&write)), (saved, None), "the one before counts");
     let second = block(&mut bank, 1);
     let Record::Checkpoint { parts, .. } = checkpoint(&bank, 2) else { panic!() };
-    let made = |complete| Record::Checkpoint { parts: parts.clone(), complete };
-    let write = journal.write(vec![log(2, 1), Record::Block(second), made(false)]);
+    let record_of = |complete| Record::Checkpoint { parts: parts.clone(), complete };
+    let write = journal.write(vec![log(2, 1), Record::Block(second), record_of(false)]);
     let saved = Some(Saved { height: Height(0), first: 2, last: 4 });
     assert_eq!((journal.head().saved, trim_of_state(&write)), (saved, Some(2)));
-    journal.write(vec![made(true)]);
+    journal.write(vec![record_of(true)]);
     for _ in 0..3 {
         assert!(journal.head().saved == saved && journal.is_saving());
         journal.write(Vec::new());
@@ -249,14 +249,14 @@ fn an_incomplete_checkpoint_is_trimmed_when_the_next_one_is_complete() {
 #[test]
 fn the_head_of_a_store_without_a_checkpoint_has_the_fields_of_the_first_release() {
     let (mut journal, mut bank) = (journal(), Bank::new(&genesis()));
-    let named = |journal: &Journal| {
+    let has_new_fields = |journal: &Journal| {
         let bytes = rmp_serde::to_vec_named(journal.head()).unwrap();
         ["state_last", "saved"].map(|name| bytes.windows(name.len()).any(|part| part == name.as_bytes()))
     };
-    assert_eq!(named(&journal), [false, false]);
+    assert_eq!(has_new_fields(&journal), [false, false]);
     let first = block(&mut bank, 1);
     journal.write(vec![log(1, 1), Record::Block(first), checkpoint(&bank, 1)]);
-    assert_eq!(named(&journal), [true, true]);
+    assert_eq!(has_new_fields(&journal), [true, true]);
     let head: Head = record::decode(field::HEAD, Kind::Head, &journal.head_bytes).unwrap();
     assert_eq!(&head, journal.head());
 }

@@ -36,7 +36,7 @@ impl Image {
         }
     }
 
-    /// Returns the bytes under a key in the form of messages: the name of a field, or a stream and an id.
+    /// Returns the bytes under a key: the name of a field, or a stream and an id, such as `chain/3`.
     pub fn get(&self, key: &str) -> Option<&Vec<u8>> {
         match record_key(key) {
             Some((stream, id)) => self.streams.get(&stream)?.get(&id),
@@ -54,7 +54,7 @@ impl Image {
         };
     }
 
-    /// Returns all keys in the form of messages.
+    /// Returns all keys, in the form that [`Image::get`] takes.
     pub fn keys(&self) -> Vec<String> {
         let records = self.streams.iter().flat_map(|(stream, records)| records.keys().map(|id| stream.key(*id)));
         records.chain(self.fields.keys().cloned()).collect()
@@ -291,14 +291,14 @@ impl Store for MemoryStore {
 
     fn write(&mut self, write: &Write) -> Result<(), StoreError> {
         let mut state = self.disk.state();
-        let said_nothing = || Err(StoreError::Unknown("the connection was lost".to_owned()));
+        let unconfirmed = || Err(StoreError::Unknown("the connection was lost".to_owned()));
         match state.next_fault.take() {
             Some(Fault::NotWritten) => return Err(StoreError::NotWritten("no space is left".to_owned())),
-            Some(Fault::UnknownLost) => return said_nothing(),
+            Some(Fault::UnknownLost) => return unconfirmed(),
             Some(Fault::UnknownDone) => {
                 state.apply(write)?;
                 state.flush();
-                return said_nothing();
+                return unconfirmed();
             }
             None => {}
         }

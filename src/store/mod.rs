@@ -95,13 +95,14 @@ pub mod field {
     pub const EPOCH: &str = "epoch";
     /// The node and the bank that the store belongs to. Written once.
     pub const IDENTITY: &str = "identity";
-    /// The expected content of the streams and the other fields. Part of every write.
+    /// A summary of the expected content of the streams and the other fields. Part of every write.
     pub const HEAD: &str = "head";
     /// This node's vote for the next block, until that block is applied.
     pub const SLOT: &str = "slot";
-    /// Prefix of a peer's name. The field holds the incarnation that the peer reported.
+    /// Prefix of a peer's name. The field holds the incarnation (the identity of its store) that the peer reported.
     pub const PEER: &str = "peer/";
-    /// Prefix of an account. The field holds its horizon. Accounts that do not exist share the field without a name.
+    /// Prefix of an account. The field holds its *horizon*: the largest transfer id of the account that this node has
+    /// forgotten. Accounts that do not exist share the field without a name.
     pub const HORIZON: &str = "horizon/";
 }
 
@@ -218,7 +219,7 @@ pub trait Store: Send {
 /// Returns the first step of the advice if a disk is full, or a file has reached the system's size limit.
 ///
 /// Databases only pass on the text of the system's error, so this function searches the text.
-fn make_room(what: &str) -> &'static str {
+fn space_advice(what: &str) -> &'static str {
     if what.contains("No space left on device") || what.contains("quota exceeded") {
         "make room there and "
     } else if what.contains("File too large") {
@@ -232,12 +233,12 @@ fn make_room(what: &str) -> &'static str {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The write has certainly not happened.
-    #[error("the store did not write ({0}); nothing was changed, {first}try again", first = make_room(.0))]
+    #[error("the store did not write ({0}); nothing was changed, {first}try again", first = space_advice(.0))]
     NotWritten(String),
     /// The write may have happened.
     #[error(
         "the store did not confirm the write ({0}); {first}try again, nothing is written twice",
-        first = make_room(.0)
+        first = space_advice(.0)
     )]
     Unknown(String),
     /// A read failed. No damage was found.
@@ -304,7 +305,7 @@ pub enum StoreError {
         expected_bank: Hash,
     },
     /// Blocks were moved to an archive, and were not found there.
-    #[error("blocks chain/{first} to chain/{last} are not in {store} any more, {}", unarchived(archive.as_deref()))]
+    #[error("blocks chain/{first} to chain/{last} are not in {store} any more, {}", gap_advice(archive.as_deref()))]
     Gap {
         /// The store. Its chain begins above the missing blocks.
         store: String,
@@ -357,7 +358,7 @@ pub enum StoreError {
         path: String,
     },
     /// The server may lose acknowledged writes, or lacks a feature that a store needs.
-    #[error("{address} is not a safe store: {}; {}", listed(settings), mend(settings))]
+    #[error("{address} is not a safe store: {}; {}", list_settings(settings), settings_advice(settings))]
     Unsafe {
         /// The server.
         address: String,
@@ -384,7 +385,7 @@ pub enum StoreError {
     /// The store cannot be opened.
     #[error(
         "{path} cannot be opened: {what}; {first}check the path, its permissions and the space that is left",
-        first = make_room(.what)
+        first = space_advice(.what)
     )]
     Open {
         /// The file or address.
@@ -405,7 +406,7 @@ pub struct UnsafeSetting {
     pub needed: String,
 }
 
-fn unarchived(archive: Option<&str>) -> String {
+fn gap_advice(archive: Option<&str>) -> String {
     match archive {
         None => {
             "as if they had been moved into an archive; name its directory in --archive (PAXBANK_NODE_ARCHIVE, the \
@@ -419,13 +420,13 @@ fn unarchived(archive: Option<&str>) -> String {
     }
 }
 
-fn listed(settings: &[UnsafeSetting]) -> String {
+fn list_settings(settings: &[UnsafeSetting]) -> String {
     let one =
         |UnsafeSetting { name, found, needed }: &UnsafeSetting| format!("{name} is {found}, and must be {needed}");
     settings.iter().map(one).collect::<Vec<_>>().join("; ")
 }
 
-fn mend(settings: &[UnsafeSetting]) -> &'static str {
+fn settings_advice(settings: &[UnsafeSetting]) -> &'static str {
     match settings.first().map(|setting| setting.name.as_str()) {
         Some("role") => {
             "give the address of the master. Promoting a replica is like losing a disk: it may lack the latest writes"

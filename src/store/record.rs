@@ -23,12 +23,12 @@ use crate::types::{Ballot, Hash, Hasher, Incarnation, NodeId, Seq, TransferId};
 pub const VERSION: u8 = 1;
 
 /// The newest format of write-ahead logs, which is part of their header. The first format uses BLAKE3 hashes in its
-/// marks.
+/// marks, which are the headers of its records.
 pub const WAL_VERSION: u8 = 2;
 
 /// The format of a [`WalState`] whose store keeps settled blocks in a separate file. Programs that only know blocks in
 /// the database reject the store because of this number, before they change anything.
-const APART_VERSION: u8 = 2;
+const BLOCKS_FILE_VERSION: u8 = 2;
 
 const CHECKSUM_BYTES: usize = 16;
 
@@ -74,7 +74,7 @@ impl Kind {
             // The version is the format level that a reader must know. Older programs reject the store before they
             // change anything.
             Self::Genesis | Self::Block | Self::Log | Self::Head | Self::Slot | Self::Checkpoint => LEVEL_NEWEST,
-            Self::WalState => APART_VERSION,
+            Self::WalState => BLOCKS_FILE_VERSION,
             Self::WalHeader => WAL_VERSION,
             Self::Refused | Self::Identity | Self::Peer | Self::Horizon | Self::Epoch => VERSION,
         }
@@ -157,9 +157,9 @@ impl WalState {
     /// The key of this record.
     pub const KEY: &str = "wal state";
 
-    /// Encodes the state. `apart` is true if settled blocks are in a separate file.
-    pub(super) fn encode(&self, apart: bool) -> Vec<u8> {
-        let version = if apart { APART_VERSION } else { VERSION };
+    /// Encodes the state. `has_blocks_file` is true if settled blocks are in a separate file.
+    pub(super) fn encode(&self, has_blocks_file: bool) -> Vec<u8> {
+        let version = if has_blocks_file { BLOCKS_FILE_VERSION } else { VERSION };
         encode_as(Self::KEY, version, Kind::WalState, |bytes| codec::encode_into(bytes, self))
     }
 
@@ -220,7 +220,7 @@ impl WalHeader {
     /// # Errors
     /// Like [`decode`].
     pub fn decode(bytes: &[u8]) -> Result<(u8, Self), StoreError> {
-        let (version, payload) = versioned(Self::KEY, Kind::WalHeader, bytes)?;
+        let (version, payload) = version_and_payload(Self::KEY, Kind::WalHeader, bytes)?;
         let header = codec::decode(payload).map_err(|error| StoreError::corrupt(Self::KEY, error.to_string()))?;
         Ok((version, header))
     }
@@ -274,7 +274,7 @@ pub fn log(key: &str, first: Seq, groups: &[Vec<Operation>], extras: &Extras) ->
     };
     encode_as(key, version, Kind::Log, |bytes| {
         let operations = Joined { groups, count: groups.iter().map(Vec::len).sum() };
-        bytes.reserve(operations.count * OPERATION_BYTES_MOSTLY);
+        bytes.reserve(operations.count * TYPICAL_OPERATION_BYTES);
         codec::encode_into(bytes, &JoinedLogBatch { first, operations, extras });
     })
 }
@@ -294,7 +294,7 @@ impl Serialize for Joined<'_> {
 }
 
 /// Typical length of an operation whose accounts have short names.
-const OPERATION_BYTES_MOSTLY: usize = 64;
+const TYPICAL_OPERATION_BYTES: usize = 64;
 
 /// Encodes a vote. Its block has the same bytes as in the chain.
 pub fn slot(key: &str, slot: &Slot) -> Vec<u8> {
@@ -347,11 +347,11 @@ pub fn block_bytes<'a>(key: &str, bytes: &'a [u8]) -> Result<&'a [u8], StoreErro
 }
 
 fn payload<'a>(key: &str, kind: Kind, bytes: &'a [u8]) -> Result<&'a [u8], StoreError> {
-    versioned(key, kind, bytes).map(|(_, payload)| payload)
+    version_and_payload(key, kind, bytes).map(|(_, payload)| payload)
 }
 
 /// Returns the format and the payload of a record.
-fn versioned<'a>(key: &str, kind: Kind, bytes: &'a [u8]) -> Result<(u8, &'a [u8]), StoreError> {
+fn version_and_payload<'a>(key: &str, kind: Kind, bytes: &'a [u8]) -> Result<(u8, &'a [u8]), StoreError> {
     let newest = kind.newest();
     let Some((stored, rest)) = bytes.split_at_checked(CHECKSUM_BYTES) else {
         return Err(StoreError::corrupt(key, format!("a record of {} bytes is too short", bytes.len())));

@@ -81,7 +81,7 @@ fn r13_an_intact_record_under_another_key_is_detected() {
 }
 
 #[test]
-fn a_newer_format_is_refused_by_name() {
+fn a_newer_format_is_reported_as_newer_and_format_0_as_damage() {
     let bytes = encode_as(field::HEAD, LEVEL_NEWEST + 1, Kind::Head, |bytes| {
         codec::encode_into(bytes, &"what a later version keeps here")
     });
@@ -92,7 +92,7 @@ fn a_newer_format_is_refused_by_name() {
 }
 
 /// Corrects the checksum, so that a test reaches the decoder behind it.
-fn sealed(key: &str, mut bytes: Vec<u8>) -> Vec<u8> {
+fn with_valid_checksum(key: &str, mut bytes: Vec<u8>) -> Vec<u8> {
     let sum = checksum(key, &bytes[CHECKSUM_BYTES..]);
     bytes[..CHECKSUM_BYTES].copy_from_slice(&sum);
     bytes
@@ -112,13 +112,13 @@ fn entries_are_stored_as_one_sequence_for_any_grouping() {
 fn extra_bytes_at_the_end_are_rejected() {
     let mut bytes = encode(field::HEAD, Kind::Head, &head());
     bytes.push(0xc0);
-    let error = decode::<Head>(field::HEAD, Kind::Head, &sealed(field::HEAD, bytes)).unwrap_err();
+    let error = decode::<Head>(field::HEAD, Kind::Head, &with_valid_checksum(field::HEAD, bytes)).unwrap_err();
     assert!(error.to_string().contains("left over"), "{error}");
 }
 
 /// Checks that the decoder handles truncated and modified payloads without a panic.
 fn check_malformed<T: Serialize + DeserializeOwned>(kind: Kind, value: &T) {
-    let decodes = |bytes: Vec<u8>| decode::<T>("k", kind, &sealed("k", bytes)).is_ok();
+    let decodes = |bytes: Vec<u8>| decode::<T>("k", kind, &with_valid_checksum("k", bytes)).is_ok();
     let bytes = encode("k", kind, value);
     assert!(decodes(bytes.clone()), "{kind:?}");
     for index in HEADER_BYTES..bytes.len() {

@@ -1,11 +1,14 @@
 //! Loads a node from its store, or creates the store if it is new.
 //!
 //! The loader trusts nothing: it verifies each checksum and hash, and names any missing record (R13).
+//!
+//! A *horizon* is the largest transfer id of an account that the node has forgotten. A node's *watermark* is the seq of
+//! its last settled entry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::journal::{Accepted, Head, Journal, creation, horizon_field};
+use super::journal::{Accepted, Head, Journal, creation_write, horizon_field};
 use super::record::{self, Horizon, Identity, Kind, LogBatch, Peer, RefusedBatch};
 use super::replay::{ChainReplay, Replayed};
 use super::{Store, StoreError, Stream, field};
@@ -72,7 +75,7 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
     if fresh {
         let (bank, node, incarnation) = (start.genesis.id(), start.me, start.incarnation);
         let identity = Identity { bank, node, incarnation, made_for: LEVEL_NEWEST };
-        store.write(&creation(&identity, &start.genesis, epoch))?;
+        store.write(&creation_write(&identity, &start.genesis, epoch))?;
         stored = store.fields()?;
     }
     let StoredFields { identity, head, slot, peers, horizons } = StoredFields::load(&stored)?;
@@ -122,14 +125,14 @@ pub fn check_owner(store: &mut dyn Store, me: NodeId, bank: Hash) -> Result<(), 
     Err(StoreError::OtherBank {
         found_node: found.node,
         found_bank: found.bank,
-        found_genesis: genesis_in_words(store),
+        found_genesis: describe_genesis(store),
         expected_node: me,
         expected_bank: bank,
     })
 }
 
 /// Describes the store's bank for an error message, because two hashes tell people little.
-fn genesis_in_words(store: &mut dyn Store) -> String {
+fn describe_genesis(store: &mut dyn Store) -> String {
     let first = store.read(Stream::Chain, 0, 0, 0).unwrap_or_default();
     let genesis = first
         .first()
@@ -181,7 +184,7 @@ fn read_chain<T>(
     from: Height,
     to: Height,
     bytes_max: usize,
-    mut take: impl FnMut(u64, Vec<u8>) -> Result<T, StoreError>,
+    mut decode: impl FnMut(u64, Vec<u8>) -> Result<T, StoreError>,
 ) -> Result<Vec<T>, StoreError> {
     // The chain's first record is the genesis, which each node has from its configuration.
     let from = from.max(Height(1));
@@ -194,7 +197,7 @@ fn read_chain<T>(
         if id != expected {
             return Err(StoreError::missing(Stream::Chain.key(expected)));
         }
-        blocks.push(take(id, bytes)?);
+        blocks.push(decode(id, bytes)?);
     }
     if blocks.is_empty() {
         return Err(StoreError::missing(Stream::Chain.key(from.0)));
@@ -218,13 +221,14 @@ pub(super) fn is_new(store: &mut dyn Store, stored: &BTreeMap<String, Vec<u8>>) 
     if stored.contains_key(field::IDENTITY) || stored.contains_key(field::HEAD) {
         return Ok(false);
     }
-    let remains = |key: &str| StoreError::corrupt(field::IDENTITY, format!("it is missing, although {key} exists"));
+    let identity_missing =
+        |key: &str| StoreError::corrupt(field::IDENTITY, format!("it is missing, although {key} exists"));
     if let Some(name) = stored.keys().find(|name| *name != field::EPOCH) {
-        return Err(remains(name));
+        return Err(identity_missing(name));
     }
     for stream in Stream::ALL {
         if let Some((id, _)) = store.read(stream, 0, u64::MAX, 0)?.first() {
-            return Err(remains(&stream.key(*id)));
+            return Err(identity_missing(&stream.key(*id)));
         }
     }
     Ok(true)
@@ -248,13 +252,13 @@ impl StoredFields {
         record::decode::<Epoch>(field::EPOCH, Kind::Epoch, get(field::EPOCH)?)?;
         let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), horizons: BTreeMap::new() };
         for (name, bytes) in stored {
-            fields.take(name, bytes)?;
+            fields.decode_field(name, bytes)?;
         }
         fields.check_complete()?;
         Ok(fields)
     }
 
-    fn take(&mut self, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
+    fn decode_field(&mut self, name: &str, bytes: &[u8]) -> Result<(), StoreError> {
         let unknown = || StoreError::corrupt(name, "unknown field name");
         match name {
             field::EPOCH | field::IDENTITY | field::HEAD => {}
@@ -308,7 +312,7 @@ pub(super) fn load_log(store: &mut dyn Store, head: &Head) -> Result<(Vec<Operat
     for_each_record(store, Stream::Log, 0, |id, bytes| {
         let key = Stream::Log.key(id);
         if id < head.log_first.0 {
-            return Err(left_over(key));
+            return Err(untrimmed_error(key));
         }
         if id > head.log_last.0 {
             return Err(StoreError::corrupt(
@@ -355,7 +359,7 @@ pub(super) fn load_refused(
     for_each_record(store, Stream::Refused, 0, |id, bytes| {
         let key = Stream::Refused.key(id);
         if id < head.refused_first {
-            return Err(left_over(key));
+            return Err(untrimmed_error(key));
         }
         if id != next {
             return Err(StoreError::missing(Stream::Refused.key(next)));
@@ -379,7 +383,7 @@ pub(super) fn load_refused(
 }
 
 /// Returns the error for a record that the head describes as trimmed.
-pub(super) fn left_over(key: String) -> StoreError {
+pub(super) fn untrimmed_error(key: String) -> StoreError {
     StoreError::corrupt(key, "according to the head record it was trimmed")
 }
 

@@ -27,7 +27,7 @@ use tracing::{info, warn};
 use self::blocks::SettledBlocks;
 use self::database::{CACHE_BYTES, DatabaseHandle};
 use self::file::WritePriority;
-use self::open::{DatabaseFile, cannot_open, full_name, in_full};
+use self::open::{DatabaseFile, absolute_path, cannot_open, full_name};
 use self::places::WalFile;
 use self::scrub::Scrub;
 use self::segment::{MergedView, Segment, UnfoldedSegments};
@@ -70,14 +70,15 @@ pub struct RedbStore {
     /// The blocks file. If it is `None`, the blocks stay in the database.
     blocks: Option<SettledBlocks>,
     /// True if the database contains blocks of an old version, which still have to move into the blocks file.
-    moving: bool,
+    is_moving_blocks: bool,
     scrub: Scrub,
+    /// The location of the write-ahead log and the blocks file.
     place: Box<dyn WalPlace>,
     half_pages: u64,
     /// The write-ahead log. Created by the first write.
     wal: Option<Wal>,
     /// The number of the last record in the log.
-    last: u64,
+    last_record: u64,
     /// Records in the half of the log that is being written.
     current: Segment,
     /// Records in the other half, until they are folded.
@@ -96,10 +97,10 @@ impl RedbStore {
     /// # Errors
     /// [`StoreError::Locked`], [`StoreError::Open`] or [`StoreError::Corrupt`], with the path.
     pub fn open(path: impl Into<PathBuf>) -> Result<Self, StoreError> {
-        let path = in_full(&path.into());
+        let path = absolute_path(&path.into());
         open::open_or_create(&path, |database| {
             let place = WalFile::beside(&path, database.priority.clone());
-            let mut store = Self::on(full_name(&path), database, Box::new(place), wal::HALF_PAGES, true)?;
+            let mut store = Self::from_database(full_name(&path), database, Box::new(place), wal::HALF_PAGES, true)?;
             store.path = Some(path.clone());
             Ok(store)
         })
@@ -121,32 +122,32 @@ impl RedbStore {
         let name = name.into();
         let opener = Box::new(move |builder: &Builder| builder.create_with_backend(database()));
         let database = DatabaseHandle::open(&name, opener, CACHE_BYTES, WritePriority::default())?;
-        Self::on(name, database, Box::new(wal), half_pages, false)
+        Self::from_database(name, database, Box::new(wal), half_pages, false)
     }
 
-    fn on(
+    fn from_database(
         name: String,
         mut database: DatabaseHandle,
         place: Box<dyn WalPlace>,
         half_pages: u64,
         folds_in_background: bool,
     ) -> Result<Self, StoreError> {
-        let state = database.with(StoreError::Unread, |open| open.snapshot()?.wal_state())?;
+        let state = database.run(StoreError::Unread, |open| open.snapshot()?.wal_state())?;
         let state = match state {
             Some(state) => state,
             None => {
-                let store = drawn().map_err(|error| cannot_open(&name, &error))?;
+                let store = random_identity().map_err(|error| cannot_open(&name, &error))?;
                 let state = WalState { store, open: false, folded: 0 };
                 // Store the identity before the log exists, so that each log belongs to a known store.
                 database
-                    .with(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))
+                    .run(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))
                     .map_err(|error| if error.may_be_retried() { cannot_open(&name, &error) } else { error })?;
                 state
             }
         };
-        let (settled, left) = database.with(StoreError::Unread, |open| {
+        let (settled, has_blocks_in_database) = database.run(StoreError::Unread, |open| {
             let snapshot = open.snapshot()?;
-            let settled = snapshot.settled()?;
+            let settled = snapshot.blocks_file_end()?;
             Ok((settled, snapshot.first_id(Stream::Chain, settled.height + 1)?.is_some()))
         })?;
         let blocks =
@@ -158,9 +159,9 @@ impl RedbStore {
             name,
             path: None,
             database,
-            last: state.folded,
+            last_record: state.folded,
             state,
-            moving: left && blocks.is_some(),
+            is_moving_blocks: has_blocks_in_database && blocks.is_some(),
             blocks,
             scrub: Scrub::default(),
             place,
@@ -190,7 +191,7 @@ impl RedbStore {
         if !self.state.open {
             match wal::owner(&*file).map_err(cannot_open)? {
                 Some(owner) if owner == self.state.store => {}
-                Some(_) => return Err(StoreError::corrupt(key, self.of_another_store())),
+                Some(_) => return Err(StoreError::corrupt(key, self.foreign_wal_message())),
                 // The log was never completely created.
                 None => return Ok(()),
             }
@@ -204,21 +205,21 @@ impl RedbStore {
         if !records.is_empty() {
             // When the store was closed, the outcome of the last write may have been unknown. That write can contain a
             // block without its bytes, which are in the vote. The database has the vote by now.
-            let vote = self.database.with(StoreError::Unread, |open| open.snapshot()?.field(field::SLOT))?;
+            let vote = self.database.run(StoreError::Unread, |open| open.snapshot()?.field(field::SLOT))?;
             self.current.fields.insert(field::SLOT.to_owned(), vote);
         }
         for (number, bytes) in (self.state.folded + 1..).zip(records) {
             let added = self.current.add_record(number, &bytes);
             added.map_err(|what| StoreError::corrupt(&key, format!("write {number}: {what}")))?;
-            self.last = number;
+            self.last_record = number;
         }
-        let is_old = wal.is_old();
+        let has_old_format = wal.has_old_format();
         // If the database does not know of this log, the next write creates a new one.
         self.wal = self.state.open.then_some(wal);
-        if is_old { self.close() } else { self.fold_all() }
+        if has_old_format { self.close() } else { self.fold_all() }
     }
 
-    fn of_another_store(&self) -> String {
+    fn foreign_wal_message(&self) -> String {
         format!(
             "it is the log of another store, not of {}; move it back, because that store is incomplete without it",
             self.name
@@ -226,7 +227,7 @@ impl RedbStore {
     }
 
     /// Creates the log, unless it exists.
-    fn begin_wal(&mut self) -> Result<(), StoreError> {
+    fn ensure_wal(&mut self) -> Result<(), StoreError> {
         // Do not create a second log if the database then returns an error: it may have stored that the log exists. A
         // process that is killed while it creates the log again would leave none.
         if self.wal.is_none() {
@@ -237,7 +238,7 @@ impl RedbStore {
         }
         if !self.state.open {
             let state = WalState { open: true, ..self.state.clone() };
-            self.database.with(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))?;
+            self.database.run(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))?;
             self.state = state;
         }
         Ok(())
@@ -250,27 +251,28 @@ impl RedbStore {
     /// Runs `action` on the present content of the store: database, blocks file and log.
     fn with_view<T>(
         &mut self,
-        failing: fn(String) -> StoreError,
+        to_error: fn(String) -> StoreError,
         action: impl FnOnce(&MergedView<'_>) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         if self.database.is_closed() {
             // The database can only be opened again when the folding thread has closed it.
             self.finish_folding();
         }
-        let (above, blocks) = (UnfoldedSegments([self.frozen.as_deref(), Some(&self.current)]), self.blocks.as_ref());
-        self.database.with(failing, |open| action(&MergedView { above, blocks, database: &open.snapshot()? }))
+        let (unfolded, blocks) =
+            (UnfoldedSegments([self.frozen.as_deref(), Some(&self.current)]), self.blocks.as_ref());
+        self.database.run(to_error, |open| action(&MergedView { unfolded, blocks, database: &open.snapshot()? }))
     }
 
     /// Appends a write that has passed all checks.
     fn append(&mut self, write: &Write) -> Result<(), StoreError> {
-        self.begin_wal()?;
+        self.ensure_wal()?;
         let mut record = std::mem::take(&mut self.record);
-        let appended = self.append_as(write, &mut record);
+        let appended = self.append_with_buffer(write, &mut record);
         self.record = record;
         appended
     }
 
-    fn append_as(&mut self, write: &Write, record: &mut Vec<u8>) -> Result<(), StoreError> {
+    fn append_with_buffer(&mut self, write: &Write, record: &mut Vec<u8>) -> Result<(), StoreError> {
         self.current.encode(write, record);
         if !self.wal.as_ref().is_some_and(|wal| wal.has_room(record)) {
             // The other half is empty, so the record cannot refer to a vote in it.
@@ -286,14 +288,14 @@ impl RedbStore {
             // Fold at full speed from now on. Otherwise writes would have to wait for the room.
             self.database.priority.set_low(false);
         }
-        let number = self.last + 1;
+        let number = self.last_record + 1;
         let name = self.wal_name();
         let Some(wal) = &mut self.wal else { return Err(StoreError::NotWritten(name)) };
-        wal.append(number, record).map_err(|unappended| match unappended {
+        wal.append(number, record).map_err(|error| match error {
             AppendError::NotWritten(error) => StoreError::NotWritten(format!("{name}: {error}")),
             AppendError::Unknown(error) => StoreError::Unknown(format!("{name}: {error}")),
         })?;
-        self.last = number;
+        self.last_record = number;
         self.current.add(number, write);
         Ok(())
     }
@@ -322,11 +324,11 @@ impl Store for RedbStore {
     fn take_epoch(&mut self, token: u64) -> Result<Epoch, StoreError> {
         self.fold_all()?;
         let epoch = self.with_view(StoreError::NotWritten, |view| next_epoch(view, token))?;
-        self.database.with(StoreError::NotWritten, |open| {
+        self.database.run(StoreError::NotWritten, |open| {
             open.change(|tables| tables.set_field(field::EPOCH, Some(&encode_epoch(epoch))))
         })?;
         self.blocks.iter().for_each(SettledBlocks::allow_repairs);
-        if self.moving {
+        if self.is_moving_blocks {
             info!(store = self.name, "moving settled blocks into a separate file while the store is idle");
         }
         Ok(epoch)
@@ -335,15 +337,15 @@ impl Store for RedbStore {
     fn check_epoch(&mut self, _: Epoch) -> Result<(), StoreError> {
         // No other process can take a locked file. The node calls this regularly, so it is a good time for background
         // work.
-        self.wal.iter_mut().for_each(Wal::seal);
-        self.scrub.go_on();
+        self.wal.iter_mut().for_each(Wal::sync_seal);
+        self.scrub.refill_budget();
         Ok(())
     }
 
     fn fields(&mut self) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
         self.with_view(StoreError::Unread, |view| {
             let mut fields = view.database.fields()?;
-            for (name, value) in view.above.segments().flat_map(|segment| &segment.fields) {
+            for (name, value) in view.unfolded.segments().flat_map(|segment| &segment.fields) {
                 match value {
                     Some(bytes) => fields.insert(name.clone(), bytes.clone()),
                     None => fields.remove(name),
@@ -379,7 +381,8 @@ impl Store for RedbStore {
     fn missing(&mut self) -> Option<String> {
         let log = self.wal_name();
         let missing = self.database.missing().or_else(|| {
-            let settled = self.with_view(StoreError::Unread, |view| view.database.settled()).unwrap_or_default();
+            let settled =
+                self.with_view(StoreError::Unread, |view| view.database.blocks_file_end()).unwrap_or_default();
             self.blocks.as_ref().and_then(|blocks| blocks.missing(&settled))
         });
         missing.or_else(|| self.renew_lost_wal().err().map(|error| format!("{log}: {error}")))
@@ -394,7 +397,7 @@ impl Store for RedbStore {
         if let Some(copy) = self.damaged_blocks().take_copy() {
             self.replace_damaged(&copy)?;
         }
-        if self.moving { self.move_blocks() } else { self.scrub_blocks() }
+        if self.is_moving_blocks { self.move_blocks() } else { self.scrub_blocks() }
     }
 
     fn damaged_blocks(&self) -> DamagedBlocks {
@@ -415,7 +418,7 @@ impl Store for RedbStore {
 }
 
 /// Returns a random identity for a new store.
-fn drawn() -> std::io::Result<Hash> {
+fn random_identity() -> std::io::Result<Hash> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes).map_err(std::io::Error::other)?;
     Ok(Hash::from_bytes(bytes))

@@ -53,7 +53,7 @@ const PREFIXES: [&str; 5] = ["SERVER-BLOCKCHAIN-", "SERVER-LOG-", "SERVER-REFUSE
 const FIELDS: usize = 4;
 
 /// Returns the index of a stream's key in [`PREFIXES`].
-const fn place(stream: Stream) -> usize {
+const fn stream_key_index(stream: Stream) -> usize {
     match stream {
         Stream::Chain => 0,
         Stream::Log => 1,
@@ -73,9 +73,9 @@ pub struct RedisStore {
     /// logs none.
     warned: bool,
     /// An attempt to change the epoch whose outcome is unknown: the old epoch and the new one.
-    unanswered: Option<(Option<Vec<u8>>, Epoch)>,
+    unconfirmed_epoch: Option<(Option<Vec<u8>>, Epoch)>,
     /// True if this handle only reads.
-    reads_only: bool,
+    is_read_only: bool,
 }
 
 impl RedisStore {
@@ -96,58 +96,60 @@ impl RedisStore {
         Self::connect(address.clone(), node, true)
     }
 
-    fn connect(address: RedisAddress, node: NodeId, reads_only: bool) -> Result<Self, StoreError> {
+    fn connect(address: RedisAddress, node: NodeId, is_read_only: bool) -> Result<Self, StoreError> {
         let keys = PREFIXES.map(|prefix| format!("{prefix}{node}"));
         let mut store =
-            Self { address, node, keys, connection: None, warned: reads_only, unanswered: None, reads_only };
-        let mut connection = store.another_connection()?;
-        connection.check_lasting(&store.address, &mut store.warned)?;
+            Self { address, node, keys, connection: None, warned: is_read_only, unconfirmed_epoch: None, is_read_only };
+        let mut connection = store.new_connection()?;
+        connection.check_log_persists(&store.address, &mut store.warned)?;
         store.connection = Some(connection);
         Ok(store)
     }
 
     /// Opens a connection, and prepares the server for writes unless this handle only reads.
-    fn another_connection(&mut self) -> Result<RedisConnection, StoreError> {
+    fn new_connection(&mut self) -> Result<RedisConnection, StoreError> {
         let mut connection = RedisConnection::open(&self.address, &mut self.warned)?;
-        if !self.reads_only {
+        if !self.is_read_only {
             connection.renew_log(&self.address)?;
         }
         Ok(connection)
     }
 
-    /// Runs `ask` on the connection. Connects first if necessary, and closes the connection after a failure.
-    fn with(
+    /// Runs `request` on the connection. Connects first if necessary, and closes the connection after a failure.
+    fn with_connection(
         &mut self,
         call: CallKind,
-        ask: impl FnOnce(&mut RedisConnection, &[String; 5]) -> Result<Value, ::redis::RedisError>,
+        request: impl FnOnce(&mut RedisConnection, &[String; 5]) -> Result<Value, ::redis::RedisError>,
     ) -> Result<Value, StoreError> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.another_connection().map_err(|error| match error {
-                StoreError::Unread(what) => call.not_done(what),
+            None => self.new_connection().map_err(|error| match error {
+                StoreError::Unread(what) => call.no_effect_error(what),
                 // The server was trusted before. Retry, so that the node need not be restarted when the certificate is
                 // renewed.
-                StoreError::Untrusted { .. } => call.not_done(error.to_string()),
+                StoreError::Untrusted { .. } => call.no_effect_error(error.to_string()),
                 error => error,
             })?,
         };
-        let answer = ask(&mut connection, &self.keys);
-        // An error reply leaves the connection usable. After any other error, the next read could return a late answer.
+        let reply = request(&mut connection, &self.keys);
+        // An error reply leaves the connection usable. After any other error, the next read could return a late reply.
         // `READONLY` means that the server has become a replica. The next call connects again, which checks the server.
-        if answer.as_ref().map_or_else(|error| code(error).is_some_and(|code| code != "READONLY"), |_| true) {
+        if reply.as_ref().map_or_else(|error| code(error).is_some_and(|code| code != "READONLY"), |_| true) {
             self.connection = Some(connection);
         }
-        answer.map_err(|error| call.failed(&self.address, &error))
+        reply.map_err(|error| call.failed(&self.address, &error))
     }
 
-    /// Runs a script. Returns its answer: a word, and the values that belong to it.
+    /// Runs a script. Returns its reply: a status, and the values that belong to it.
     fn run(&mut self, script: &'static str, arguments: &[Vec<u8>]) -> Result<ScriptReply, StoreError> {
-        let answer = self.with(CallKind::Write, |connection, keys| connection.run(script, keys, arguments))?;
-        let mut parts = self.list(answer, StoreError::Unknown)?.into_iter().map(bytes);
-        let word = parts.next().flatten().unwrap_or_default();
-        let found = ScriptReply { word: text(&word), what: parts.next().flatten(), more: parts.next().flatten() };
-        match (found.word.as_str(), found.place()) {
-            ("type", Some(key)) => Err(self.wrong_type(key, &found.more.unwrap_or_default())),
+        let reply =
+            self.with_connection(CallKind::Write, |connection, keys| connection.run(script, keys, arguments))?;
+        let mut parts = self.expect_array(reply, StoreError::Unknown)?.into_iter().map(bytes);
+        let status = parts.next().flatten().unwrap_or_default();
+        let found =
+            ScriptReply { status: text(&status), first: parts.next().flatten(), second: parts.next().flatten() };
+        match (found.status.as_str(), found.key_index()) {
+            ("type", Some(key)) => Err(self.wrong_type(key, &found.second.unwrap_or_default())),
             _ => Ok(found),
         }
     }
@@ -161,40 +163,40 @@ impl RedisStore {
     fn read_key(
         &mut self,
         key: usize,
-        ask: impl FnOnce(&mut RedisConnection, &str) -> Result<Value, ::redis::RedisError>,
+        request: impl FnOnce(&mut RedisConnection, &str) -> Result<Value, ::redis::RedisError>,
     ) -> Result<Vec<Value>, StoreError> {
-        let mut wrong = false;
-        let answer = self.with(CallKind::Read, |connection, keys| {
-            ask(connection, &keys[key]).inspect_err(|error| wrong = code(error) == Some("WRONGTYPE"))
+        let mut is_wrong_type = false;
+        let reply = self.with_connection(CallKind::Read, |connection, keys| {
+            request(connection, &keys[key]).inspect_err(|error| is_wrong_type = code(error) == Some("WRONGTYPE"))
         });
-        if wrong {
+        if is_wrong_type {
             return Err(self.wrong_type(key, b"key of another type"));
         }
-        self.list(answer?, StoreError::Unread)
+        self.expect_array(reply?, StoreError::Unread)
     }
 
-    fn list(&mut self, answer: Value, failing: fn(String) -> StoreError) -> Result<Vec<Value>, StoreError> {
-        match answer {
+    fn expect_array(&mut self, reply: Value, to_error: fn(String) -> StoreError) -> Result<Vec<Value>, StoreError> {
+        match reply {
             Value::Array(values) => Ok(values),
-            _ => Err(self.nonsense(failing)),
+            _ => Err(self.invalid_reply(to_error)),
         }
     }
 
-    /// Returns the error for an answer that no Redis gives, and closes the connection.
-    fn nonsense(&mut self, failing: fn(String) -> StoreError) -> StoreError {
+    /// Returns the error for a reply that no Redis gives, and closes the connection.
+    fn invalid_reply(&mut self, to_error: fn(String) -> StoreError) -> StoreError {
         self.connection = None;
-        failing(format!("{}: the answer is invalid", self.address))
+        to_error(format!("{}: the answer is invalid", self.address))
     }
 
     /// Changes the epoch from `found` to `next`. Returns false if another process has changed it.
     fn set_epoch(&mut self, found: Option<&[u8]>, next: Epoch) -> Result<bool, StoreError> {
-        self.unanswered = Some((found.map(<[u8]>::to_vec), next));
-        let answer = self.run(EPOCH_SCRIPT, &[tagged(found), encode_epoch(next)])?;
-        if !["done", "found"].contains(&answer.word.as_str()) {
-            return Err(self.nonsense(StoreError::Unknown));
+        self.unconfirmed_epoch = Some((found.map(<[u8]>::to_vec), next));
+        let reply = self.run(EPOCH_SCRIPT, &[encode_optional(found), encode_epoch(next)])?;
+        if !["done", "found"].contains(&reply.status.as_str()) {
+            return Err(self.invalid_reply(StoreError::Unknown));
         }
-        self.unanswered = None;
-        Ok(answer.word == "done")
+        self.unconfirmed_epoch = None;
+        Ok(reply.status == "done")
     }
 
     /// Returns the error for a stored epoch that is not that of this process.
@@ -203,8 +205,8 @@ impl RedisStore {
     fn other_epoch(&mut self, stored: Option<&[u8]>) -> StoreError {
         if stored.is_none() {
             match (self.run(EPOCH_SCRIPT, &[]), &mut self.connection) {
-                (Ok(ScriptReply { more, .. }), Some(connection)) if more.as_deref() == Some(b"new") => {
-                    return connection.emptied(&self.address, self.node);
+                (Ok(ScriptReply { second, .. }), Some(connection)) if second.as_deref() == Some(b"new") => {
+                    return connection.empty_server_error(&self.address, self.node);
                 }
                 (Err(error), _) => return error,
                 _ => {}
@@ -216,15 +218,15 @@ impl RedisStore {
 
 impl Store for RedisStore {
     fn take_epoch(&mut self, token: u64) -> Result<Epoch, StoreError> {
-        if let Some((found, next)) = self.unanswered.take().filter(|(_, next)| next.token == token)
+        if let Some((found, next)) = self.unconfirmed_epoch.take().filter(|(_, next)| next.token == token)
             && self.set_epoch(found.as_deref(), next)?
         {
             return Ok(next);
         }
         loop {
-            let ScriptReply { word, what: found, more: used } = self.run(EPOCH_SCRIPT, &[])?;
-            if word != "found" {
-                return Err(self.nonsense(StoreError::Unknown));
+            let ScriptReply { status, first: found, second: used } = self.run(EPOCH_SCRIPT, &[])?;
+            if status != "found" {
+                return Err(self.invalid_reply(StoreError::Unknown));
             }
             let is_new = used.as_deref() == Some(b"new");
             // The store is empty. The server may have a file with this node's data that it did not load.
@@ -232,7 +234,7 @@ impl Store for RedisStore {
                 && found.is_none()
                 && let Some(connection) = &mut self.connection
             {
-                connection.check_unread(&self.address, Some(self.node), &[])?;
+                connection.check_unloaded_files(&self.address, Some(self.node), &[])?;
             }
             let next = epoch_after(found.as_deref(), !is_new, token)?;
             // Another process may have taken the next epoch in between. Then try the one after it.
@@ -249,25 +251,25 @@ impl Store for RedisStore {
             connection.check_again(&self.address, &mut self.warned)?;
             self.connection = Some(connection);
         }
-        let ScriptReply { word, what: found, .. } = self.run(EPOCH_SCRIPT, &[])?;
+        let ScriptReply { status, first: found, .. } = self.run(EPOCH_SCRIPT, &[])?;
         match found {
-            _ if word != "found" => Err(self.nonsense(StoreError::Unread)),
+            _ if status != "found" => Err(self.invalid_reply(StoreError::Unread)),
             Some(found) if found == encode_epoch(epoch) => Ok(()),
             found => Err(self.other_epoch(found.as_deref())),
         }
     }
 
     fn fields(&mut self) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
-        let ask = |connection: &mut RedisConnection, key: &str| {
+        let request = |connection: &mut RedisConnection, key: &str| {
             let mut command = ::redis::cmd("HGETALL");
             command.arg(key);
-            connection.ask(command)
+            connection.query(command)
         };
-        let mut parts = self.read_key(FIELDS, ask)?.into_iter().map(bytes);
+        let mut parts = self.read_key(FIELDS, request)?.into_iter().map(bytes);
         let mut fields = BTreeMap::new();
         while let Some(name) = parts.next() {
             let (Some(name), Some(value)) = (name, parts.next().flatten()) else {
-                return Err(self.nonsense(StoreError::Unread));
+                return Err(self.invalid_reply(StoreError::Unread));
             };
             let name = String::from_utf8(name)
                 .map_err(|error| StoreError::corrupt(text(error.as_bytes()), "unknown field name"))?;
@@ -287,16 +289,16 @@ impl Store for RedisStore {
             return Ok(Vec::new());
         }
         let arguments = [from.to_string(), to.to_string(), bytes_max.to_string()].map(String::into_bytes);
-        let ask =
+        let request =
             |connection: &mut RedisConnection, key: &str| connection.run(READ_SCRIPT, &[key.to_owned()], &arguments);
-        let mut parts = self.read_key(place(stream), ask)?.into_iter().map(bytes);
+        let mut parts = self.read_key(stream_key_index(stream), request)?.into_iter().map(bytes);
         let mut records = Vec::new();
         while let Some(entry) = parts.next() {
             let (Some(entry), Some(record)) = (entry, parts.next()) else {
-                return Err(self.nonsense(StoreError::Unread));
+                return Err(self.invalid_reply(StoreError::Unread));
             };
             let entry = text(&entry);
-            match (number_of(&entry), record) {
+            match (record_id(&entry), record) {
                 (Ok(id), Some(record)) => records.push((id, record)),
                 (Ok(id), None) => {
                     return Err(StoreError::corrupt(
@@ -315,16 +317,17 @@ impl Store for RedisStore {
 
     fn write(&mut self, write: &Write) -> Result<(), StoreError> {
         let found = self.run(WRITE_SCRIPT, &arguments(write))?;
-        match (found.word.as_str(), found.place()) {
+        match (found.status.as_str(), found.key_index()) {
             ("applied" | "done", _) => Ok(()),
-            ("epoch", _) => Err(self.other_epoch(found.what.as_deref())),
-            ("head", _) => Err(other_head(found.what.as_deref(), write)),
-            ("field", _) => Err(conflict(&text(&found.what.unwrap_or_default()), write)),
+            ("epoch", _) => Err(self.other_epoch(found.first.as_deref())),
+            ("head", _) => Err(other_head(found.first.as_deref(), write)),
+            ("field", _) => Err(conflict(&text(&found.first.unwrap_or_default()), write)),
             ("record", Some(key)) => {
-                let name = Stream::ALL.into_iter().find(|stream| place(*stream) == key).map_or("", Stream::name);
-                Err(conflict(&format!("{name}/{}", text(&found.more.unwrap_or_default())), write))
+                let name =
+                    Stream::ALL.into_iter().find(|stream| stream_key_index(*stream) == key).map_or("", Stream::name);
+                Err(conflict(&format!("{name}/{}", text(&found.second.unwrap_or_default())), write))
             }
-            _ => Err(self.nonsense(StoreError::Unknown)),
+            _ => Err(self.invalid_reply(StoreError::Unknown)),
         }
     }
 
@@ -333,18 +336,18 @@ impl Store for RedisStore {
     }
 }
 
-/// Answer of a script: a word, and up to two values that belong to it. Each script lists its answers at its top.
+/// Reply of a script: a status, and up to two values that belong to it. Each script lists its replies at its top.
 struct ScriptReply {
-    word: String,
-    what: Option<Vec<u8>>,
-    more: Option<Vec<u8>>,
+    status: String,
+    first: Option<Vec<u8>>,
+    second: Option<Vec<u8>>,
 }
 
 impl ScriptReply {
     /// Returns the index of the key that the first value names. Scripts count from 1.
-    fn place(&self) -> Option<usize> {
-        let number: usize = text(self.what.as_deref()?).parse().ok()?;
-        number.checked_sub(1).filter(|place| *place < PREFIXES.len())
+    fn key_index(&self) -> Option<usize> {
+        let number: usize = text(self.first.as_deref()?).parse().ok()?;
+        number.checked_sub(1).filter(|index| *index < PREFIXES.len())
     }
 }
 
@@ -352,15 +355,20 @@ impl ScriptReply {
 fn arguments(write: &Write) -> Vec<Vec<u8>> {
     let decimal = |number: u64| number.to_string().into_bytes();
     let head = write.fields.get(field::HEAD).cloned().flatten().unwrap_or_default();
-    let mut all = vec![encode_epoch(write.epoch), tagged(write.head_before.as_deref()), head];
+    let mut all = vec![encode_epoch(write.epoch), encode_optional(write.head_before.as_deref()), head];
     all.push(decimal(write.appends.len() as u64));
     for append in &write.appends {
         let after = append.after.map(decimal).unwrap_or_default();
-        all.extend([decimal(place(append.stream) as u64 + 1), after, decimal(append.id), append.bytes.clone()]);
+        all.extend([
+            decimal(stream_key_index(append.stream) as u64 + 1),
+            after,
+            decimal(append.id),
+            append.bytes.clone(),
+        ]);
     }
     all.push(decimal(write.trims.len() as u64));
     for (stream, first_kept) in &write.trims {
-        all.extend([decimal(place(*stream) as u64 + 1), decimal(*first_kept)]);
+        all.extend([decimal(stream_key_index(*stream) as u64 + 1), decimal(*first_kept)]);
     }
     let sets: Vec<_> = write.fields.iter().filter_map(|(name, value)| Some((name, value.as_ref()?))).collect();
     all.push(decimal(sets.len() as u64));
@@ -372,7 +380,7 @@ fn arguments(write: &Write) -> Vec<Vec<u8>> {
 }
 
 /// Encodes an optional value, so that `None` and an empty value differ.
-fn tagged(value: Option<&[u8]>) -> Vec<u8> {
+fn encode_optional(value: Option<&[u8]>) -> Vec<u8> {
     value.map_or_else(|| b"-".to_vec(), |bytes| [b"+", bytes].concat())
 }
 
@@ -380,7 +388,7 @@ fn tagged(value: Option<&[u8]>) -> Vec<u8> {
 /// allow `0-0`.
 ///
 /// Returns the id of the misplaced record as an error if the entry has another form.
-fn number_of(entry: &str) -> Result<u64, u64> {
+fn record_id(entry: &str) -> Result<u64, u64> {
     let (number, rest) = entry.split_once('-').unwrap_or((entry, ""));
     let number = number.parse().unwrap_or(0);
     let expected = if number == 0 { "1" } else { "0" };

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::journal::{Head, Saved};
 use super::record::{self, Kind};
-use super::recover::{RecoverOptions, decode_block, for_each_record, left_over};
+use super::recover::{RecoverOptions, decode_block, for_each_record, untrimmed_error};
 use super::{Store, StoreError, Stream, field};
 use crate::ledger::{Bank, Block, Checkpoint, CheckpointAt, Extras, Genesis, Memory, Progress, Run, SettledAt};
 use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
@@ -21,8 +21,8 @@ pub(super) struct Replayed {
     pub(super) read_from: Progress,
 }
 
-/// Horizons that a replay has raised.
-type Raised = BTreeMap<Option<AccountId>, TransferId>;
+/// Horizons that a replay has raised. A horizon is the largest forgotten transfer id of an account.
+type RaisedHorizons = BTreeMap<Option<AccountId>, TransferId>;
 
 /// A decoded checkpoint.
 struct StoredCheckpoint {
@@ -41,7 +41,7 @@ pub(super) struct ChainReplay<'a> {
     stored: Option<StoredCheckpoint>,
     /// The height of the checkpoint that the replay began with. Blocks up to it do not change balances. They only show
     /// which entries this node has settled.
-    known: Height,
+    checkpoint_height: Height,
     /// Entries of this node up to this position are already in its memory.
     read_from: Progress,
     /// The next block to read.
@@ -70,7 +70,7 @@ impl<'a> ChainReplay<'a> {
         replay.memory.set_holds_unknown_up_to(checkpoint.at.holds_unknown_up_to());
         replay.bank = bank.clone();
         replay.settled_at = checkpoint.settled_at();
-        replay.known = bank.height();
+        replay.checkpoint_height = bank.height();
         let CheckpointAt { tail, tail_seq, .. } = checkpoint.at;
         replay.read_from = Progress { height: tail, own: tail_seq, entries: bank.entries() };
         // Always read the block at the checkpoint's height, to compare its hash.
@@ -100,7 +100,7 @@ impl<'a> ChainReplay<'a> {
             settled_at: SettledAt::default(),
             memory,
             stored: load_checkpoint(store, head, &start.genesis)?,
-            known: Height(0),
+            checkpoint_height: Height(0),
             read_from: Progress::default(),
             next: Height(1),
         })
@@ -111,7 +111,7 @@ impl<'a> ChainReplay<'a> {
         mut self,
         store: &mut dyn Store,
         head: &Head,
-        raised: &mut Raised,
+        raised: &mut RaisedHorizons,
     ) -> Result<Replayed, StoreError> {
         for_each_record(store, Stream::Chain, self.next.0, |id, bytes| {
             if id != self.next.0 {
@@ -121,7 +121,7 @@ impl<'a> ChainReplay<'a> {
                 let what = format!("the head record lists blocks only up to {}", head.height);
                 return Err(StoreError::corrupt(Stream::Chain.key(id), what));
             }
-            self.block(&decode_block(id, bytes)?, raised)
+            self.replay_block(&decode_block(id, bytes)?, raised)
         })?;
         if self.next != head.height.next() {
             return Err(StoreError::missing(Stream::Chain.key(self.next.0)));
@@ -145,16 +145,16 @@ impl<'a> ChainReplay<'a> {
         Ok(Replayed { bank: self.bank, settled_at: self.settled_at, saved, read_from: self.read_from })
     }
 
-    fn block(&mut self, block: &Block, raised: &mut Raised) -> Result<(), StoreError> {
+    fn replay_block(&mut self, block: &Block, raised: &mut RaisedHorizons) -> Result<(), StoreError> {
         let height = block.height();
         let fault = |what: String| StoreError::corrupt(Stream::Chain.key(height.0), what);
-        if height > self.known {
+        if height > self.checkpoint_height {
             let delta = self.bank.check(block);
             let delta = delta.map_err(|what| fault(format!("it does not follow the preceding chain: {what}")))?;
             self.bank.advance(delta);
         } else if self.parent.is_some_and(|parent| parent != block.parent()) {
             return Err(fault("it does not follow the previous block".to_owned()));
-        } else if height == self.known && block.hash() != self.bank.tip() {
+        } else if height == self.checkpoint_height && block.hash() != self.bank.tip() {
             return Err(fault("it does not match the block in the checkpoint".to_owned()));
         } else if height > self.read_from.height {
             let entries = &mut self.read_from.entries;
@@ -174,12 +174,13 @@ impl<'a> ChainReplay<'a> {
             self.settled_at.note(last, height);
         }
         match &self.stored {
-            Some(stored) if height > self.known && height == stored.bank.height() => self.compare(stored),
+            Some(stored) if height > self.checkpoint_height && height == stored.bank.height() => self.compare(stored),
             _ => Ok(()),
         }
     }
 
-    fn remember(&mut self, own: &Run, extras: &Extras, raised: &mut Raised) {
+    /// Adds this node's settled entries to its memory of transfer ids, and forgets the oldest ids if that is full.
+    fn remember(&mut self, own: &Run, extras: &Extras, raised: &mut RaisedHorizons) {
         for entry in own.entries() {
             self.memory.settled(self.bank.balances(), (&entry.operation, extras.details(entry.seq)), entry.seq);
         }
@@ -197,7 +198,7 @@ impl<'a> ChainReplay<'a> {
         if found == computed {
             Ok(())
         } else {
-            Err(damaged(stored.first, "replaying the chain gives a different state"))
+            Err(damaged_checkpoint(stored.first, "replaying the chain gives a different state"))
         }
     }
 }
@@ -213,7 +214,7 @@ fn load_checkpoint(
     for_each_record(store, Stream::State, 0, |id, bytes| {
         let key = Stream::State.key(id);
         if id < next && parts.is_empty() {
-            return Err(left_over(key));
+            return Err(untrimmed_error(key));
         }
         if id != next {
             return Err(StoreError::missing(Stream::State.key(next)));
@@ -235,14 +236,14 @@ fn load_checkpoint(
         return Err(StoreError::missing(Stream::State.key(next)));
     }
     let Some(Saved { height, first, .. }) = head.saved else { return Ok(None) };
-    let checkpoint = Checkpoint::joined(parts).map_err(|what| damaged(first, what))?;
-    let bank = checkpoint.bank(genesis).map_err(|what| damaged(first, what))?;
+    let checkpoint = Checkpoint::joined(parts).map_err(|what| damaged_checkpoint(first, what))?;
+    let bank = checkpoint.bank(genesis).map_err(|what| damaged_checkpoint(first, what))?;
     if bank.height() != height || height > head.height || checkpoint.at.tail > height {
-        return Err(damaged(first, "its heights do not match the head record"));
+        return Err(damaged_checkpoint(first, "its heights do not match the head record"));
     }
     Ok(Some(StoredCheckpoint { first, checkpoint, bank }))
 }
 
-fn damaged(first: u64, what: impl Into<String>) -> StoreError {
+fn damaged_checkpoint(first: u64, what: impl Into<String>) -> StoreError {
     StoreError::corrupt(Stream::State.key(first), what)
 }

@@ -1,4 +1,4 @@
-//! Checkpoints that are not completely written yet.
+//! Checkpoints that are not completely written yet. A checkpoint is stored in *parts*, one record each.
 
 use std::collections::VecDeque;
 
@@ -17,15 +17,15 @@ pub(super) struct UnwrittenCheckpoint {
 
 impl UnwrittenCheckpoint {
     /// Adds parts. If they belong to another checkpoint, replaces the present one and returns true.
-    fn take(&mut self, parts: Vec<Checkpoint>, complete: bool) -> bool {
+    fn add(&mut self, parts: Vec<Checkpoint>, complete: bool) -> bool {
         let height = parts.first().map(|part| part.at.height);
-        let begins = height != self.height || self.complete;
-        if begins {
+        let is_new = height != self.height || self.complete;
+        if is_new {
             *self = Self { height, ..Self::default() };
         }
         self.parts.extend(parts);
         self.complete = complete;
-        begins
+        is_new
     }
 }
 
@@ -42,11 +42,11 @@ pub(super) struct Unwritten {
 
 impl Unwritten {
     /// Adds parts of a checkpoint. `number` is the number of the next part to be written.
-    pub(super) fn take(&mut self, parts: Vec<Checkpoint>, complete: bool, number: u64) {
-        let is_whole = self.current.complete && !self.current.parts.is_empty();
-        if is_whole || self.next.height.is_some() {
-            self.next.take(parts, complete);
-        } else if self.current.take(parts, complete) {
+    pub(super) fn add(&mut self, parts: Vec<Checkpoint>, complete: bool, number: u64) {
+        let is_fully_queued = self.current.complete && !self.current.parts.is_empty();
+        if is_fully_queued || self.next.height.is_some() {
+            self.next.add(parts, complete);
+        } else if self.current.add(parts, complete) {
             // The last part of this checkpoint also trims the parts of an earlier, incomplete one.
             self.first = number;
         }

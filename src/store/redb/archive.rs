@@ -34,7 +34,7 @@ impl Archive {
     /// # Errors
     /// [`StoreError::Locked`], [`StoreError::Open`] or [`StoreError::Corrupt`], with the path.
     pub(in crate::store) fn open(path: &Path) -> Result<Self, StoreError> {
-        open::open_or_create(path, |database| Ok(Self::on(path, database)))
+        open::open_or_create(path, |database| Ok(Self::new(path, database)))
     }
 
     /// Opens an archive. Returns `None` if there is none.
@@ -42,10 +42,10 @@ impl Archive {
     /// # Errors
     /// Like [`Archive::open`].
     pub(in crate::store) fn open_existing(path: &Path) -> Result<Option<Self>, StoreError> {
-        open::open(path, |database| Ok(Self::on(path, database)))
+        open::open(path, |database| Ok(Self::new(path, database)))
     }
 
-    fn on(path: &Path, database: DatabaseHandle) -> Self {
+    fn new(path: &Path, database: DatabaseHandle) -> Self {
         Self { name: full_name(path), database }
     }
 
@@ -62,12 +62,12 @@ impl Archive {
 
     /// Returns the stored identity of the store that the blocks come from, or `None` if the archive is empty.
     pub(in crate::store) fn identity(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
-        self.database.with(StoreError::Unread, |open| open.snapshot()?.field(field::IDENTITY))
+        self.database.run(StoreError::Unread, |open| open.snapshot()?.field(field::IDENTITY))
     }
 
     /// Returns the height of the last block, or 0 if the archive is empty.
     pub(in crate::store) fn height(&mut self) -> Result<u64, StoreError> {
-        Ok(self.database.with(StoreError::Unread, |open| open.snapshot()?.last_id(Stream::Chain))?.unwrap_or(0))
+        Ok(self.database.run(StoreError::Unread, |open| open.snapshot()?.last_id(Stream::Chain))?.unwrap_or(0))
     }
 
     /// Returns the blocks at heights `from..=to`, in order.
@@ -79,7 +79,7 @@ impl Archive {
         to: u64,
         bytes_max: usize,
     ) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
-        self.database.with(StoreError::Unread, |open| {
+        self.database.run(StoreError::Unread, |open| {
             let (mut found, mut total) = (Vec::new(), 0);
             open.snapshot()?.records(Stream::Chain, from, to, |id, bytes| {
                 total += bytes.len();
@@ -100,7 +100,7 @@ impl Archive {
     /// retried, call it again with the same blocks.
     pub(in crate::store) fn append(&mut self, identity: &[u8], blocks: &[(u64, Vec<u8>)]) -> Result<(), StoreError> {
         let name = &self.name;
-        self.database.with(StoreError::NotWritten, |open| {
+        self.database.run(StoreError::NotWritten, |open| {
             let snapshot = open.snapshot()?;
             for (id, bytes) in blocks {
                 if snapshot.record(Stream::Chain, *id)?.is_some_and(|found| found != *bytes) {

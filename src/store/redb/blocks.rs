@@ -1,7 +1,7 @@
 //! The blocks file of an embedded store. It only grows, and a start reads only its first page and its last block.
 //!
 //! Blocks arrive when the write-ahead log is folded. First they are synced here. Then the database commits the new
-//! length of the file, and only then do they count.
+//! length of the file, and only then are they part of the store.
 //!
 //! A running node does not need old blocks. If one is damaged, the node reports it and continues. If a single byte is
 //! damaged, the store can compute the correct one, and repairs the block at once.
@@ -15,8 +15,8 @@ use std::io;
 
 use tracing::{info, warn};
 
-use super::blocks_file::{BlocksFile, Owner, WINDOW_BYTES, Window, size_of};
-use super::frame::{Frame, STEP};
+use super::blocks_file::{BlocksFile, Owner, WINDOW_BYTES, Window, framed_size};
+use super::frame::{FRAME_ALIGNMENT, Frame};
 use super::open::cannot_open;
 use super::wal::{PAGE, WalPlace};
 use crate::store::record::{self, BlocksFileEnd};
@@ -24,7 +24,7 @@ use crate::store::{DamagedBlocks, StoreError, Stream};
 use crate::types::Hash;
 
 /// Largest number of remembered positions.
-const PLACES_MAX: usize = 4_096;
+const POSITIONS_MAX: usize = 4_096;
 
 /// An open blocks file.
 pub(super) struct SettledBlocks {
@@ -34,10 +34,10 @@ pub(super) struct SettledBlocks {
     /// Created for the first block.
     file: Option<BlocksFile>,
     /// Remembered positions by height. Each block begins at its position or after it, and all lower blocks before it.
-    places: RefCell<BTreeMap<u64, u64>>,
+    positions: RefCell<BTreeMap<u64, u64>>,
     damaged: DamagedBlocks,
     /// True if this process is the node, and not only a reader. Only the node repairs blocks.
-    repairs: Cell<bool>,
+    can_repair: Cell<bool>,
 }
 
 impl SettledBlocks {
@@ -54,9 +54,9 @@ impl SettledBlocks {
         let name = format!("{database}.blocks");
         let file = place.open().map_err(|error| cannot_open(&name, &error))?;
         let file = file.map(|file| BlocksFile::new(&name, file, store));
-        let (places, damaged) = (RefCell::default(), DamagedBlocks::apart());
-        let mut blocks = Self { name, place, store, file, places, damaged, repairs: Cell::new(false) };
-        if !blocks.is_begun(database, settled)? {
+        let (positions, damaged) = (RefCell::default(), DamagedBlocks::apart());
+        let mut blocks = Self { name, place, store, file, positions, damaged, can_repair: Cell::new(false) };
+        if !blocks.check_file(database, settled)? {
             blocks.file = None;
         }
         Ok(blocks)
@@ -64,7 +64,7 @@ impl SettledBlocks {
 
     /// Returns true if the file exists and is intact. Returns false if the store has no blocks and has to create the
     /// file.
-    fn is_begun(&self, database: &str, settled: &BlocksFileEnd) -> Result<bool, StoreError> {
+    fn check_file(&self, database: &str, settled: &BlocksFileEnd) -> Result<bool, StoreError> {
         let damaged = |what: String| Err(StoreError::corrupt(&self.name, what));
         let cannot_read = |error: io::Error| cannot_open(&self.name, &error);
         let BlocksFileEnd { height, last, end } = *settled;
@@ -79,8 +79,8 @@ impl SettledBlocks {
         let owner = file.owner().map_err(cannot_read)?;
         match owner {
             Owner::Store(owner) if owner != self.store => {
-                let then = if height == 0 { "move it away" } else { "put the right one back" };
-                return damaged(format!("it contains the blocks of another store, not of {database}; {then}"));
+                let advice = if height == 0 { "move it away" } else { "put the right one back" };
+                return damaged(format!("it contains the blocks of another store, not of {database}; {advice}"));
             }
             Owner::Nobody if height == 0 => return Ok(false),
             Owner::Unknown if height == 0 => return damaged("its first page is damaged".to_owned()),
@@ -92,11 +92,11 @@ impl SettledBlocks {
             return damaged(format!("it is truncated: it has {length} bytes of {end}"));
         }
         let mut window = file.window(end);
-        let frame = window.frame(last..last + 1, &(height..=height)).map_err(cannot_read)?;
-        if frame.is_none() && window.restored(last, height).map_err(cannot_read)?.is_none() {
+        let frame = window.find_frame(last..last + 1, &(height..=height)).map_err(cannot_read)?;
+        if frame.is_none() && window.restore_frame(last, height).map_err(cannot_read)?.is_none() {
             return damaged(format!("block {height} does not begin at its byte {last}"));
         }
-        self.places.borrow_mut().insert(height, last);
+        self.positions.borrow_mut().insert(height, last);
         if !matches!(owner, Owner::Store(_)) {
             warn!(file = self.name, "its first page was damaged; rewriting it");
             file.write_header(self.store).map_err(cannot_read)?;
@@ -154,7 +154,7 @@ impl SettledBlocks {
         while next < from {
             // Also accept frames of later blocks. Otherwise this would search the rest of the file if the block's frame
             // is damaged.
-            match window.frame(at..settled.end, &(next..=settled.height)).map_err(failed)? {
+            match window.find_frame(at..settled.end, &(next..=settled.height)).map_err(failed)? {
                 Some(frame) if frame.height < from => (next, at) = (frame.height + 1, frame.next()),
                 Some(frame) if frame.height == from => (next, at) = (from, frame.at),
                 _ => next = from,
@@ -162,13 +162,13 @@ impl SettledBlocks {
         }
         let mut more = true;
         while more && next <= to {
-            let (frame, restored) = self.frame(&mut window, settled, next, at)?;
+            let (frame, restored) = self.read_frame(&mut window, settled, next, at)?;
             let record = window.get(frame.record()).map_err(failed)?.unwrap_or_default();
             match self.check(&frame, restored, record)? {
                 None => more = each(next, record),
-                Some(good) => {
-                    self.repair(file, &frame, &good);
-                    more = each(next, &good);
+                Some(corrected) => {
+                    self.repair(file, &frame, &corrected);
+                    more = each(next, &corrected);
                 }
             }
             (at, next) = (frame.next(), next + 1);
@@ -184,9 +184,9 @@ impl SettledBlocks {
         let failed = |error: io::Error| StoreError::NotWritten(format!("{}: {error}", self.name));
         let mut window = file.window(settled.end);
         let (_, at) = self.find(&mut window, settled, height).map_err(failed)?;
-        match window.frame(at..settled.end, &(height..=settled.height)).map_err(failed)? {
+        match window.find_frame(at..settled.end, &(height..=settled.height)).map_err(failed)? {
             Some(frame) if frame.height == height => file.replace(frame.at, height, record),
-            Some(next) if next.height == height + 1 => file.replace(next.at - size_of(record), height, record),
+            Some(next) if next.height == height + 1 => file.replace(next.at - framed_size(record), height, record),
             // The database contains the position of the last block. A start needs this block.
             None if height == settled.height => file.replace(settled.last, height, record),
             _ => Ok(()),
@@ -196,7 +196,7 @@ impl SettledBlocks {
 
     /// Returns the frame of a block, which begins at `at` or on the next page. The second value is true if a byte of
     /// the frame was restored.
-    fn frame(
+    fn read_frame(
         &self,
         window: &mut Window<'_>,
         settled: &BlocksFileEnd,
@@ -204,55 +204,56 @@ impl SettledBlocks {
         at: u64,
     ) -> Result<(Frame, bool), StoreError> {
         let failed = |error: io::Error| StoreError::Unread(format!("{}: {error}", self.name));
-        let found = window.frame(at..settled.end, &(height..=settled.height)).map_err(failed)?;
+        let found = window.find_frame(at..settled.end, &(height..=settled.height)).map_err(failed)?;
         if let Some(frame) = found.filter(|frame| frame.height == height) {
             return Ok((frame, false));
         }
-        let places = [STEP, PAGE as u64].map(|step| at.next_multiple_of(step));
-        for place in places.into_iter().filter(|_| self.repairs.get()) {
-            if let Some(frame) = window.restored(place, height).map_err(failed)? {
+        let candidates = [FRAME_ALIGNMENT, PAGE as u64].map(|step| at.next_multiple_of(step));
+        for position in candidates.into_iter().filter(|_| self.can_repair.get()) {
+            if let Some(frame) = window.restore_frame(position, height).map_err(failed)? {
                 return Ok((frame, true));
             }
         }
-        Err(self.found_damaged(height, at, "its beginning cannot be read".to_owned()))
+        Err(self.report_damage(height, at, "its beginning cannot be read".to_owned()))
     }
 
     /// Returns `None` for an intact record, or the corrected bytes if the record can be repaired.
     fn check(&self, frame: &Frame, restored: bool, record: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let key = Stream::Chain.key(frame.height);
-        let (good, what) = match record::block_bytes(&key, record) {
+        let (corrected, what) = match record::block_bytes(&key, record) {
             Ok(_) if restored => (Some(record.to_vec()), "its beginning differs from what was written".to_owned()),
             Ok(_) => {
-                self.damaged.is_intact(frame.height);
+                self.damaged.mark_intact(frame.height);
                 return Ok(None);
             }
             Err(StoreError::Corrupt { what, .. }) => {
-                let good = frame.restore(record).filter(|good| record::block_bytes(&key, good).is_ok());
-                (good.filter(|_| self.repairs.get()), what)
+                let corrected =
+                    frame.restore_record(record).filter(|corrected| record::block_bytes(&key, corrected).is_ok());
+                (corrected.filter(|_| self.can_repair.get()), what)
             }
             Err(error) => return Err(error),
         };
-        let error = self.found_damaged(frame.height, frame.at, what);
-        good.map(Some).ok_or(error)
+        let error = self.report_damage(frame.height, frame.at, what);
+        corrected.map(Some).ok_or(error)
     }
 
     fn repair(&self, file: &BlocksFile, frame: &Frame, record: &[u8]) {
         match file.replace(frame.at, frame.height, record) {
             Ok(()) => {
-                self.damaged.is_intact(frame.height);
+                self.damaged.mark_intact(frame.height);
                 info!(block = frame.height, "repaired one corrupt byte of a settled block");
             }
-            // The next reader finds it as this one did.
+            // The block stays damaged, and the next read tries to repair it again.
             Err(error) => warn!(%error, block = frame.height, "a damaged block cannot be repaired"),
         }
     }
 
     /// Lets this process repair blocks, because it is the node.
     pub(super) fn allow_repairs(&self) {
-        self.repairs.set(true);
+        self.can_repair.set(true);
     }
 
-    fn found_damaged(&self, height: u64, at: u64, what: String) -> StoreError {
+    fn report_damage(&self, height: u64, at: u64, what: String) -> StoreError {
         let error =
             StoreError::corrupt(Stream::Chain.key(height), format!("{what}, in {} from byte {at} on", self.name));
         if self.damaged.note(height, &error) {
@@ -263,15 +264,15 @@ impl SettledBlocks {
 
     /// Returns a block at or below `height`, and a position at which it begins or after which it follows soon.
     fn find(&self, window: &mut Window<'_>, settled: &BlocksFileEnd, height: u64) -> io::Result<(u64, u64)> {
-        let place = |(height, at): (&u64, &u64)| (*height, *at);
+        let copied = |(height, at): (&u64, &u64)| (*height, *at);
         let (mut low, mut high) = {
-            let places = self.places.borrow();
-            let low = places.range(..=height).next_back().map_or((0, PAGE as u64), place);
-            (low, places.range(height + 1..).next().map_or((settled.height + 1, settled.end), place))
+            let positions = self.positions.borrow();
+            let low = positions.range(..=height).next_back().map_or((0, PAGE as u64), copied);
+            (low, positions.range(height + 1..).next().map_or((settled.height + 1, settled.end), copied))
         };
         while low.0 < height && high.1.saturating_sub(low.1) > WINDOW_BYTES as u64 {
             let middle = low.1 + (high.1 - low.1) / 2;
-            match window.frame(middle..high.1, &(low.0 + 1..=high.0 - 1))? {
+            match window.find_frame(middle..high.1, &(low.0 + 1..=high.0 - 1))? {
                 Some(frame) => {
                     self.remember(frame.height, frame.at);
                     if frame.height <= height { low = (frame.height, frame.at) } else { high = (frame.height, middle) }
@@ -283,14 +284,14 @@ impl SettledBlocks {
     }
 
     fn remember(&self, height: u64, at: u64) {
-        let mut places = self.places.borrow_mut();
-        if places.len() >= PLACES_MAX {
+        let mut positions = self.positions.borrow_mut();
+        if positions.len() >= POSITIONS_MAX {
             let mut count = 0;
-            places.retain(|_, _| {
+            positions.retain(|_, _| {
                 count += 1;
                 count % 2 == 0
             });
         }
-        places.insert(height, at);
+        positions.insert(height, at);
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use ::redb::StorageBackend;
 
-use super::frame::{FRAME_BYTES, Frame, STEP};
+use super::frame::{FRAME_ALIGNMENT, FRAME_BYTES, Frame};
 use super::mark::KeyedHasher;
 use super::wal::{PAGE, WalPlace};
 use crate::store::record::{self, BlocksFileEnd, BlocksHeader, Kind};
@@ -22,12 +22,12 @@ const PART_BYTES: usize = 1 << 20;
 /// Bytes that are read at once, unless a block is larger.
 pub(super) const WINDOW_BYTES: usize = 256 << 10;
 
-/// Handle of the file, which several threads can read and append to. The database stores the length that counts.
+/// Handle of the file, which several threads can read and append to. The database stores its committed length.
 #[derive(Clone, Debug)]
 pub(super) struct BlocksFile {
     name: Arc<str>,
     file: Arc<dyn StorageBackend>,
-    keyed: KeyedHasher,
+    hasher: KeyedHasher,
 }
 
 /// The store that a blocks file belongs to.
@@ -43,7 +43,7 @@ pub(super) enum Owner {
 
 impl BlocksFile {
     pub(super) fn new(name: &str, file: Box<dyn StorageBackend>, store: Hash) -> Self {
-        Self { name: name.into(), file: file.into(), keyed: KeyedHasher::Highway(store) }
+        Self { name: name.into(), file: file.into(), hasher: KeyedHasher::Highway(store) }
     }
 
     /// Creates an empty blocks file.
@@ -59,7 +59,7 @@ impl BlocksFile {
         page.extend_from_slice(&(header.len() as u64).to_le_bytes());
         page.extend_from_slice(&header);
         page.resize(PAGE, 0);
-        self.put(0, &page)?;
+        self.write_at(0, &page)?;
         self.file.sync_data()
     }
 
@@ -89,7 +89,7 @@ impl BlocksFile {
 
     /// Appends blocks and syncs them. Returns the new length, which the database must store.
     ///
-    /// Until then the blocks do not count, and can be appended again.
+    /// Until then the blocks are not committed, and can be appended again.
     pub(super) fn append<'a>(
         &self,
         settled: BlocksFileEnd,
@@ -104,10 +104,10 @@ impl BlocksFile {
                 return Err(StoreError::missing(Stream::Chain.key(height + 1)));
             }
             (height, last) = (id, at + part.len() as u64);
-            self.frame(last, id, record, &mut part);
+            self.encode_framed(last, id, record, &mut part);
             if part.len() >= PART_BYTES {
                 let pages = part.len() / PAGE * PAGE;
-                self.put(at, &part[..pages]).map_err(failed)?;
+                self.write_at(at, &part[..pages]).map_err(failed)?;
                 part.drain(..pages);
                 at += pages as u64;
             }
@@ -117,16 +117,16 @@ impl BlocksFile {
         }
         // Overwrite the rest of the page, because a killed process may have left a frame there.
         part.resize(part.len().next_multiple_of(PAGE), 0);
-        self.put(at, &part).map_err(failed)?;
+        self.write_at(at, &part).map_err(failed)?;
         self.file.sync_data().map_err(failed)?;
         Ok(BlocksFileEnd { height, last, end: at + part.len() as u64 })
     }
 
     /// Adds a record with its frame and padding to `part`.
-    fn frame(&self, at: u64, height: u64, record: &[u8], part: &mut Vec<u8>) {
+    fn encode_framed(&self, at: u64, height: u64, record: &[u8], part: &mut Vec<u8>) {
         let frame = Frame::of(at, height, record);
-        let end = part.len() as u64 + size_of(record);
-        part.extend_from_slice(&frame.bytes(&self.keyed));
+        let end = part.len() as u64 + framed_size(record);
+        part.extend_from_slice(&frame.bytes(&self.hasher));
         part.extend_from_slice(record);
         part.resize(usize::try_from(end).unwrap_or(part.len()), 0);
     }
@@ -134,7 +134,7 @@ impl BlocksFile {
     /// Overwrites the bytes at a position with a block, and syncs them.
     pub(super) fn replace(&self, at: u64, height: u64, record: &[u8]) -> io::Result<()> {
         let mut part = Vec::new();
-        self.frame(at, height, record, &mut part);
+        self.encode_framed(at, height, record, &mut part);
         self.file.write(at, &part)?;
         self.file.sync_data()
     }
@@ -143,21 +143,21 @@ impl BlocksFile {
     /// can be read.
     fn read(&self, at: u64, out: &mut [u8]) -> io::Result<()> {
         let Err(error) = self.file.read(at, out) else { return Ok(()) };
-        let (mut rest, mut at, mut any) = (out, at, false);
+        let (mut rest, mut at, mut has_read_a_page) = (out, at, false);
         while !rest.is_empty() {
-            let page_ends = (at + 1).next_multiple_of(PAGE as u64);
-            let length = usize::try_from(page_ends - at).unwrap_or(PAGE).min(rest.len());
-            let (page, behind) = std::mem::take(&mut rest).split_at_mut(length);
+            let page_end = (at + 1).next_multiple_of(PAGE as u64);
+            let length = usize::try_from(page_end - at).unwrap_or(PAGE).min(rest.len());
+            let (page, remaining) = std::mem::take(&mut rest).split_at_mut(length);
             match self.file.read(at, page) {
-                Ok(()) => any = true,
+                Ok(()) => has_read_a_page = true,
                 Err(_) => page.fill(0),
             }
-            (rest, at) = (behind, page_ends);
+            (rest, at) = (remaining, page_end);
         }
-        if any { Ok(()) } else { Err(error) }
+        if has_read_a_page { Ok(()) } else { Err(error) }
     }
 
-    fn put(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
+    fn write_at(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
         let end = at + bytes.len() as u64;
         if self.file.len()? < end {
             self.file.set_len(end)?;
@@ -172,8 +172,8 @@ impl BlocksFile {
 }
 
 /// Returns the bytes that a record needs in the file, including its frame and padding.
-pub(super) fn size_of(record: &[u8]) -> u64 {
-    (FRAME_BYTES as u64 + record.len() as u64).next_multiple_of(STEP)
+pub(super) fn framed_size(record: &[u8]) -> u64 {
+    (FRAME_BYTES as u64 + record.len() as u64).next_multiple_of(FRAME_ALIGNMENT)
 }
 
 /// A reader that keeps the last part of the file in memory.
@@ -190,8 +190,8 @@ impl Window<'_> {
         if range.end > self.end {
             return Ok(None);
         }
-        let seen = self.start..self.start + self.bytes.len() as u64;
-        if range.start < seen.start || range.end > seen.end {
+        let cached = self.start..self.start + self.bytes.len() as u64;
+        if range.start < cached.start || range.end > cached.end {
             let end = range.end.max(range.start.saturating_add(WINDOW_BYTES as u64)).min(self.end);
             let length = usize::try_from(end - range.start).map_err(io::Error::other)?;
             let mut bytes = std::mem::take(&mut self.bytes);
@@ -204,22 +204,23 @@ impl Window<'_> {
     }
 
     /// Returns the first frame that begins in `range` and has one of these heights.
-    pub(super) fn frame(&mut self, range: Range<u64>, heights: &RangeInclusive<u64>) -> io::Result<Option<Frame>> {
-        let keyed = self.file.keyed;
-        let mut at = range.start.next_multiple_of(STEP);
+    pub(super) fn find_frame(&mut self, range: Range<u64>, heights: &RangeInclusive<u64>) -> io::Result<Option<Frame>> {
+        let hasher = self.file.hasher;
+        let mut at = range.start.next_multiple_of(FRAME_ALIGNMENT);
         while at < range.end {
             let Some(bytes) = self.get(at..at + FRAME_BYTES as u64)? else { return Ok(None) };
-            if let Some(frame) = Frame::parse(&keyed, at, bytes, heights) {
+            if let Some(frame) = Frame::parse(&hasher, at, bytes, heights) {
                 return Ok(Some(frame));
             }
-            at += STEP;
+            at += FRAME_ALIGNMENT;
         }
         Ok(None)
     }
-    /// Returns the frame at a position if exactly one of its bytes is damaged.
-    pub(super) fn restored(&mut self, at: u64, height: u64) -> io::Result<Option<Frame>> {
-        let keyed = self.file.keyed;
+
+    /// Returns the corrected frame at a position if exactly one of its bytes is damaged.
+    pub(super) fn restore_frame(&mut self, at: u64, height: u64) -> io::Result<Option<Frame>> {
+        let hasher = self.file.hasher;
         let bytes = self.get(at..at + FRAME_BYTES as u64)?;
-        Ok(bytes.and_then(|bytes| Frame::restored(&keyed, at, bytes, height)))
+        Ok(bytes.and_then(|bytes| Frame::restore_frame(&hasher, at, bytes, height)))
     }
 }

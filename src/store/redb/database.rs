@@ -88,14 +88,14 @@ impl DatabaseHandle {
     }
 
     /// Sets the file of the database, so that [`missing`](Self::missing) can check it.
-    pub(super) fn is_in(&mut self, file: LockedFile) {
+    pub(super) fn set_file(&mut self, file: LockedFile) {
         self.file = Some(file);
     }
 
     /// Returns an error message if the file was deleted, moved or replaced.
     pub(super) fn missing(&self) -> Option<String> {
         use ErrorKind::{NotADirectory, NotFound, StaleNetworkFileHandle};
-        let error = self.file.as_ref()?.is_in_place().err()?;
+        let error = self.file.as_ref()?.check_in_place().err()?;
         // Other errors do not mean that the file is gone.
         let is_gone = matches!(error.kind(), NotFound | NotADirectory | StaleNetworkFileHandle);
         is_gone.then(|| format!("{}: {error}", self.name))
@@ -105,7 +105,7 @@ impl DatabaseHandle {
         let mut builder = Builder::new();
         // By default redb skips the check after a clean shutdown, but a store must verify its data.
         builder.set_cache_size(self.cache_bytes).set_check_integrity_on_open(true);
-        let opened = contain(|| (self.opener)(&builder)).map_err(|panic| corrupt(&self.name, panic))?;
+        let opened = catch_panic(|| (self.opener)(&builder)).map_err(|panic| corrupt(&self.name, panic))?;
         opened.map(Arc::new).map_err(|error| match error {
             DatabaseError::Storage(StorageError::Io(error)) if error.kind() == ErrorKind::InvalidData => {
                 corrupt(&self.name, error.to_string())
@@ -126,16 +126,16 @@ impl DatabaseHandle {
     pub(super) fn close(&mut self) {
         let database = self.database.take();
         // Closing also writes, and may fail with the error that was already reported.
-        let _ = contain(|| drop(database));
+        let _ = catch_panic(|| drop(database));
     }
 
-    /// Returns the open database. Opens it first if necessary, and converts a failure to do so with `failing`.
-    pub(super) fn handle(&mut self, failing: fn(String) -> StoreError) -> Result<OpenDatabase, StoreError> {
+    /// Returns the open database. Opens it first if necessary, and converts a failure to do so with `to_error`.
+    pub(super) fn handle(&mut self, to_error: fn(String) -> StoreError) -> Result<OpenDatabase, StoreError> {
         let database = match &self.database {
             Some(database) => database.clone(),
             None => self.open_database().map_err(|error| match error {
                 // The database was open before, so this error may be transient.
-                StoreError::Open { path, what } => failing(format!("{path}: {what}")),
+                StoreError::Open { path, what } => to_error(format!("{path}: {what}")),
                 error => error,
             })?,
         };
@@ -146,7 +146,7 @@ impl DatabaseHandle {
     /// Removes free space from the file, unless another thread uses the database.
     pub(super) fn compact(&mut self) -> Result<(), StoreError> {
         let Some(database) = self.database.as_mut().and_then(Arc::get_mut) else { return Ok(()) };
-        let compacted = contain(|| database.compact());
+        let compacted = catch_panic(|| database.compact());
         let error = match compacted {
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(CompactionError::Storage(error))) => failed(&self.name, error.into(), StoreError::NotWritten),
@@ -158,13 +158,13 @@ impl DatabaseHandle {
     }
 
     /// Runs `action` on the open database. Closes the database after an error, because redb may not recover.
-    pub(super) fn with<T>(
+    pub(super) fn run<T>(
         &mut self,
-        failing: fn(String) -> StoreError,
+        to_error: fn(String) -> StoreError,
         action: impl FnOnce(&OpenDatabase) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let open = self.handle(failing)?;
-        let result = open.contained(action);
+        let open = self.handle(to_error)?;
+        let result = open.catch_panics(action);
         drop(open);
         if let Err(error) = &result
             && (error.may_be_retried() || matches!(error, StoreError::Corrupt { .. }))
@@ -183,13 +183,13 @@ impl Drop for DatabaseHandle {
 
 impl OpenDatabase {
     /// Runs `action`. Converts a panic to [`StoreError::Corrupt`].
-    pub(super) fn contained<T>(&self, action: impl FnOnce(&Self) -> Result<T, StoreError>) -> Result<T, StoreError> {
-        contain(|| action(self)).unwrap_or_else(|panic| Err(corrupt(&self.name, panic)))
+    pub(super) fn catch_panics<T>(&self, action: impl FnOnce(&Self) -> Result<T, StoreError>) -> Result<T, StoreError> {
+        catch_panic(|| action(self)).unwrap_or_else(|panic| Err(corrupt(&self.name, panic)))
     }
 
     /// Drops this handle. This closes the database if no other handle is left.
     pub(super) fn release(self) {
-        let _ = contain(|| drop(self));
+        let _ = catch_panic(|| drop(self));
     }
 
     /// Runs `change` in one transaction, and commits it durably.
@@ -248,7 +248,7 @@ impl Snapshot<'_> {
     }
 
     /// Returns the recorded end of the blocks file.
-    pub(super) fn settled(&self) -> Result<BlocksFileEnd, StoreError> {
+    pub(super) fn blocks_file_end(&self) -> Result<BlocksFileEnd, StoreError> {
         let Some(table) = self.table(WAL)? else { return Ok(BlocksFileEnd::default()) };
         let bytes = table.get(BlocksFileEnd::KEY).map_err(|error| self.failed(error))?;
         bytes.map_or(Ok(BlocksFileEnd::default()), |bytes| {
@@ -313,15 +313,15 @@ impl Snapshot<'_> {
         if stream != Stream::Chain {
             return Ok(last);
         }
-        Ok(last.max(Some(self.settled()?.height).filter(|height| *height > 0)))
+        Ok(last.max(Some(self.blocks_file_end()?.height).filter(|height| *height > 0)))
     }
 }
 
-/// Converts an error of redb. IO errors may be transient, and are converted with `passing`. All others mean damage.
-pub(super) fn failed(name: &str, error: ::redb::Error, passing: fn(String) -> StoreError) -> StoreError {
+/// Converts an error of redb. IO errors may be transient, and are converted with `transient`. All others mean damage.
+pub(super) fn failed(name: &str, error: ::redb::Error, transient: fn(String) -> StoreError) -> StoreError {
     use ::redb::Error::{Backend, DatabaseClosed, Io, LockPoisoned, PreviousIo};
     match error {
-        Io(_) | PreviousIo | DatabaseClosed | Backend(_) | LockPoisoned(_) => passing(format!("{name}: {error}")),
+        Io(_) | PreviousIo | DatabaseClosed | Backend(_) | LockPoisoned(_) => transient(format!("{name}: {error}")),
         error => corrupt(name, error.to_string()),
     }
 }
@@ -331,7 +331,7 @@ fn corrupt(name: &str, what: impl Into<String>) -> StoreError {
 }
 
 /// Runs `action`. Returns the message of a panic as an error.
-fn contain<T>(action: impl FnOnce() -> T) -> Result<T, String> {
+fn catch_panic<T>(action: impl FnOnce() -> T) -> Result<T, String> {
     let outer = CONTAINED.replace(true);
     let result = catch_unwind(AssertUnwindSafe(action));
     CONTAINED.set(outer);

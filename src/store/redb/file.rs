@@ -124,22 +124,22 @@ impl LockedFile {
     ///
     /// An existing file with that name is overwritten. It was left by a start that did not end, and no client has seen
     /// its data.
-    pub(super) fn begin(path: &Path) -> Result<Self, LockError> {
+    pub(super) fn create_temporary(path: &Path) -> Result<Self, LockError> {
         let mut name = path.file_name().unwrap_or_default().to_owned();
         name.push(".new");
         let path = path.with_file_name(name);
         let file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
-        let begun = Self::lock(file, &path)?;
+        let temporary = Self::lock(file, &path)?;
         // Another process may have finished and renamed the file before this process locked it.
-        if !begun.has_its_name().unwrap_or(false) {
+        if !temporary.has_its_name().unwrap_or(false) {
             return Err(LockError::InUse);
         }
-        begun.file.set_len(0)?;
-        Ok(begun)
+        temporary.file.set_len(0)?;
+        Ok(temporary)
     }
 
     /// Gives the file its final name, because it contains a database now. Returns `None` if another process was faster.
-    pub(super) fn finish(mut self, path: &Path) -> io::Result<Option<Self>> {
+    pub(super) fn persist(mut self, path: &Path) -> io::Result<Option<Self>> {
         self.file.sync_all()?;
         // No other process can create the file now: it would need the lock on the temporary file, which this process
         // holds.
@@ -153,7 +153,7 @@ impl LockedFile {
     }
 
     /// Returns an error if the file was deleted, emptied or replaced. Data that is written to it would be lost.
-    pub(super) fn is_in_place(&self) -> io::Result<()> {
+    pub(super) fn check_in_place(&self) -> io::Result<()> {
         if self.has_its_name()? && self.file.metadata()?.len() > 0 {
             return Ok(());
         }
@@ -162,7 +162,7 @@ impl LockedFile {
 
     /// Returns true if the file still exists under its name.
     fn has_its_name(&self) -> io::Result<bool> {
-        Ok(is_same(&fs::metadata(&self.path)?, &self.file.metadata()?))
+        Ok(is_same_file(&fs::metadata(&self.path)?, &self.file.metadata()?))
     }
 
     pub(super) fn metadata(&self) -> io::Result<fs::Metadata> {
@@ -198,13 +198,13 @@ impl LockedFile {
 }
 
 #[cfg(unix)]
-pub(super) fn is_same(found: &fs::Metadata, held: &fs::Metadata) -> bool {
+pub(super) fn is_same_file(found: &fs::Metadata, held: &fs::Metadata) -> bool {
     use std::os::unix::fs::MetadataExt as _;
     (found.dev(), found.ino()) == (held.dev(), held.ino())
 }
 
 #[cfg(not(unix))]
-pub(super) fn is_same(_: &fs::Metadata, _: &fs::Metadata) -> bool {
+pub(super) fn is_same_file(_: &fs::Metadata, _: &fs::Metadata) -> bool {
     // These systems do not allow replacing a file that is in use.
     true
 }
@@ -249,7 +249,7 @@ impl StorageBackend for LockedFile {
     fn sync_data(&self) -> io::Result<()> {
         let unsynced = std::mem::take(&mut *self.unsynced());
         StorageBackend::sync_data(&*self.file)?;
-        unsynced.ranges.into_iter().for_each(|range| forget(&self.file, range));
+        unsynced.ranges.into_iter().for_each(|range| evict_from_page_cache(&self.file, range));
         Ok(())
     }
 
@@ -259,9 +259,9 @@ impl StorageBackend for LockedFile {
             self.file.write(offset, part)?;
             let mut unsynced = self.unsynced();
             unsynced.add(offset, part.len());
-            let is_portion = unsynced.bytes >= self.priority.portion_bytes();
+            let needs_sync = unsynced.bytes >= self.priority.portion_bytes();
             drop(unsynced);
-            if is_portion {
+            if needs_sync {
                 self.sync_data()?;
             }
         }
@@ -271,17 +271,17 @@ impl StorageBackend for LockedFile {
 
 /// Tells the system to remove these synced bytes from its page cache.
 ///
-/// Most of them are never read again, and redb has a cache of its own. The system can reuse the pages for the next writes,
-/// which is cheaper than new memory.
+/// Most of them are never read again, and redb has a cache of its own. The system can reuse the pages for the next
+/// writes, which is cheaper than new memory.
 #[cfg(target_os = "linux")]
-fn forget(file: &File, Range { start, end }: Range<u64>) {
+fn evict_from_page_cache(file: &File, Range { start, end }: Range<u64>) {
     use rustix::fs::{Advice, fadvise};
     // An error only means that the pages stay in the cache.
     let _ = fadvise(file, start, std::num::NonZero::new(end - start), Advice::DontNeed);
 }
 
 #[cfg(not(target_os = "linux"))]
-fn forget(_: &File, _: Range<u64>) {}
+fn evict_from_page_cache(_: &File, _: Range<u64>) {}
 
 #[cfg(unix)]
 fn read_at(file: &File, offset: u64, out: &mut [u8]) -> io::Result<()> {
@@ -337,9 +337,11 @@ mod tests {
     }
 
     #[test]
-    fn no_more_than_a_portion_waits_for_a_sync() {
+    fn a_file_is_synced_whenever_the_unsynced_bytes_reach_the_limit() {
         let directory = tempfile::tempdir().unwrap();
-        let Ok(file) = LockedFile::begin(&directory.path().join("A.redb")) else { panic!("nobody else has it") };
+        let Ok(file) = LockedFile::create_temporary(&directory.path().join("A.redb")) else {
+            panic!("nobody else has it")
+        };
         let unsynced = || file.unsynced().bytes;
         let half = vec![1; PORTION_BYTES / 2];
         file.write(0, &half).unwrap();
@@ -349,7 +351,7 @@ mod tests {
         file.write(0, &half).unwrap();
         StorageBackend::sync_data(&file).unwrap();
         assert_eq!(unsynced(), 0);
-        let bytes: Vec<u8> = (0..PORTION_BYTES * 5 / 2).map(|place| (place / 1_000) as u8).collect();
+        let bytes: Vec<u8> = (0..PORTION_BYTES * 5 / 2).map(|position| (position / 1_000) as u8).collect();
         file.write(7, &bytes).unwrap();
         assert_eq!(unsynced(), half.len());
         let mut read = vec![0; bytes.len()];
@@ -361,13 +363,13 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_was_interrupted_while_it_created_the_file_does_not_affect_the_next_one() {
+    fn a_temporary_file_of_an_interrupted_start_does_not_affect_the_next_start() {
         let directory = tempfile::tempdir().unwrap();
-        let (path, begun) = (directory.path().join("A.redb"), directory.path().join("A.redb.new"));
-        std::fs::write(&begun, [0x5a; 5_000]).unwrap();
+        let (path, temporary) = (directory.path().join("A.redb"), directory.path().join("A.redb.new"));
+        std::fs::write(&temporary, [0x5a; 5_000]).unwrap();
         let mut store = RedbStore::open(&path).unwrap();
         store.take_epoch(7).unwrap();
-        assert!(path.exists() && !begun.exists());
+        assert!(path.exists() && !temporary.exists());
         drop(store);
         assert_eq!(RedbStore::open(&path).unwrap().fields().unwrap().len(), 1);
     }

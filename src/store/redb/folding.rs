@@ -1,4 +1,6 @@
 //! Folding: moves records from the write-ahead log into the database, one half of the log at a time, or all at the end.
+//!
+//! The *frozen* segment holds the records of the full half until they are folded.
 
 use std::sync::Arc;
 
@@ -39,7 +41,7 @@ impl RedbStore {
     fn fold_segment(&mut self, segment: &Segment) -> Result<(), StoreError> {
         let blocks = self.blocks_file(segment)?;
         let state = WalState { folded: segment.last, ..self.state.clone() };
-        self.database.with(StoreError::NotWritten, |open| fold(open, segment, &state, blocks.as_ref()))?;
+        self.database.run(StoreError::NotWritten, |open| fold(open, segment, &state, blocks.as_ref()))?;
         self.state = state;
         Ok(())
     }
@@ -47,7 +49,7 @@ impl RedbStore {
     /// Writes directly to the database, because the write is too long for the log. All earlier records must be folded.
     pub(super) fn fold_write(&mut self, write: &Write) -> Result<(), StoreError> {
         let mut segment = Segment::default();
-        segment.add(self.last, write);
+        segment.add(self.last_record, write);
         self.fold_segment(&segment)
     }
 
@@ -57,7 +59,7 @@ impl RedbStore {
     /// away, because it would be created in the old directory.
     fn blocks_file(&mut self, segment: &Segment) -> Result<Option<BlocksFile>, StoreError> {
         let has_blocks = segment.records(Stream::Chain, 1, u64::MAX).next().is_some();
-        let blocks = self.blocks.as_mut().filter(|_| has_blocks && !self.moving);
+        let blocks = self.blocks.as_mut().filter(|_| has_blocks && !self.is_moving_blocks);
         blocks
             .filter(|blocks| blocks.has_file() || self.database.missing().is_none())
             .map(SettledBlocks::file)
@@ -90,8 +92,8 @@ impl RedbStore {
         let open = self.database.handle(StoreError::NotWritten)?;
         let state = WalState { folded: segment.last, ..self.state.clone() };
         let folding = move || {
-            give_way();
-            let folded = open.contained(|open| fold(open, &segment, &state, blocks.as_ref()));
+            lower_thread_priority();
+            let folded = open.catch_panics(|open| fold(open, &segment, &state, blocks.as_ref()));
             open.release();
             folded
         };
@@ -105,7 +107,7 @@ impl RedbStore {
     ///
     /// No data is lost, because all records in the log are also in memory.
     pub(super) fn renew_lost_wal(&mut self) -> Result<(), StoreError> {
-        if self.wal.as_ref().is_none_or(|wal| self.place.is_in_place() && wal.is_whole()) {
+        if self.wal.as_ref().is_none_or(|wal| self.place.is_in_place() && wal.has_full_length()) {
             return Ok(());
         }
         warn!(
@@ -124,9 +126,9 @@ impl RedbStore {
         self.fold_all()?;
         // The outcome of the last write may be unknown, so the log may contain it under the next number. Skip this
         // number: the record must not count if a power failure brings the deleted log back.
-        let state = WalState { open: false, folded: self.last + 1, ..self.state.clone() };
-        self.database.with(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))?;
-        (self.last, self.state) = (state.folded, state);
+        let state = WalState { open: false, folded: self.last_record + 1, ..self.state.clone() };
+        self.database.run(StoreError::NotWritten, |open| open.change(|tables| tables.set_wal_state(&state)))?;
+        (self.last_record, self.state) = (state.folded, state);
         self.wal = None;
         self.place.remove().map_err(|error| StoreError::NotWritten(error.to_string()))
     }
@@ -135,13 +137,13 @@ impl RedbStore {
 /// Added to the scheduler's nice value of the folding thread. No call waits for this thread while the other half of the
 /// log has room, but clients wait for the node's other threads.
 #[cfg(target_os = "linux")]
-const NICE_BY: i32 = 10;
+const NICE_INCREMENT: i32 = 10;
 
 /// Lowers the priority of this thread, on systems that support this for single threads.
-fn give_way() {
+fn lower_thread_priority() {
     // If the system does not allow it, fold with normal priority.
     #[cfg(target_os = "linux")]
-    let _ = rustix::process::nice(NICE_BY);
+    let _ = rustix::process::nice(NICE_INCREMENT);
 }
 
 /// Writes a segment to the database, and its blocks to the blocks file.
@@ -178,7 +180,8 @@ mod tests {
             store.write(&Write { epoch, number, head_before, appends, trims, fields }).unwrap();
             priority.push(store.database.priority.is_low());
         }
-        // A half has 15 pages, and the last one is for a seal. If folding ends earlier, the priority stays low.
+        // A half has 15 pages, and the last one is for the seal that follows a record. If folding ends earlier, the
+        // priority stays low.
         assert_eq!(priority[..15], [[false; 14].as_slice(), &[true]].concat());
         assert!(!priority[20]);
     }
@@ -189,10 +192,10 @@ mod tests {
         let nice = || rustix::process::getpriority_process(None).unwrap();
         let before = nice();
         let folding = std::thread::Builder::new().spawn(move || {
-            give_way();
+            lower_thread_priority();
             nice()
         });
-        assert_eq!(folding.unwrap().join().unwrap(), (before + NICE_BY).min(19));
+        assert_eq!(folding.unwrap().join().unwrap(), (before + NICE_INCREMENT).min(19));
         assert_eq!(nice(), before);
     }
 }

@@ -11,7 +11,7 @@ use super::mark::KeyedHasher;
 pub(super) const FRAME_BYTES: usize = 48;
 
 /// Alignment of frames in the file.
-pub(super) const STEP: u64 = 16;
+pub(super) const FRAME_ALIGNMENT: u64 = 16;
 
 const HASH_BYTES: usize = 16;
 
@@ -38,17 +38,17 @@ impl Frame {
         Self { at, height, length: record.len() as u64, sums: sums(record) }
     }
 
-    pub(super) fn bytes(&self, keyed: &KeyedHasher) -> [u8; FRAME_BYTES] {
+    pub(super) fn bytes(&self, hasher: &KeyedHasher) -> [u8; FRAME_BYTES] {
         let mut bytes = [0; FRAME_BYTES];
         let numbers = [self.height, self.length, self.sums[0], self.sums[1]].map(u64::to_le_bytes);
         bytes[HASH_BYTES..].copy_from_slice(numbers.as_flattened());
-        let hash = keyed.hash([&self.at.to_le_bytes(), &bytes[HASH_BYTES..], &[]]);
+        let hash = hasher.hash([&self.at.to_le_bytes(), &bytes[HASH_BYTES..], &[]]);
         bytes[..HASH_BYTES].copy_from_slice(&hash[..HASH_BYTES]);
         bytes
     }
 
     /// Parses a frame. Returns `None` if the bytes are not a frame at this position with one of these heights.
-    pub(super) fn parse(keyed: &KeyedHasher, at: u64, bytes: &[u8], heights: &RangeInclusive<u64>) -> Option<Self> {
+    pub(super) fn parse(hasher: &KeyedHasher, at: u64, bytes: &[u8], heights: &RangeInclusive<u64>) -> Option<Self> {
         let (numbers, _) = bytes.get(HASH_BYTES..FRAME_BYTES)?.as_chunks::<8>();
         let [height, length, sum, weighted] = *numbers else { return None };
         let height = u64::from_le_bytes(height);
@@ -58,17 +58,17 @@ impl Frame {
         }
         let sums = [sum, weighted].map(u64::from_le_bytes);
         let frame = Self { at, height, length: u64::from_le_bytes(length), sums };
-        (frame.bytes(keyed) == bytes).then_some(frame)
+        (frame.bytes(hasher) == bytes).then_some(frame)
     }
 
     /// Restores a frame of which one byte is damaged, by trying all values of each byte.
-    pub(super) fn restored(keyed: &KeyedHasher, at: u64, bytes: &[u8], height: u64) -> Option<Self> {
+    pub(super) fn restore_frame(hasher: &KeyedHasher, at: u64, bytes: &[u8], height: u64) -> Option<Self> {
         let mut bytes: [u8; FRAME_BYTES] = bytes.try_into().ok()?;
         for index in 0..FRAME_BYTES {
             let bad = bytes[index];
             for byte in 0..=u8::MAX {
                 bytes[index] = byte;
-                if let Some(frame) = Self::parse(keyed, at, &bytes, &(height..=height)) {
+                if let Some(frame) = Self::parse(hasher, at, &bytes, &(height..=height)) {
                     return Some(frame);
                 }
             }
@@ -78,15 +78,15 @@ impl Frame {
     }
 
     /// Corrects a record of which one word is damaged. The caller must verify the checksum of the result.
-    pub(super) fn restore(&self, record: &[u8]) -> Option<Vec<u8>> {
+    pub(super) fn restore_record(&self, record: &[u8]) -> Option<Vec<u8>> {
         let [sum, weighted] = sums(record);
-        let by = sum.wrapping_sub(self.sums[0]).cast_signed();
-        let place = weighted.wrapping_sub(self.sums[1]).cast_signed().checked_div(by)?;
-        let start = usize::try_from(place.checked_sub(1)?).ok()?.checked_mul(WORD_BYTES)?;
+        let error = sum.wrapping_sub(self.sums[0]).cast_signed();
+        let position = weighted.wrapping_sub(self.sums[1]).cast_signed().checked_div(error)?;
+        let start = usize::try_from(position.checked_sub(1)?).ok()?.checked_mul(WORD_BYTES)?;
         let mut restored = record.to_vec();
         let end = start.checked_add(WORD_BYTES)?.min(restored.len());
         let bad = restored.get_mut(start..end)?;
-        let good = u32::try_from(i64::from(word(bad)).checked_sub(by)?).ok()?;
+        let good = u32::try_from(i64::from(word(bad)).checked_sub(error)?).ok()?;
         let bytes = bad.len();
         bad.copy_from_slice(&good.to_le_bytes()[..bytes]);
         Some(restored)
@@ -100,7 +100,7 @@ impl Frame {
 
     /// Returns the first position at which the next frame can begin.
     pub(super) fn next(&self) -> u64 {
-        self.record().end.next_multiple_of(STEP)
+        self.record().end.next_multiple_of(FRAME_ALIGNMENT)
     }
 }
 
@@ -116,11 +116,11 @@ fn word(bytes: &[u8]) -> u32 {
 /// that error, is its position.
 fn sums(record: &[u8]) -> [u64; 2] {
     let (words, rest) = record.as_chunks::<WORD_BYTES>();
-    let (mut sum, mut weighted, mut place) = (0_u64, 0_u64, 0_u64);
+    let (mut sum, mut weighted, mut position) = (0_u64, 0_u64, 0_u64);
     let mut add = |word: u32| {
-        place += 1;
+        position += 1;
         sum = sum.wrapping_add(u64::from(word));
-        weighted = weighted.wrapping_add(place.wrapping_mul(u64::from(word)));
+        weighted = weighted.wrapping_add(position.wrapping_mul(u64::from(word)));
     };
     words.iter().for_each(|word| add(u32::from_le_bytes(*word)));
     if !rest.is_empty() {
@@ -136,27 +136,27 @@ mod tests {
 
     #[test]
     fn a_damaged_byte_of_a_record_or_frame_is_restored() {
-        let keyed = KeyedHasher::Highway(Hash::from_bytes([7; 32]));
+        let hasher = KeyedHasher::Highway(Hash::from_bytes([7; 32]));
         for length in [1, 3, 4, 5, 64, 1_001] {
             let record: Vec<u8> = (0..length).map(|index| (index * 37 % 251) as u8).collect();
             let frame = Frame::of(4_096, 9, &record);
             for index in 0..record.len() {
                 let mut bad = record.clone();
                 bad[index] ^= 1 << (index % 8);
-                assert_eq!(frame.restore(&bad).as_ref(), Some(&record), "byte {index} of {length}");
+                assert_eq!(frame.restore_record(&bad).as_ref(), Some(&record), "byte {index} of {length}");
             }
-            assert_eq!(frame.restore(&record), None, "nothing is wrong with it");
-            let bytes = frame.bytes(&keyed);
-            assert_eq!(Frame::parse(&keyed, 4_096, &bytes, &(1..=9)), Some(frame));
-            assert_eq!(Frame::parse(&keyed, 8_192, &bytes, &(1..=9)), None, "it is of its place");
+            assert_eq!(frame.restore_record(&record), None, "nothing is wrong with it");
+            let bytes = frame.bytes(&hasher);
+            assert_eq!(Frame::parse(&hasher, 4_096, &bytes, &(1..=9)), Some(frame));
+            assert_eq!(Frame::parse(&hasher, 8_192, &bytes, &(1..=9)), None, "it is of its place");
         }
         let frame = Frame::of(4_096, 9, &[1, 2, 3]);
         for index in 0..FRAME_BYTES {
-            let mut bytes = frame.bytes(&keyed);
+            let mut bytes = frame.bytes(&hasher);
             bytes[index] ^= 0x81;
-            assert_eq!(Frame::restored(&keyed, 4_096, &bytes, 9), Some(frame), "byte {index}");
+            assert_eq!(Frame::restore_frame(&hasher, 4_096, &bytes, 9), Some(frame), "byte {index}");
             bytes[(index + 1) % FRAME_BYTES] ^= 1;
-            assert_eq!(Frame::restored(&keyed, 4_096, &bytes, 9), None, "bytes {index} and the next");
+            assert_eq!(Frame::restore_frame(&hasher, 4_096, &bytes, 9), None, "bytes {index} and the next");
         }
     }
 }

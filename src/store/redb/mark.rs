@@ -55,10 +55,10 @@ pub(super) struct RecordMark {
 
 impl RecordMark {
     /// Creates the mark of a record, or its seal if `content` is `None`.
-    pub(super) fn of(keyed: &KeyedHasher, number: u64, content: Option<&[u8]>) -> Self {
+    pub(super) fn of(hasher: &KeyedHasher, number: u64, content: Option<&[u8]>) -> Self {
         let length = content.map_or(SEAL, |content| content.len() as u64);
         let parts = [&number.to_le_bytes()[..], &length.to_le_bytes(), content.unwrap_or_default()];
-        Self { hash: keyed.hash(parts), number, length }
+        Self { hash: hasher.hash(parts), number, length }
     }
 
     /// Reads the beginning of a page as a mark. The caller must check the hash.
@@ -83,7 +83,7 @@ impl RecordMark {
     }
 
     /// Returns true if the hash matches this content, or a seal if `content` is `None`.
-    pub(super) fn is_of(&self, keyed: &KeyedHasher, content: Option<&[u8]>) -> bool {
-        self.hash == Self::of(keyed, self.number, content).hash
+    pub(super) fn matches_content(&self, hasher: &KeyedHasher, content: Option<&[u8]>) -> bool {
+        self.hash == Self::of(hasher, self.number, content).hash
     }
 }

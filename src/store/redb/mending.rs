@@ -23,7 +23,7 @@ impl RedbStore {
             Err(error) => return Err(error),
         }
         let Some(blocks) = &self.blocks else { return Ok(()) };
-        let settled = self.database.with(StoreError::Unread, |open| open.snapshot()?.settled())?;
+        let settled = self.database.run(StoreError::Unread, |open| open.snapshot()?.blocks_file_end())?;
         if height > settled.height {
             // The block is still in the database, and moves into the blocks file first.
             return Ok(());

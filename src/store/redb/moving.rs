@@ -1,7 +1,7 @@
 //! Moves the blocks of a store of version 0.1.0 from the database into the blocks file.
 //!
-//! The blocks move in parts, in the order of their heights, while no call waits. Each part is synced in the blocks file
-//! first. Then one commit removes it from the database and stores the new length of the file.
+//! The blocks move in parts, in the order of their heights, while the store is idle. Each part is synced in the blocks
+//! file first. Then one commit removes it from the database and stores the new length of the file.
 
 use tracing::{info, warn};
 
@@ -21,9 +21,9 @@ impl RedbStore {
             return Err(StoreError::NotWritten(missing));
         }
         let (file, state) = (blocks.file()?, &self.state);
-        let (settled, part) = self.database.with(StoreError::Unread, |open| {
+        let (settled, part) = self.database.run(StoreError::Unread, |open| {
             let (snapshot, mut part, mut bytes) = (open.snapshot()?, Vec::new(), 0);
-            let settled = snapshot.settled()?;
+            let settled = snapshot.blocks_file_end()?;
             snapshot.records(Stream::Chain, settled.height + 1, u64::MAX, |id, record| {
                 bytes += record.len();
                 part.push((id, record.to_vec()));
@@ -31,13 +31,13 @@ impl RedbStore {
             })?;
             Ok((settled, part))
         })?;
-        // Append outside of `with`: an error of the blocks file would close the database, and opening it again reads
+        // Append outside of `run`: an error of the blocks file would close the database, and opening it again reads
         // the whole chain.
         let appended = file.append(settled, part.iter().map(|(id, record)| (*id, record.as_slice())));
         let moved = appended.and_then(|appended| {
-            self.database.with(StoreError::NotWritten, |open| {
+            self.database.run(StoreError::NotWritten, |open| {
                 open.change(|tables| {
-                    let more = tables.forget_blocks(&appended)?;
+                    let more = tables.remove_moved_blocks(&appended)?;
                     tables.set_wal_state(state)?;
                     Ok(more)
                 })
@@ -50,16 +50,16 @@ impl RedbStore {
                 info!(from = self.name, to = file.name(), "all settled blocks have moved");
             }
             // The node does not need these blocks. Readers of a damaged block get an error.
-            Err(error @ StoreError::Corrupt { .. }) if is_of_a_block(&error) => {
+            Err(error @ StoreError::Corrupt { .. }) if is_damaged_block(&error) => {
                 warn!(%error, "settled blocks stay in the database");
             }
             Err(error) => return Err(error),
         }
-        self.moving = false;
+        self.is_moving_blocks = false;
         Ok(false)
     }
 }
 
-fn is_of_a_block(error: &StoreError) -> bool {
+fn is_damaged_block(error: &StoreError) -> bool {
     matches!(error, StoreError::Corrupt { key, .. } if key.starts_with("chain/"))
 }

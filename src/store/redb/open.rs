@@ -20,29 +20,29 @@ pub(super) trait DatabaseFile: Sized {
 
 /// Returns the absolute path. Relative paths are useless in messages, and lead elsewhere if the process changes its
 /// directory.
-pub(super) fn in_full(path: &Path) -> PathBuf {
+pub(super) fn absolute_path(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
 }
 
 pub(super) fn full_name(path: &Path) -> String {
-    in_full(path).display().to_string()
+    absolute_path(path).display().to_string()
 }
 
 /// Opens a database file, or creates it with its directories.
 ///
-/// `begin` creates the store from the database. For a new database, this happens before the file has its final name.
+/// `build` creates the store from the database. For a new database, this happens before the file has its final name.
 pub(super) fn open_or_create<T: DatabaseFile>(
     path: &Path,
-    begin: impl Fn(DatabaseHandle) -> Result<T, StoreError>,
+    build: impl Fn(DatabaseHandle) -> Result<T, StoreError>,
 ) -> Result<T, StoreError> {
-    let path = &in_full(path);
+    let path = &absolute_path(path);
     loop {
-        if let Some(opened) = open(path, &begin)? {
+        if let Some(opened) = open(path, &build)? {
             return Ok(opened);
         }
         // Files are only created here. If a file vanishes while a node is running, its data is lost, and a new file
         // must not replace it. `None` means that another process has just created the file.
-        if let Some(created) = create(path, &begin)? {
+        if let Some(created) = create(path, &build)? {
             return Ok(created);
         }
     }
@@ -51,16 +51,16 @@ pub(super) fn open_or_create<T: DatabaseFile>(
 /// Opens an existing database file. Returns `None` if there is none.
 pub(super) fn open<T: DatabaseFile>(
     path: &Path,
-    begin: impl Fn(DatabaseHandle) -> Result<T, StoreError>,
+    build: impl Fn(DatabaseHandle) -> Result<T, StoreError>,
 ) -> Result<Option<T>, StoreError> {
     let name = full_name(path);
-    match LockedFile::open(path).map_err(|unlocked| not_locked(&name, unlocked))? {
-        Some(file) if file.is_in_place().is_err() => Err(StoreError::corrupt(name, T::EMPTY)),
+    match LockedFile::open(path).map_err(|error| lock_failure(&name, error))? {
+        Some(file) if file.check_in_place().is_err() => Err(StoreError::corrupt(name, T::EMPTY)),
         Some(file) => {
             let priority = file.priority();
             let mut database = DatabaseHandle::open(&name, opener(file.clone()), T::CACHE_BYTES, priority)?;
-            database.is_in(file);
-            begin(database).map(Some)
+            database.set_file(file);
+            build(database).map(Some)
         }
         None => Ok(None),
     }
@@ -69,38 +69,38 @@ pub(super) fn open<T: DatabaseFile>(
 /// Creates a file with a new database. Returns `None` if another process was faster.
 fn create<T: DatabaseFile>(
     path: &Path,
-    begin: impl Fn(DatabaseHandle) -> Result<T, StoreError>,
+    build: impl Fn(DatabaseHandle) -> Result<T, StoreError>,
 ) -> Result<Option<T>, StoreError> {
     let name = full_name(path);
     let cannot_open = |error: io::Error| cannot_open(&name, &error);
     create_parents(path).map_err(cannot_open)?;
-    let file = LockedFile::begin(path).map_err(|unlocked| not_locked(&name, unlocked))?;
-    let (begun, priority) = (file.clone(), file.priority());
-    let create: Opener = Box::new(move |builder| builder.create_with_backend(begun.clone()));
+    let file = LockedFile::create_temporary(path).map_err(|error| lock_failure(&name, error))?;
+    let (backend, priority) = (file.clone(), file.priority());
+    let create: Opener = Box::new(move |builder| builder.create_with_backend(backend.clone()));
     let database = DatabaseHandle::open(&name, create, T::CACHE_BYTES, priority)?;
     // Report an error before the file has its final name. Ignore the error if another process has created the file.
-    let made = begin(database);
-    if made.is_err() && !path.exists() {
-        return made.map(Some);
+    let store = build(database);
+    if store.is_err() && !path.exists() {
+        return store.map(Some);
     }
-    let Some(file) = file.finish(path).map_err(cannot_open)? else { return Ok(None) };
-    let mut made = made?;
+    let Some(file) = file.persist(path).map_err(cannot_open)? else { return Ok(None) };
+    let mut store = store?;
     sync_name(path).map_err(cannot_open)?;
-    made.database().is_in(file.clone());
-    made.database().reopen_with(opener(file));
-    Ok(Some(made))
+    store.database().set_file(file.clone());
+    store.database().reopen_with(opener(file));
+    Ok(Some(store))
 }
 
 /// Returns a function that opens the database in an existing file.
 fn opener(file: LockedFile) -> Opener {
     Box::new(move |builder| {
-        file.is_in_place()?;
+        file.check_in_place()?;
         builder.create_with_backend(file.clone())
     })
 }
 
-fn not_locked(name: &str, unlocked: LockError) -> StoreError {
-    match unlocked {
+fn lock_failure(name: &str, error: LockError) -> StoreError {
+    match error {
         LockError::InUse => StoreError::Locked { path: name.to_owned() },
         LockError::Io(error) => cannot_open(name, &error),
     }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use ::redb::StorageBackend;
 
-use super::file::{Lock, LockError, LockedFile, WritePriority, is_same};
+use super::file::{Lock, LockError, LockedFile, WritePriority, is_same_file};
 use super::wal::WalPlace;
 use crate::durable::sync_name;
 
@@ -15,7 +15,7 @@ use crate::durable::sync_name;
 #[derive(Debug)]
 pub(super) struct WalFile {
     path: PathBuf,
-    used: LastOpened,
+    last_opened: LastOpened,
     blocks: BlocksPlace,
 }
 
@@ -23,7 +23,7 @@ pub(super) struct WalFile {
 #[derive(Clone, Debug)]
 struct BlocksPlace {
     path: PathBuf,
-    used: LastOpened,
+    last_opened: LastOpened,
     /// The write priority, which the database shares.
     priority: WritePriority,
 }
@@ -35,7 +35,7 @@ struct LastOpened(RefCell<Option<fs::Metadata>>);
 impl LastOpened {
     fn is_at(&self, path: &Path) -> bool {
         match (fs::metadata(path), &*self.0.borrow()) {
-            (Ok(found), Some(used)) => is_same(&found, used),
+            (Ok(found), Some(last_opened)) => is_same_file(&found, last_opened),
             (Ok(_), None) => false,
             (Err(error), _) => error.kind() != ErrorKind::NotFound,
         }
@@ -51,19 +51,19 @@ pub(in crate::store) fn beside(database: &Path, extension: &str) -> PathBuf {
 
 impl WalFile {
     pub(super) fn beside(database: &Path, priority: WritePriority) -> Self {
-        let blocks = BlocksPlace { path: beside(database, ".blocks"), used: LastOpened::default(), priority };
-        Self { path: beside(database, ".wal"), used: LastOpened::default(), blocks }
+        let blocks = BlocksPlace { path: beside(database, ".blocks"), last_opened: LastOpened::default(), priority };
+        Self { path: beside(database, ".wal"), last_opened: LastOpened::default(), blocks }
     }
 
-    fn take(&self, file: File) -> io::Result<Box<dyn StorageBackend>> {
-        self.used.0.replace(Some(file.metadata()?));
+    fn remember(&self, file: File) -> io::Result<Box<dyn StorageBackend>> {
+        self.last_opened.0.replace(Some(file.metadata()?));
         Ok(Box::new(Lock(file)))
     }
 }
 
 impl BlocksPlace {
-    fn take(&self, file: LockedFile) -> io::Result<Box<dyn StorageBackend>> {
-        self.used.0.replace(Some(file.metadata()?));
+    fn remember(&self, file: LockedFile) -> io::Result<Box<dyn StorageBackend>> {
+        self.last_opened.0.replace(Some(file.metadata()?));
         Ok(Box::new(file.with_priority(&self.priority)))
     }
 }
@@ -71,7 +71,7 @@ impl BlocksPlace {
 impl WalPlace for WalFile {
     fn open(&self) -> io::Result<Option<Box<dyn StorageBackend>>> {
         match File::options().read(true).write(true).open(&self.path) {
-            Ok(file) => self.take(file).map(Some),
+            Ok(file) => self.remember(file).map(Some),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }
@@ -85,9 +85,9 @@ impl WalPlace for WalFile {
         }
         let file = File::options().read(true).write(true).create(true).truncate(true).open(&self.path)?;
         // Remember the file before a possible error. Otherwise the next attempt would reject it as a foreign file.
-        let taken = self.take(file)?;
+        let backend = self.remember(file)?;
         sync_name(&self.path)?;
-        Ok(taken)
+        Ok(backend)
     }
 
     fn remove(&self) -> io::Result<()> {
@@ -95,7 +95,7 @@ impl WalPlace for WalFile {
     }
 
     fn is_in_place(&self) -> bool {
-        self.used.is_at(&self.path)
+        self.last_opened.is_at(&self.path)
     }
 
     fn blocks(&self) -> Option<Box<dyn WalPlace>> {
@@ -106,7 +106,7 @@ impl WalPlace for WalFile {
 impl WalPlace for BlocksPlace {
     fn open(&self) -> io::Result<Option<Box<dyn StorageBackend>>> {
         let file = LockedFile::open(&self.path).map_err(to_io)?;
-        file.map(|file| self.take(file)).transpose()
+        file.map(|file| self.remember(file)).transpose()
     }
 
     fn create(&self) -> io::Result<Box<dyn StorageBackend>> {
@@ -115,9 +115,9 @@ impl WalPlace for BlocksPlace {
             let what = "another file was put in the place of this store's settled blocks; move it away";
             return Err(io::Error::new(ErrorKind::AlreadyExists, what));
         }
-        let taken = self.take(LockedFile::create(&self.path).map_err(to_io)?)?;
+        let backend = self.remember(LockedFile::create(&self.path).map_err(to_io)?)?;
         sync_name(&self.path)?;
-        Ok(taken)
+        Ok(backend)
     }
 
     fn remove(&self) -> io::Result<()> {
@@ -125,12 +125,12 @@ impl WalPlace for BlocksPlace {
     }
 
     fn is_in_place(&self) -> bool {
-        self.used.is_at(&self.path)
+        self.last_opened.is_at(&self.path)
     }
 }
 
-fn to_io(unlocked: LockError) -> io::Error {
-    match unlocked {
+fn to_io(error: LockError) -> io::Error {
+    match error {
         LockError::InUse => io::Error::new(ErrorKind::ResourceBusy, "another process has it open"),
         LockError::Io(error) => error,
     }

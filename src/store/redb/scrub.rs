@@ -7,13 +7,13 @@ use super::RedbStore;
 use crate::store::StoreError;
 
 /// Bytes to read every two seconds. This is a gigabyte in four minutes.
-const LOOK_BYTES: usize = 8 << 20;
+const BUDGET_BYTES: usize = 8 << 20;
 
 /// Bytes to read before the next waiting call is executed. The last block can exceed this limit.
 const PART_BYTES: usize = 256 << 10;
 
 /// Epoch checks between two passes through the file: ten minutes.
-const REST_LOOKS: u32 = 300;
+const PAUSE_CHECKS: u32 = 300;
 
 /// Progress of the scrub.
 #[derive(Debug, Default)]
@@ -21,26 +21,26 @@ pub(super) struct Scrub {
     /// The last block that was read.
     last: u64,
     /// Bytes that may be read until the next epoch check.
-    left: usize,
+    budget: usize,
     /// Number of epoch checks until the next pass begins.
-    rest: u32,
+    checks_until_next_pass: u32,
 }
 
 impl Scrub {
     /// Allows the scrub to continue. Called for each epoch check.
-    pub(super) fn go_on(&mut self) {
-        self.rest = self.rest.saturating_sub(1);
-        self.left = if self.rest == 0 { LOOK_BYTES } else { 0 };
+    pub(super) fn refill_budget(&mut self) {
+        self.checks_until_next_pass = self.checks_until_next_pass.saturating_sub(1);
+        self.budget = if self.checks_until_next_pass == 0 { BUDGET_BYTES } else { 0 };
     }
 }
 
 impl RedbStore {
     /// Reads some blocks. Returns true if more may be read before the next epoch check.
     pub(super) fn scrub_blocks(&mut self) -> Result<bool, StoreError> {
-        let Some(blocks) = self.blocks.as_ref().filter(|_| self.scrub.left > 0) else { return Ok(false) };
-        let settled = self.database.with(StoreError::Unread, |open| open.snapshot()?.settled())?;
+        let Some(blocks) = self.blocks.as_ref().filter(|_| self.scrub.budget > 0) else { return Ok(false) };
+        let settled = self.database.run(StoreError::Unread, |open| open.snapshot()?.blocks_file_end())?;
         if settled.height == 0 {
-            self.scrub.left = 0;
+            self.scrub.budget = 0;
             return Ok(false);
         }
         let (scrub, mut bytes) = (&mut self.scrub, 0);
@@ -49,21 +49,21 @@ impl RedbStore {
             bytes += record.len();
             bytes < PART_BYTES
         });
-        scrub.left = scrub.left.saturating_sub(bytes);
+        scrub.budget = scrub.budget.saturating_sub(bytes);
         match read {
             Ok(_) => {}
             // The damaged block is already in the list. Continue with the next one.
             Err(StoreError::Corrupt { .. } | StoreError::NewerFormat { .. }) => {
                 scrub.last += 1;
                 // Also count the bytes that were read in search of the block.
-                scrub.left = scrub.left.saturating_sub(PART_BYTES);
+                scrub.budget = scrub.budget.saturating_sub(PART_BYTES);
             }
             // The disk cannot be read at the moment.
-            Err(_) => scrub.left = 0,
+            Err(_) => scrub.budget = 0,
         }
         if scrub.last >= settled.height {
-            *scrub = Scrub { last: 0, left: 0, rest: REST_LOOKS };
+            *scrub = Scrub { last: 0, budget: 0, checks_until_next_pass: PAUSE_CHECKS };
         }
-        Ok(scrub.left > 0)
+        Ok(scrub.budget > 0)
     }
 }

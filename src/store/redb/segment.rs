@@ -1,5 +1,5 @@
 //! Records of the write-ahead log that are not in the database yet. They are kept in memory, and merged with the
-//! database for readers.
+//! database for readers. *Folding* moves them into the database, one half of the log at a time.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ struct StoredWalRecord {
     voted: Vec<(u64, ByteBuf, usize)>,
 }
 
-const fn number_of(stream: Stream) -> u8 {
+const fn stream_number(stream: Stream) -> u8 {
     match stream {
         Stream::Chain => 0,
         Stream::Log => 1,
@@ -47,8 +47,8 @@ const fn number_of(stream: Stream) -> u8 {
     }
 }
 
-fn stream_of(number: u8) -> Result<Stream, String> {
-    let stream = Stream::ALL.into_iter().find(|stream| number_of(*stream) == number);
+fn stream_by_number(number: u8) -> Result<Stream, String> {
+    let stream = Stream::ALL.into_iter().find(|stream| stream_number(*stream) == number);
     stream.ok_or_else(|| format!("no stream has the number {number}"))
 }
 
@@ -68,7 +68,7 @@ impl Segment {
         self.fields.is_empty() && self.appends.is_empty() && self.trims.is_empty()
     }
 
-    /// Encodes the next write after this segment. Leaves room for its mark at the beginning of `record`.
+    /// Encodes the next write after this segment. Leaves room for its header (the mark) at the start of `record`.
     pub(super) fn encode(&self, write: &Write, record: &mut Vec<u8>) {
         let vote = self.vote();
         let is_voted = |append: &&Append| {
@@ -76,14 +76,14 @@ impl Segment {
             append.stream == Stream::Chain && block.is_some_and(|block| vote.ends_with(block))
         };
         let (voted, appends): (Vec<_>, Vec<_>) = write.appends.iter().partition(is_voted);
-        let appends = appends.iter().map(|append| (number_of(append.stream), append.id, Bytes::new(&append.bytes)));
+        let appends = appends.iter().map(|append| (stream_number(append.stream), append.id, Bytes::new(&append.bytes)));
         let voted = voted.iter().map(|Append { id, bytes, .. }| {
             let (header, block) = bytes.split_at(HEADER_BYTES);
             (*id, Bytes::new(header), block.len())
         });
         let change = WalRecord {
             appends: appends.collect(),
-            trims: write.trims.iter().map(|(stream, first_kept)| (number_of(*stream), *first_kept)).collect(),
+            trims: write.trims.iter().map(|(stream, first_kept)| (stream_number(*stream), *first_kept)).collect(),
             fields: write
                 .fields
                 .iter()
@@ -116,7 +116,7 @@ impl Segment {
         let change: StoredWalRecord = codec::decode(bytes).map_err(|error: DecodeError| error.to_string())?;
         self.last = number;
         for (stream, id, bytes) in change.appends {
-            self.appends.insert((stream_of(stream)?, id), bytes.into_vec());
+            self.appends.insert((stream_by_number(stream)?, id), bytes.into_vec());
         }
         for (id, header, length) in change.voted {
             let vote = self.vote();
@@ -124,7 +124,7 @@ impl Segment {
             self.appends.insert((Stream::Chain, id), [&header, &vote[begins..]].concat());
         }
         for (stream, first_kept) in change.trims {
-            self.trim(stream_of(stream)?, first_kept);
+            self.trim(stream_by_number(stream)?, first_kept);
         }
         self.fields.extend(change.fields.into_iter().map(|(name, value)| (name, value.map(ByteBuf::into_vec))));
         Ok(())
@@ -162,7 +162,7 @@ impl<'a> UnfoldedSegments<'a> {
 
 /// The complete content of a store: database, blocks file and log.
 pub(super) struct MergedView<'a> {
-    pub(super) above: UnfoldedSegments<'a>,
+    pub(super) unfolded: UnfoldedSegments<'a>,
     pub(super) blocks: Option<&'a SettledBlocks>,
     pub(super) database: &'a Snapshot<'a>,
 }
@@ -186,23 +186,23 @@ impl MergedView<'_> {
             }
             total <= bytes_max
         };
-        let from = from.max(self.above.first_kept(stream));
-        if self.below(stream, from, to, &mut take)? {
-            let mut above = self.above.segments().flat_map(|segment| segment.records(stream, from, to));
-            above.all(|(id, bytes)| take(id, bytes));
+        let from = from.max(self.unfolded.first_kept(stream));
+        if self.read_folded(stream, from, to, &mut take)? {
+            let mut unfolded = self.unfolded.segments().flat_map(|segment| segment.records(stream, from, to));
+            unfolded.all(|(id, bytes)| take(id, bytes));
         }
         Ok(found)
     }
 
     /// Calls `each` for the folded records, in order, until it returns false. Returns its last result.
-    fn below(
+    fn read_folded(
         &self,
         stream: Stream,
         from: u64,
         to: u64,
         each: &mut dyn FnMut(u64, &[u8]) -> bool,
     ) -> Result<bool, StoreError> {
-        let settled = if stream == Stream::Chain { self.database.settled()? } else { BlocksFileEnd::default() };
+        let settled = if stream == Stream::Chain { self.database.blocks_file_end()? } else { BlocksFileEnd::default() };
         let in_database = |from, to, each: &mut dyn FnMut(u64, &[u8]) -> bool| {
             let mut more = true;
             let records = self.database.records(stream, from, to, |id, bytes| {
@@ -221,17 +221,17 @@ impl MergedView<'_> {
 
 impl CheckedStore for MergedView<'_> {
     fn field(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
-        match self.above.segments().rev().find_map(|segment| segment.fields.get(name)) {
+        match self.unfolded.segments().rev().find_map(|segment| segment.fields.get(name)) {
             Some(value) => Ok(value.clone()),
             None => self.database.field(name),
         }
     }
 
     fn record(&self, stream: Stream, id: u64) -> Result<Option<Vec<u8>>, StoreError> {
-        if id < self.above.first_kept(stream) {
+        if id < self.unfolded.first_kept(stream) {
             return Ok(None);
         }
-        match self.above.segments().find_map(|segment| segment.appends.get(&(stream, id))) {
+        match self.unfolded.segments().find_map(|segment| segment.appends.get(&(stream, id))) {
             Some(bytes) => Ok(Some(bytes.clone())),
             None if stream == Stream::Chain => Ok(self.read(stream, id, id, 0)?.pop().map(|(_, bytes)| bytes)),
             None => self.database.record(stream, id),
@@ -239,15 +239,15 @@ impl CheckedStore for MergedView<'_> {
     }
 
     fn first_id(&self, stream: Stream) -> Result<Option<u64>, StoreError> {
-        let from = self.above.first_kept(stream);
-        let above = self.above.segments().find_map(|segment| segment.records(stream, from, u64::MAX).next());
-        let below = self.database.first_id(stream, from)?;
-        Ok(below.or(above.map(|(id, _)| id)))
+        let from = self.unfolded.first_kept(stream);
+        let unfolded = self.unfolded.segments().find_map(|segment| segment.records(stream, from, u64::MAX).next());
+        let folded = self.database.first_id(stream, from)?;
+        Ok(folded.or(unfolded.map(|(id, _)| id)))
     }
 
     fn last_id(&self, stream: Stream) -> Result<Option<u64>, StoreError> {
-        let from = self.above.first_kept(stream);
-        match self.above.segments().rev().find_map(|segment| segment.records(stream, from, u64::MAX).next_back()) {
+        let from = self.unfolded.first_kept(stream);
+        match self.unfolded.segments().rev().find_map(|segment| segment.records(stream, from, u64::MAX).next_back()) {
             Some((id, _)) => Ok(Some(id)),
             None => Ok(self.database.last_id(stream)?.filter(|id| *id >= from)),
         }

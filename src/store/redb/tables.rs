@@ -40,11 +40,11 @@ impl<'a> Tables<'a> {
     }
 
     pub(super) fn set_wal_state(&mut self, state: &WalState) -> Result<(), StoreError> {
-        let apart = self.wal.get(BlocksFileEnd::KEY).map_err(self.failed())?.is_some();
-        self.wal.insert(WalState::KEY, state.encode(apart).as_slice()).map(drop).map_err(self.failed())
+        let has_blocks_file = self.wal.get(BlocksFileEnd::KEY).map_err(self.failed())?.is_some();
+        self.wal.insert(WalState::KEY, state.encode(has_blocks_file).as_slice()).map(drop).map_err(self.failed())
     }
 
-    fn settled(&self) -> Result<BlocksFileEnd, StoreError> {
+    fn blocks_file_end(&self) -> Result<BlocksFileEnd, StoreError> {
         let bytes = self.wal.get(BlocksFileEnd::KEY).map_err(self.failed())?;
         bytes.map_or(Ok(BlocksFileEnd::default()), |bytes| {
             record::decode(BlocksFileEnd::KEY, Kind::WalState, bytes.value())
@@ -53,7 +53,7 @@ impl<'a> Tables<'a> {
 
     /// Stores the length of the blocks file. Call `set_wal_state` afterwards: its format tells older programs that this
     /// file exists.
-    fn set_settled(&mut self, settled: &BlocksFileEnd) -> Result<(), StoreError> {
+    fn set_blocks_file_end(&mut self, settled: &BlocksFileEnd) -> Result<(), StoreError> {
         let bytes = record::encode(BlocksFileEnd::KEY, Kind::WalState, settled);
         self.wal.insert(BlocksFileEnd::KEY, bytes.as_slice()).map(drop).map_err(self.failed())
     }
@@ -76,12 +76,12 @@ impl<'a> Tables<'a> {
         self.stream(stream).retain_in::<u64, _>(..first_kept, |_, _| false).map_err(failed)
     }
 
-    /// Applies a segment. Its blocks go to the blocks file, if there is one.
+    /// Applies a segment: the changes of consecutive writes. Its blocks go to the blocks file, if there is one.
     pub(super) fn fold(&mut self, segment: &Segment, blocks: Option<&BlocksFile>) -> Result<(), StoreError> {
         segment.trims.iter().try_for_each(|(stream, first_kept)| self.trim(*stream, *first_kept))?;
         let settled = match blocks {
-            Some(file) => self.settle(segment, file)?,
-            None => self.settled()?,
+            Some(file) => self.append_to_blocks_file(segment, file)?,
+            None => self.blocks_file_end()?,
         };
         for ((stream, id), bytes) in &segment.appends {
             // The genesis stays in the database.
@@ -92,15 +92,15 @@ impl<'a> Tables<'a> {
         segment.fields.iter().try_for_each(|(name, value)| self.set_field(name, value.as_deref()))
     }
 
-    fn settle(&mut self, segment: &Segment, file: &BlocksFile) -> Result<BlocksFileEnd, StoreError> {
-        let settled = self.settled()?;
+    fn append_to_blocks_file(&mut self, segment: &Segment, file: &BlocksFile) -> Result<BlocksFileEnd, StoreError> {
+        let settled = self.blocks_file_end()?;
         if self.last_block()? > settled.height {
             // Blocks from an older program have to move first.
             return Ok(settled);
         }
         let appended = file.append(settled, segment.records(Stream::Chain, settled.height + 1, u64::MAX))?;
         if appended != settled {
-            self.set_settled(&appended)?;
+            self.set_blocks_file_end(&appended)?;
         }
         Ok(appended)
     }
@@ -113,11 +113,11 @@ impl<'a> Tables<'a> {
     }
 
     /// Removes the blocks that were moved to the blocks file. Returns true if others are left.
-    pub(super) fn forget_blocks(&mut self, appended: &BlocksFileEnd) -> Result<bool, StoreError> {
-        if *appended == self.settled()? {
+    pub(super) fn remove_moved_blocks(&mut self, appended: &BlocksFileEnd) -> Result<bool, StoreError> {
+        if *appended == self.blocks_file_end()? {
             return Ok(false);
         }
-        self.set_settled(appended)?;
+        self.set_blocks_file_end(appended)?;
         let failed = self.failed();
         self.stream(Stream::Chain).retain_in::<u64, _>(1..=appended.height, |_, _| false).map_err(failed)?;
         Ok(self.last_block()? > appended.height)

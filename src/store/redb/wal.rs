@@ -2,14 +2,14 @@
 //!
 //! The file has a fixed size and is overwritten in turn, so a write only needs one sync of existing pages. The first
 //! page contains the [`WalHeader`]. Then follow two halves. Records fill whole pages, and are written from the
-//! beginning of a half. While one half is filled, the records of the other one are folded into the database.
+//! beginning of a half. While one half is filled, the records of the other one are *folded*: moved into the database.
 //!
 //! Records have consecutive numbers for ever. All records that are not in the database must be in the log, up to the
 //! highest number that appears in the file. If one is missing, the log is damaged.
 //!
-//! A *seal* follows each synced record. The next record overwrites it. The seal is synced with that record, or by
-//! [`Wal::seal`] in a quiet moment. So even damage to the last record is detected, unless the power fails first: a
-//! record without a seal counts as an incomplete write.
+//! A *seal* follows each synced record, and proves that the record was complete. The next record overwrites it. The
+//! seal is synced with that record, or by [`Wal::sync_seal`] in a quiet moment. So even damage to the last record is
+//! detected, unless the power fails first: a damaged record without a seal counts as an incomplete write.
 //!
 //! Records and seals begin with a [`RecordMark`].
 
@@ -96,13 +96,13 @@ fn pages(record: &[u8]) -> u64 {
 pub(super) struct Wal {
     file: Box<dyn StorageBackend>,
     header: WalHeader,
-    keyed: KeyedHasher,
+    hasher: KeyedHasher,
     /// The half that is being written, 0 or 1.
     half: u64,
     /// The page of this half at which the next record begins.
-    next: u64,
+    next_page: u64,
     /// True if the last seal is not synced.
-    unsealed: bool,
+    has_unsynced_seal: bool,
 }
 
 impl Wal {
@@ -115,16 +115,16 @@ impl Wal {
         page.resize(PAGE, 0);
         let pages = 1 + 2 * header.half_pages;
         file.set_len(PAGE as u64 * pages)?;
-        // Write each page now, because the first write to a page makes the system allocate it, which is slow. Write them one
-        // by one: the system may keep a large write as one unit in its cache, and treat all of it as changed whenever a part
-        // changes.
+        // Write each page now, because the first write to a page makes the system allocate it, which is slow. Write
+        // them one by one: the system may keep a large write as one unit in its cache, and treat all of it as changed
+        // whenever a part changes.
         for number in 1..pages {
             file.write(number * PAGE as u64, &[0; PAGE])?;
         }
         file.write(0, &page)?;
         file.sync_data()?;
-        let keyed = KeyedHasher::Highway(header.store);
-        Ok(Self { file, header, keyed, half: 0, next: 0, unsealed: false })
+        let hasher = KeyedHasher::Highway(header.store);
+        Ok(Self { file, header, hasher, half: 0, next_page: 0, has_unsynced_seal: false })
     }
 
     /// Opens the log in `file`. Returns it with all records from number `from` on, without gaps.
@@ -135,11 +135,11 @@ impl Wal {
         store: Hash,
         from: u64,
     ) -> Result<(Self, Vec<Vec<u8>>), WalError> {
-        let (keyed, header) = read_header(&*file)?;
+        let (hasher, header) = read_header(&*file)?;
         if header.store != store {
             return Err(WalError::Damaged("it is the log of another store; put the right one in its place".to_owned()));
         }
-        let wal = Self { file, header, keyed, half: 0, next: 0, unsealed: false };
+        let wal = Self { file, header, hasher, half: 0, next_page: 0, has_unsynced_seal: false };
         let (mut records, last) = wal.scan(from)?;
         let mut found = Vec::new();
         for number in from..=last {
@@ -165,11 +165,13 @@ impl Wal {
             for (page, bytes) in (first..).zip(chunk.chunks(PAGE)) {
                 let Some(mark) = RecordMark::parse(bytes).filter(|mark| mark.number >= from) else { continue };
                 match mark.length() {
-                    None if mark.is_of(&self.keyed, None) => last = last.max(mark.number),
+                    None if mark.matches_content(&self.hasher, None) => last = last.max(mark.number),
                     None => {}
                     Some(length) => {
                         let content = self.content(page, length)?;
-                        if let Some(content) = content.filter(|content| mark.is_of(&self.keyed, Some(content))) {
+                        if let Some(content) =
+                            content.filter(|content| mark.matches_content(&self.hasher, Some(content)))
+                        {
                             last = last.max(mark.number);
                             records.insert(mark.number, content);
                         }
@@ -182,9 +184,9 @@ impl Wal {
 
     /// Returns the content of the record that begins on a page, or `None` if its length exceeds the half.
     fn content(&self, page: u64, length: u64) -> io::Result<Option<Vec<u8>>> {
-        let half_ends = if page <= self.header.half_pages { 1 } else { 2 } * self.header.half_pages + 1;
+        let half_end = if page <= self.header.half_pages { 1 } else { 2 } * self.header.half_pages + 1;
         let start = page * PAGE as u64 + MARK_BYTES as u64;
-        let fits = length <= half_ends * PAGE as u64 - start;
+        let fits = length <= half_end * PAGE as u64 - start;
         let Some(length) = usize::try_from(length).ok().filter(|_| fits) else { return Ok(None) };
         let mut content = vec![0; length];
         self.file.read(start, &mut content)?;
@@ -198,28 +200,28 @@ impl Wal {
 
     /// Returns true if a record and its seal fit in the rest of this half.
     pub(super) fn has_room(&self, record: &[u8]) -> bool {
-        self.next + pages(record) < self.header.half_pages
+        self.next_page + pages(record) < self.header.half_pages
     }
 
     /// Returns true if more than a third of this half is written.
     pub(super) fn is_third_full(&self) -> bool {
-        self.next > self.header.half_pages / 3
+        self.next_page > self.header.half_pages / 3
     }
 
     /// Returns true if the file has its original length.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn has_full_length(&self) -> bool {
         let length = PAGE as u64 * (1 + 2 * self.header.half_pages);
         self.file.len().is_ok_and(|found| found == length)
     }
 
     /// Returns true if the log has an old format, which is only read.
-    pub(super) fn is_old(&self) -> bool {
-        matches!(self.keyed, KeyedHasher::Blake3(_))
+    pub(super) fn has_old_format(&self) -> bool {
+        matches!(self.hasher, KeyedHasher::Blake3(_))
     }
 
     /// Continues in the other half. All records of that half must be in the database.
     pub(super) fn switch(&mut self) {
-        (self.half, self.next) = (1 - self.half, 0);
+        (self.half, self.next_page) = (1 - self.half, 0);
     }
 
     /// Appends record `number` and syncs it. `record` contains the room for the mark, and the content.
@@ -227,25 +229,25 @@ impl Wal {
     /// After an error, append the record again under the same number. It gets the same position.
     pub(super) fn append(&mut self, number: u64, record: &mut Vec<u8>) -> Result<(), AppendError> {
         let (mark, content) = record.split_at_mut(MARK_BYTES);
-        mark.copy_from_slice(&RecordMark::of(&self.keyed, number, Some(content)).bytes());
+        mark.copy_from_slice(&RecordMark::of(&self.hasher, number, Some(content)).bytes());
         record.resize(record.len().next_multiple_of(PAGE), 0);
-        let (first, pages) = (1 + self.half * self.header.half_pages + self.next, pages(record));
+        let (first, pages) = (1 + self.half * self.header.half_pages + self.next_page, pages(record));
         self.file.write(first * PAGE as u64, record).map_err(|error| match error.kind() {
             // The record is incomplete in these cases.
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded => AppendError::NotWritten(error),
             _ => AppendError::Unknown(error),
         })?;
         self.file.sync_data().map_err(AppendError::Unknown)?;
-        self.next += pages;
-        let seal = RecordMark::of(&self.keyed, number, None).bytes();
+        self.next_page += pages;
+        let seal = RecordMark::of(&self.hasher, number, None).bytes();
         // An error is no problem: the seal only helps to detect later damage.
-        self.unsealed = self.file.write((first + pages) * PAGE as u64, &seal).is_ok();
+        self.has_unsynced_seal = self.file.write((first + pages) * PAGE as u64, &seal).is_ok();
         Ok(())
     }
 
     /// Syncs the seal of the last record, if necessary.
-    pub(super) fn seal(&mut self) {
-        if std::mem::take(&mut self.unsealed) {
+    pub(super) fn sync_seal(&mut self) {
+        if std::mem::take(&mut self.has_unsynced_seal) {
             // If this fails, the next write also fails and reports it.
             let _ = self.file.sync_data();
         }
@@ -277,6 +279,6 @@ fn read_header(file: &dyn StorageBackend) -> Result<(KeyedHasher, WalHeader), Wa
     if expected != Some(length) {
         return Err(damaged("it is longer or shorter than its first page says"));
     }
-    let keyed = if format == 1 { KeyedHasher::Blake3 } else { KeyedHasher::Highway };
-    Ok((keyed(header.store), header))
+    let hasher = if format == 1 { KeyedHasher::Blake3 } else { KeyedHasher::Highway };
+    Ok((hasher(header.store), header))
 }

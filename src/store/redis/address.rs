@@ -80,16 +80,16 @@ impl FromStr for RedisAddress {
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
         let (place, database) = if let Some(rest) = text.strip_prefix("redis://") {
-            let (host, port, database) = tcp(rest)?;
+            let (host, port, database) = parse_tcp(rest)?;
             (RedisPlace::Tcp { host, port }, database)
         } else if let Some(rest) = text.strip_prefix("rediss://") {
-            let (host, port, database) = tcp(rest)?;
+            let (host, port, database) = parse_tcp(rest)?;
             if !has_name(&host) {
                 return Err("the host is not a valid name for a certificate");
             }
             (RedisPlace::Tls { host, port }, database)
         } else {
-            unix(text.strip_prefix("unix:").ok_or("it is not a Redis address")?)?
+            parse_unix(text.strip_prefix("unix:").ok_or("it is not a Redis address")?)?
         };
         Ok(Self { place, database, accept_unsafe: false, credentials: None, tls: RedisTls::default(), archive: None })
     }
@@ -111,22 +111,22 @@ impl RedisAddress {
     }
 }
 
-fn tcp(text: &str) -> Result<(String, u16, u32), &'static str> {
+fn parse_tcp(text: &str) -> Result<(String, u16, u32), &'static str> {
     if text.contains('@') {
         return Err(
             "user and password do not belong in the address, where everybody can read them: give --redis-user and \
                     --redis-password-file, or PAXBANK_REDIS_USER and PAXBANK_REDIS_PASSWORD",
         );
     }
-    let (listens, database) = text.split_once('/').unwrap_or((text, ""));
+    let (host_and_port, database) = text.split_once('/').unwrap_or((text, ""));
     let database = if database.is_empty() { Ok(0) } else { database.parse() };
     let database = database.map_err(|_| "what follows the slash must be the number of a database")?;
     // An IPv6 address is in brackets, and so are its colons.
-    let (host, port) = match listens.rsplit_once(':') {
+    let (host, port) = match host_and_port.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => {
             (host, port.parse().map_err(|_| "what follows the colon must be a port")?)
         }
-        _ => (listens, PORT),
+        _ => (host_and_port, PORT),
     };
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
     if host.is_empty() || bare.is_none() && host.contains([':', '[', ']', '?', '#']) {
@@ -135,7 +135,7 @@ fn tcp(text: &str) -> Result<(String, u16, u32), &'static str> {
     Ok((bare.unwrap_or(host).to_owned(), port, database))
 }
 
-fn unix(text: &str) -> Result<(RedisPlace, u32), &'static str> {
+fn parse_unix(text: &str) -> Result<(RedisPlace, u32), &'static str> {
     let (path, database) = text.split_once('?').unwrap_or((text, "db=0"));
     let database = database.strip_prefix("db=").and_then(|number| number.parse().ok());
     let database = database.ok_or("what follows the question mark must be db= and the number of a database")?;

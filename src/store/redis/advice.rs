@@ -1,7 +1,8 @@
 //! Advice for operators of an unsafe Redis: the commands that repair it, in the right order.
 //!
 //! The commands must be safe for the server in question. Its log can be older or newer than its memory, or missing, and
-//! its next start may forget changed settings.
+//! its next start may forget changed settings. The *log* is the append-only file (AOF) of the Redis, and the *snapshot*
+//! is its RDB file.
 
 use std::path::{Path, PathBuf};
 
@@ -22,12 +23,12 @@ pub(super) enum OldLog {
     /// The log contains data that the server does not have.
     Newer,
     /// This process cannot read the directory of the log.
-    Unseen,
+    Unreadable,
 }
 
 /// A file that a server did not load at its start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unread {
+pub(super) enum UnloadedFile {
     /// The snapshot.
     Snapshot,
     /// A log in a single file.
@@ -46,17 +47,17 @@ pub(super) struct RedisServer<'a> {
 
 impl RedisServer<'_> {
     /// Returns the commands that correct these settings.
-    pub(super) fn mend(&self, settings: &[UnsafeSetting], old_log: OldLog) -> String {
+    pub(super) fn fix_settings(&self, settings: &[UnsafeSetting], old_log: OldLog) -> String {
         if old_log == OldLog::Newer {
-            let why = "the server did not read its log, which contains more data than the server has loaded, and which \
-                       CONFIG SET would replace";
-            return format!("{why}; {}", steps(&self.read_log(settings)));
+            let reason = "the server did not read its log, which contains more data than the server has loaded, and \
+                          which CONFIG SET would replace";
+            return format!("{reason}; {}", steps(&self.load_log_commands(settings)));
         }
         let cli = self.cli();
         let set = |setting: &UnsafeSetting| format!("{cli} CONFIG SET {} {}", setting.name, setting.needed);
         let mut commands: Vec<String> = settings.iter().map(set).collect();
         if !self.info.has_log() {
-            commands.push(self.wait_for_log());
+            commands.push(self.wait_for_log_command());
         }
         let mut more = String::new();
         match (self.info.configuration(), self.info.has_log()) {
@@ -64,7 +65,7 @@ impl RedisServer<'_> {
                 commands.push(format!("{cli} CONFIG REWRITE"));
                 more = format!(", which writes that into {file}; if it may not, write it there yourself");
             }
-            (None, false) => commands.extend([format!("{cli} SHUTDOWN SAVE"), self.start()]),
+            (None, false) => commands.extend([format!("{cli} SHUTDOWN SAVE"), self.start_command()]),
             (None, true) => {
                 let given = settings.iter().map(|setting| format!("--{} {}", setting.name, setting.needed));
                 let given = given.collect::<Vec<_>>().join(" ");
@@ -75,22 +76,27 @@ impl RedisServer<'_> {
             }
         }
         let steps = format!("{}{more}", steps(&commands));
-        if old_log == OldLog::Unseen { format!("{}; if there is none, {steps}", self.look_for_log()) } else { steps }
+        if old_log == OldLog::Unreadable {
+            format!("{}; if there is none, {steps}", self.look_for_log())
+        } else {
+            steps
+        }
     }
 
     /// Returns the advice for a server whose next start would not use a log.
-    pub(super) fn keep_log(&self) -> String {
-        let steps = steps(&[self.wait_for_log(), format!("{} SHUTDOWN SAVE", self.cli()), self.start()]);
-        // A log that was switched on by that option can look the same.
+    pub(super) fn make_log_permanent(&self) -> String {
+        let steps =
+            steps(&[self.wait_for_log_command(), format!("{} SHUTDOWN SAVE", self.cli()), self.start_command()]);
+        // `INFO` can look the same if the server was started with `--appendonly yes`.
         format!(
             "{steps}; if its start command already contains `--appendonly yes`, restart it with that command instead"
         )
     }
 
-    /// Returns the advice for a server that refuses to show its settings with the answer `said`.
-    pub(super) fn show_settings(&self, said: &str) -> String {
+    /// Returns the advice for a server that refuses to show its settings with this `reply`.
+    pub(super) fn show_settings(&self, reply: &str) -> String {
         let cli = self.cli();
-        if said.starts_with("NOPERM") {
+        if reply.starts_with("NOPERM") {
             let user = self.address.credentials.as_ref().and_then(|credentials| credentials.user());
             return format!("let this user read them: `{cli} ACL SETUSER {} '+config|get'`", user.unwrap_or("default"));
         }
@@ -104,8 +110,8 @@ impl RedisServer<'_> {
         )
     }
 
-    /// Explains a server that held a store when its node began, and is empty now.
-    pub(super) fn emptied(&self, node: NodeId) -> String {
+    /// Returns the advice for a server that held a store when its node started, and is empty now.
+    pub(super) fn explain_empty(&self, node: NodeId) -> String {
         let directory = self.files.as_ref().map_or_else(String::new, |files| {
             format!(", as if it had been started in another directory than before (now {})", files.directory.display())
         });
@@ -118,49 +124,49 @@ impl RedisServer<'_> {
     }
 
     /// Returns the commands that recover the store of a node from a file that the server did not load.
-    pub(super) fn bring_back(&self, node: NodeId, unread: Unread, files: &ServerFiles) -> String {
-        let found = files.path(unread);
-        let aside = |path: &Path| format!("mv {} {}", quoted(path), quoted(&free(path, "old")));
+    pub(super) fn recover_store(&self, node: NodeId, unloaded: UnloadedFile, files: &ServerFiles) -> String {
+        let found = files.path(unloaded);
+        let move_aside = |path: &Path| format!("mv {} {}", quoted(path), quoted(&unused_path(path, "old")));
         let stop = format!("{} SHUTDOWN NOSAVE", self.cli());
         let used = if self.info.has_log_in_parts() { &files.log_parts } else { &files.log };
-        let back = match unread {
-            _ if self.info.holds_keys() => self.own_server(node, unread, files),
-            Unread::LogParts if !self.info.has_log_in_parts() => {
+        let recovery = match unloaded {
+            _ if self.info.holds_keys() => self.load_in_new_server(node, unloaded, files),
+            UnloadedFile::LogParts if !self.info.has_log_in_parts() => {
                 format!(
                     "stop this server, which is older than its log (`{stop}`), and start Redis 7 or newer in its place"
                 )
             }
-            _ if !self.info.has_log() => steps(&self.read_log(&[])),
-            Unread::Snapshot => {
-                let copy = free(found, "copy");
+            _ if !self.info.has_log() => steps(&self.load_log_commands(&[])),
+            UnloadedFile::Snapshot => {
+                let copy = unused_path(found, "copy");
                 // The server may overwrite its snapshot when it stops. A log may begin with a snapshot, so the copy can
                 // serve as a log.
                 let keep = format!("cp -p {} {}", quoted(found), quoted(&copy));
                 let take = format!("mv {} {}", quoted(&copy), quoted(&files.log));
-                steps(&[keep, stop, aside(used), take, self.start()])
+                steps(&[keep, stop, move_aside(used), take, self.start_command()])
             }
-            Unread::Log | Unread::LogParts => steps(&[stop, aside(used), self.start()]),
+            UnloadedFile::Log | UnloadedFile::LogParts => steps(&[stop, move_aside(used), self.start_command()]),
         };
-        format!("to recover it, {back}. Only if you want to start a new store instead: `{}`", aside(found))
+        format!("to recover it, {recovery}. Only if you want to start a new store instead: `{}`", move_aside(found))
     }
 
     /// Returns the commands that load the files in another server, because this one already has data.
-    fn own_server(&self, node: NodeId, unread: Unread, files: &ServerFiles) -> String {
-        let directory = free(&files.directory.join(node.as_str()), "redis");
-        let read = if unread == Unread::LogParts { &files.log_parts } else { &files.log };
+    fn load_in_new_server(&self, node: NodeId, unloaded: UnloadedFile, files: &ServerFiles) -> String {
+        let directory = unused_path(&files.directory.join(node.as_str()), "redis");
+        let read = if unloaded == UnloadedFile::LogParts { &files.log_parts } else { &files.log };
         let copy = directory.join(read.file_name().unwrap_or_default());
         let port = self.info.get("tcp_port").parse().unwrap_or(6379_u16).saturating_add(1);
         let commands = [
             format!("mkdir {}", quoted(&directory)),
-            format!("cp -rp {} {}", quoted(files.path(unread)), quoted(&copy)),
-            format!("redis-server redis.conf --port {port}{} --dir {}", renamed(files), quoted(&directory)),
+            format!("cp -rp {} {}", quoted(files.path(unloaded)), quoted(&copy)),
+            format!("redis-server redis.conf --port {port}{} --dir {}", file_name_options(files), quoted(&directory)),
         ];
         let store = format!("redis://127.0.0.1:{port}/{}", self.address.database);
         format!("{}, and start the node with --store {store}", steps(&commands))
     }
 
     /// Returns the commands that make the server load its log at the next start.
-    fn read_log(&self, settings: &[UnsafeSetting]) -> Vec<String> {
+    fn load_log_commands(&self, settings: &[UnsafeSetting]) -> Vec<String> {
         let mut commands = Vec::new();
         if let Some(file) = self.info.configuration() {
             let others = settings.iter().filter(|setting| setting.name != "appendonly");
@@ -169,17 +175,17 @@ impl RedisServer<'_> {
             commands.push(format!("printf '\\nappendonly yes\\n{lines}' >> {}", quoted(Path::new(file))));
         }
         // The present data is saved as a snapshot beside the log.
-        commands.extend([format!("{} SHUTDOWN SAVE", self.cli()), self.start()]);
+        commands.extend([format!("{} SHUTDOWN SAVE", self.cli()), self.start_command()]);
         commands
     }
 
     fn look_for_log(&self) -> String {
-        let look = self.files.as_ref().map_or_else(
+        let hint = self.files.as_ref().map_or_else(
             || "`appendonlydir` or `appendonly.aof` in its directory".to_owned(),
             |files| format!("`ls -d {} {}`", quoted(&files.log_parts), quoted(&files.log)),
         );
         format!(
-            "check on its machine whether there is a log that it did not read ({look}); if there is one, CONFIG SET \
+            "check on its machine whether there is a log that it did not read ({hint}); if there is one, CONFIG SET \
              would replace it: run the check there, as a user who may read it"
         )
     }
@@ -189,13 +195,13 @@ impl RedisServer<'_> {
     }
 
     /// Returns a shell command that waits until the log is complete.
-    fn wait_for_log(&self) -> String {
+    fn wait_for_log_command(&self) -> String {
         let cli = self.cli();
         format!("while {cli} INFO persistence | grep -E 'aof_rewrite_(in_progress|scheduled):1'; do sleep 1; done")
     }
 
     /// Returns the command that starts the server with its present files and configuration.
-    fn start(&self) -> String {
+    fn start_command(&self) -> String {
         let program = Some(self.info.program()).filter(|name| name.contains("server")).unwrap_or("redis-server");
         let file = self.info.configuration().map_or_else(|| "redis.conf".to_owned(), |file| quoted(Path::new(file)));
         let mut command = format!("{program} {file} --port {}", self.info.get("tcp_port"));
@@ -205,7 +211,7 @@ impl RedisServer<'_> {
         }
         if let Some(files) = &self.files {
             add("dir", &files.directory);
-            command.push_str(&renamed(files));
+            command.push_str(&file_name_options(files));
         }
         command
     }
@@ -215,8 +221,8 @@ impl RedisServer<'_> {
 fn steps(commands: &[String]) -> String {
     let numbered = commands.iter().zip(1..).map(|(command, number)| format!("({number}) `{command}`"));
     let steps = numbered.collect::<Vec<_>>().join(", ");
-    let starts_anew = commands.last().is_some_and(|last| last.contains("redis.conf --port "));
-    let more = if starts_anew {
+    let restarts_server = commands.last().is_some_and(|last| last.contains("redis.conf --port "));
+    let more = if restarts_server {
         " with its other start options, such as a password (if a service manager runs the server, use that to stop and \
          start it; otherwise it would restart the server between the steps)"
     } else {
@@ -226,19 +232,19 @@ fn steps(commands: &[String]) -> String {
 }
 
 /// Returns the options for file names that differ from the defaults.
-fn renamed(files: &ServerFiles) -> String {
+fn file_name_options(files: &ServerFiles) -> String {
     let names = [
         ("dbfilename", &files.snapshot, SNAPSHOT),
         ("appendfilename", &files.log, LOG),
         ("appenddirname", &files.log_parts, LOG_PARTS),
     ];
     let name = |path: &Path| quoted(Path::new(path.file_name().unwrap_or_default()));
-    let others = names.into_iter().filter(|(_, path, usual)| !path.ends_with(usual));
+    let others = names.into_iter().filter(|(_, path, default)| !path.ends_with(default));
     others.map(|(setting, path, _)| format!(" --{setting} {}", name(path))).collect()
 }
 
 /// Returns a path that does not exist, by adding an extension and if necessary a number.
-fn free(path: &Path, extension: &str) -> PathBuf {
+fn unused_path(path: &Path, extension: &str) -> PathBuf {
     let named = |number: u32| {
         let mut name = path.as_os_str().to_owned();
         name.push(if number == 0 { format!(".{extension}") } else { format!(".{extension}{number}") });

@@ -1,8 +1,8 @@
 //! A Redis store with an archive: a file for old blocks, which then need no memory in the Redis.
 //!
-//! Blocks up to the last checkpoint move in parts. A part is written to the archive and synced. Then a script removes
-//! it from the Redis, and checks the epoch at the same time. If the process ends in between, both have these blocks,
-//! and the next process copies them again. The genesis and the last block stay in the Redis.
+//! Blocks up to the last checkpoint move in batches. A batch is written to the archive and synced. Then a script
+//! removes it from the Redis, and checks the epoch at the same time. If the process ends in between, both have these
+//! blocks, and the next process copies them again. The genesis and the last block stay in the Redis.
 //!
 //! The two parts of a chain must match (R13): the archive must belong to this store, must end where the Redis begins,
 //! and must not exceed the store's head.
@@ -30,7 +30,7 @@ pub struct ArchivedRedis {
     redis: RedisStore,
     archive: Option<Archive>,
     /// The path of the archive for messages, if one is configured.
-    place: Option<String>,
+    archive_name: Option<String>,
     path: Option<PathBuf>,
     /// The height of the lowest block in the Redis, if it was read. Only the owner of the store changes it.
     first: Option<u64>,
@@ -39,7 +39,7 @@ pub struct ArchivedRedis {
     /// The stored identity.
     identity: Option<Vec<u8>>,
     /// The height of the last block that may move.
-    last_moving: u64,
+    last_movable: u64,
 }
 
 impl ArchivedRedis {
@@ -49,11 +49,11 @@ impl ArchivedRedis {
     /// Errors of [`RedisStore::open`]; for the archive [`StoreError::Locked`], [`StoreError::Open`] and
     /// [`StoreError::Corrupt`].
     pub fn open(address: RedisAddress, node: NodeId) -> Result<Self, StoreError> {
-        let path = file(&address, node);
+        let path = archive_path(&address, node);
         // Open the Redis first, because the caller may have to wait for it.
         let redis = RedisStore::open(address, node)?;
         let archive = path.as_deref().map(Archive::open).transpose()?;
-        Ok(Self::of(redis, archive, path.as_deref()))
+        Ok(Self::new(redis, archive, path.as_deref()))
     }
 
     /// Like [`ArchivedRedis::open`], for reading only. Creates no archive, and does not warn of accepted unsafe
@@ -62,20 +62,20 @@ impl ArchivedRedis {
     /// # Errors
     /// Like [`ArchivedRedis::open`].
     pub fn look(address: &RedisAddress, node: NodeId) -> Result<Self, StoreError> {
-        let path = file(address, node);
+        let path = archive_path(address, node);
         let archive = path.as_deref().map(Archive::open_existing).transpose()?.flatten();
-        Ok(Self::of(RedisStore::look(address, node)?, archive, path.as_deref()))
+        Ok(Self::new(RedisStore::look(address, node)?, archive, path.as_deref()))
     }
 
-    fn of(redis: RedisStore, archive: Option<Archive>, path: Option<&Path>) -> Self {
-        let (place, path) = (path.map(Archive::name_of), path.map(Path::to_owned));
-        Self { redis, archive, place, path, first: None, epoch: None, identity: None, last_moving: 0 }
+    fn new(redis: RedisStore, archive: Option<Archive>, path: Option<&Path>) -> Self {
+        let (archive_name, path) = (path.map(Archive::name_of), path.map(Path::to_owned));
+        Self { redis, archive, archive_name, path, first: None, epoch: None, identity: None, last_movable: 0 }
     }
 
     /// Checks that the archive belongs to the store with these fields, and does not exceed its height.
     fn check_archive(&mut self, fields: &BTreeMap<String, Vec<u8>>) -> Result<(), StoreError> {
         let Some(archive) = &mut self.archive else { return Ok(()) };
-        let (store, name) = (self.redis.describe(), self.place.clone().unwrap_or_default());
+        let (store, name) = (self.redis.describe(), self.archive_name.clone().unwrap_or_default());
         let Some(identity) = archive.identity()? else {
             // An archive without an identity must be empty.
             return if archive.height()? == 0 {
@@ -85,9 +85,9 @@ impl ArchivedRedis {
             };
         };
         if fields.get(field::IDENTITY) != Some(&identity) {
-            let found = whose(&identity)?;
+            let found = describe_owner(&identity)?;
             let none = || Ok("no store of this node".to_owned());
-            let expected = fields.get(field::IDENTITY).map_or_else(none, |bytes| whose(bytes))?;
+            let expected = fields.get(field::IDENTITY).map_or_else(none, |bytes| describe_owner(bytes))?;
             return Err(StoreError::OtherArchive { archive: name, found, store, expected });
         }
         let Some(bytes) = fields.get(field::HEAD) else { return Ok(()) };
@@ -101,18 +101,18 @@ impl ArchivedRedis {
     }
 
     /// Updates the state from fields that were read or written.
-    fn note(&mut self, identity: Option<&Vec<u8>>, head: Option<&Vec<u8>>) {
+    fn update_state(&mut self, identity: Option<&Vec<u8>>, head: Option<&Vec<u8>>) {
         if let Some(identity) = identity {
             self.identity = Some(identity.clone());
         }
         if let Some(Ok(head)) = head.map(|bytes| record::decode::<Head>(field::HEAD, Kind::Head, bytes)) {
             let saved = head.saved.map_or(0, |saved| saved.height.0);
-            self.last_moving = saved.min(head.height.0.saturating_sub(1));
+            self.last_movable = saved.min(head.height.0.saturating_sub(1));
         }
     }
 
     /// Returns the height of the lowest block in the Redis, or `None` if it has none.
-    fn first(&mut self) -> Result<Option<u64>, StoreError> {
+    fn first_height(&mut self) -> Result<Option<u64>, StoreError> {
         if self.first.is_none() {
             self.first = self.redis.read(Stream::Chain, 1, u64::MAX, 0)?.first().map(|(id, _)| *id);
         }
@@ -126,14 +126,14 @@ impl ArchivedRedis {
         if missing >= first {
             return Ok(());
         }
-        let (store, archive) = (self.redis.describe(), self.place.clone());
+        let (store, archive) = (self.redis.describe(), self.archive_name.clone());
         Err(StoreError::Gap { store, archive, first: Height(missing), last: Height(first - 1) })
     }
 
     /// Reads blocks from both parts.
     fn read_blocks(&mut self, from: u64, to: u64, bytes_max: usize) -> Result<Vec<(u64, Vec<u8>)>, StoreError> {
         // If the Redis has no blocks, the caller finds out that the last ones are missing.
-        let first = self.first()?.unwrap_or(u64::MAX);
+        let first = self.first_height()?.unwrap_or(u64::MAX);
         if from >= first {
             return self.redis.read(Stream::Chain, from, to, bytes_max);
         }
@@ -152,18 +152,18 @@ impl ArchivedRedis {
     }
 
     /// Removes blocks from the Redis that are in the archive.
-    fn forget(&mut self, epoch: Epoch, blocks: &[(u64, Vec<u8>)]) -> Result<(), StoreError> {
+    fn remove_archived(&mut self, epoch: Epoch, blocks: &[(u64, Vec<u8>)]) -> Result<(), StoreError> {
         let mut arguments = vec![encode_epoch(epoch)];
         arguments.extend(blocks.iter().map(|(id, _)| format!("{id}-0").into_bytes()));
         let found = self.redis.run(FORGET_SCRIPT, &arguments)?;
-        match found.word.as_str() {
+        match found.status.as_str() {
             "applied" => Ok(()),
-            "epoch" => Err(other_epoch(found.what.as_deref())),
+            "epoch" => Err(other_epoch(found.first.as_deref())),
             "record" => {
-                let key = Stream::Chain.key(text(&found.more.unwrap_or_default()).parse().unwrap_or(0));
+                let key = Stream::Chain.key(text(&found.second.unwrap_or_default()).parse().unwrap_or(0));
                 Err(StoreError::corrupt(key, "the chain ends here, but according to the head record it is longer"))
             }
-            _ => Err(self.redis.nonsense(StoreError::Unknown)),
+            _ => Err(self.redis.invalid_reply(StoreError::Unknown)),
         }
     }
 }
@@ -171,7 +171,7 @@ impl ArchivedRedis {
 impl Store for ArchivedRedis {
     fn take_epoch(&mut self, token: u64) -> Result<Epoch, StoreError> {
         // A process without the complete chain must not take the store from its owner.
-        if let Some(first) = self.first()? {
+        if let Some(first) = self.first_height()? {
             self.check_gap(1, first)?;
         }
         let epoch = self.redis.take_epoch(token)?;
@@ -187,7 +187,7 @@ impl Store for ArchivedRedis {
     fn fields(&mut self) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
         let fields = self.redis.fields()?;
         self.check_archive(&fields)?;
-        self.note(fields.get(field::IDENTITY), fields.get(field::HEAD));
+        self.update_state(fields.get(field::IDENTITY), fields.get(field::HEAD));
         Ok(fields)
     }
 
@@ -218,23 +218,23 @@ impl Store for ArchivedRedis {
         self.redis.write(write)?;
         if self.archive.is_some() {
             let written = |name: &str| write.fields.get(name).and_then(Option::as_ref);
-            self.note(written(field::IDENTITY), written(field::HEAD));
+            self.update_state(written(field::IDENTITY), written(field::HEAD));
         }
         Ok(())
     }
 
     fn tidy(&mut self) -> Result<bool, StoreError> {
         let (Some(epoch), Some(identity)) = (self.epoch, self.identity.clone()) else { return Ok(false) };
-        if self.archive.is_none() || self.last_moving == 0 {
+        if self.archive.is_none() || self.last_movable == 0 {
             return Ok(false);
         }
         // Only remove blocks if the next start will find the archive.
         if let Some(missing) = self.missing() {
             return Err(StoreError::NotWritten(missing));
         }
-        let Some(first) = self.first()?.filter(|first| *first <= self.last_moving) else { return Ok(false) };
+        let Some(first) = self.first_height()?.filter(|first| *first <= self.last_movable) else { return Ok(false) };
         self.check_gap(1, first)?;
-        let last = self.last_moving.min(first.saturating_add(PART_BLOCKS - 1));
+        let last = self.last_movable.min(first.saturating_add(PART_BLOCKS - 1));
         let blocks = self.redis.read(Stream::Chain, first, last, PART_BYTES)?;
         let missing = (first..).zip(&blocks).find(|(expected, (id, _))| id != expected).map(|(expected, _)| expected);
         if let Some(missing) = missing.or(blocks.is_empty().then_some(first)) {
@@ -245,10 +245,10 @@ impl Store for ArchivedRedis {
         }
         // Read this again after a failure, because the script may have removed the blocks.
         self.first = None;
-        self.forget(epoch, &blocks)?;
+        self.remove_archived(epoch, &blocks)?;
         let next = first + blocks.len() as u64;
         self.first = Some(next);
-        Ok(next <= self.last_moving)
+        Ok(next <= self.last_movable)
     }
 
     fn missing(&mut self) -> Option<String> {
@@ -269,12 +269,12 @@ impl Store for ArchivedRedis {
 }
 
 /// Returns the path of a node's archive, if one is configured.
-fn file(address: &RedisAddress, node: NodeId) -> Option<PathBuf> {
+fn archive_path(address: &RedisAddress, node: NodeId) -> Option<PathBuf> {
     address.archive.as_ref().map(|directory| directory.join(format!("{node}.archive")))
 }
 
 /// Describes the owner of an identity for messages.
-fn whose(identity: &[u8]) -> Result<String, StoreError> {
+fn describe_owner(identity: &[u8]) -> Result<String, StoreError> {
     let Identity { node, bank, incarnation, .. } = record::decode(field::IDENTITY, Kind::Identity, identity)?;
     Ok(format!("store {incarnation} of node {node} of bank {}", bank.short()))
 }

@@ -20,10 +20,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Error replies that mean: nothing was changed, and a retry may succeed.
-pub(super) const PASSING: [&str; 8] =
+pub(super) const TRANSIENT_CODES: [&str; 8] =
     ["LOADING", "BUSY", "OOM", "MISCONF", "NOREPLICAS", "MASTERDOWN", "CLUSTERDOWN", "NOSCRIPT"];
 /// Error replies that mean: nothing was changed, and an operator has to correct the configuration.
-const FORBIDDEN: [&str; 4] = ["NOAUTH", "WRONGPASS", "NOPERM", "DENIED"];
+const DENIED_CODES: [&str; 4] = ["NOAUTH", "WRONGPASS", "NOPERM", "DENIED"];
 
 /// A connection to a server that was safe when the connection was opened.
 pub(super) struct RedisConnection {
@@ -43,7 +43,7 @@ pub(super) enum CallKind {
 
 impl CallKind {
     /// Returns the error for a call that had no effect.
-    pub(super) fn not_done(self, what: String) -> StoreError {
+    pub(super) fn no_effect_error(self, what: String) -> StoreError {
         match self {
             Self::Read => StoreError::Unread(what),
             Self::Write => StoreError::NotWritten(what),
@@ -51,7 +51,7 @@ impl CallKind {
     }
 
     /// Returns the error for a call that may have had an effect.
-    fn unanswered(self, what: String) -> StoreError {
+    fn unknown_effect_error(self, what: String) -> StoreError {
         match self {
             Self::Read => StoreError::Unread(what),
             Self::Write => StoreError::Unknown(what),
@@ -60,13 +60,13 @@ impl CallKind {
 
     /// Returns the error for a call that failed.
     pub(super) fn failed(self, address: &RedisAddress, error: &RedisError) -> StoreError {
-        let said = words(error);
+        let message = error_text(error);
         match code(error) {
             Some("READONLY") => unsafe_role(address, "replica"),
-            Some(code) if PASSING.contains(&code) || FORBIDDEN.contains(&code) => {
-                self.not_done(format!("{address}: {said}"))
+            Some(code) if TRANSIENT_CODES.contains(&code) || DENIED_CODES.contains(&code) => {
+                self.no_effect_error(format!("{address}: {message}"))
             }
-            _ => self.unanswered(format!("{address}: {said}")),
+            _ => self.unknown_effect_error(format!("{address}: {message}")),
         }
     }
 }
@@ -99,7 +99,7 @@ impl RedisConnection {
         let raw = raw.map_err(|error| match tls::not_tried(address, &error) {
             Some(what) => StoreError::Untrusted { address: address.to_string(), what },
             None => {
-                let what = words(&error);
+                let what = error_text(&error);
                 StoreError::Unread(format!(
                     "{address}: {what}; is it running? Restart an existing server exactly as it was started before: \
                      with another configuration it may not read its data. `redis-server redis.conf`, in an empty \
@@ -122,19 +122,19 @@ impl RedisConnection {
         }
         auth.arg(credentials.password());
         let denied = |what| StoreError::Denied { address: address.to_string(), what };
-        self.ask::<()>(auth).map_err(|error| match code(&error) {
+        self.query::<()>(auth).map_err(|error| match code(&error) {
             // A server without AUTH repeats its arguments in the error.
-            _ if words(&error).contains(credentials.password()) => denied(
+            _ if error_text(&error).contains(credentials.password()) => denied(
                 "its answer repeats the password, and is not shown; is AUTH disabled or renamed there?".to_owned(),
             ),
             // A server that needs no password returns a general error.
-            Some("ERR") => denied(format!("{}; does it need a password at all? If not, give none", words(&error))),
-            _ => not_opened(address, &error),
+            Some("ERR") => denied(format!("{}; does it need a password at all? If not, give none", error_text(&error))),
+            _ => connection_error(address, &error),
         })
     }
 
-    /// Sends a command and returns its answer.
-    pub(super) fn ask<T: FromRedisValue>(&mut self, command: Cmd) -> Result<T, RedisError> {
+    /// Sends a command and returns its reply.
+    pub(super) fn query<T: FromRedisValue>(&mut self, command: Cmd) -> Result<T, RedisError> {
         command.query(&mut self.raw)
     }
 
@@ -155,7 +155,7 @@ impl RedisConnection {
                 let digest = self.load(script)?;
                 self.run_loaded(&digest, keys, arguments)
             }
-            answer => answer,
+            reply => reply,
         }
     }
 
@@ -170,22 +170,22 @@ impl RedisConnection {
         arguments.iter().for_each(|argument| {
             command.arg(argument.as_slice());
         });
-        self.ask(command)
+        self.query(command)
     }
 
     fn load(&mut self, script: &'static str) -> Result<String, RedisError> {
         let mut command = ::redis::cmd("SCRIPT");
         command.arg("LOAD").arg(script);
-        let digest: String = self.ask(command)?;
+        let digest: String = self.query(command)?;
         self.loaded.insert(script, digest.clone());
         Ok(digest)
     }
 }
 
 /// Returns the error for a failed call on a new connection, with advice.
-pub(super) fn not_opened(address: &RedisAddress, error: &RedisError) -> StoreError {
+pub(super) fn connection_error(address: &RedisAddress, error: &RedisError) -> StoreError {
     match code(error) {
-        Some(code) if FORBIDDEN.contains(&code) => {
+        Some(code) if DENIED_CODES.contains(&code) => {
             let advice = match (code, address.credentials.is_some()) {
                 ("NOAUTH", false) => {
                     "it requires a password and none is given; name a file with it in --redis-password-file, or put it \
@@ -198,7 +198,7 @@ pub(super) fn not_opened(address: &RedisAddress, error: &RedisError) -> StoreErr
                 ("NOPERM", _) => "docs/redis.md lists what its user must be allowed to do",
                 _ => "give it a password, or have it listen on a socket or an address of its own machine",
             };
-            StoreError::Denied { address: address.to_string(), what: format!("{}; {advice}", words(error)) }
+            StoreError::Denied { address: address.to_string(), what: format!("{}; {advice}", error_text(error)) }
         }
         None => match tls::misunderstanding(address, error) {
             Some(what) => StoreError::Untrusted { address: address.to_string(), what },
@@ -212,12 +212,13 @@ pub(super) fn not_opened(address: &RedisAddress, error: &RedisError) -> StoreErr
 pub(super) fn code(error: &RedisError) -> Option<&str> {
     let code = error.code()?;
     // Redis 6.2 prepends the script's line number: "@user_script: 165: -OOM command not ...".
-    let refused = error.detail().filter(|_| code.starts_with("@user_script")).and_then(|said| said.split_once(": -"));
-    refused.and_then(|(_, said)| said.split_whitespace().next()).or(Some(code))
+    let refused =
+        error.detail().filter(|_| code.starts_with("@user_script")).and_then(|message| message.split_once(": -"));
+    refused.and_then(|(_, message)| message.split_whitespace().next()).or(Some(code))
 }
 
 /// Returns the text of an error reply, or a description of another error.
-pub(super) fn words(error: &RedisError) -> String {
+pub(super) fn error_text(error: &RedisError) -> String {
     match (error.code(), error.detail()) {
         (Some(code), Some(detail)) => format!("{code} {detail}"),
         (Some(code), None) => code.to_owned(),

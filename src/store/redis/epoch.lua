@@ -1,9 +1,9 @@
--- The epoch: without arguments, looks at it. With two, sets it to the second where it still is the first, and says
--- "done" where it is the second already; so one that comes late, or twice, changes nothing.
+-- Without arguments, reads the epoch. With two, sets it to the second if it still equals the first. Also replies
+-- "done" if it already equals the second, so a late or repeated call changes nothing.
 --
 -- KEYS: the streams chain, log, refused, state; the fields.
 -- ARGV: nothing; or the epoch that was found, '-' for none or '+' and its bytes, and the next one.
--- Gives {'found', epoch, whether the store holds anything else}, {'done'}, {'type', key, type}.
+-- Returns {'found', epoch, whether the store holds anything else}, {'done'}, {'type', key, type}.
 
 for key, expected in ipairs({ 'stream', 'stream', 'stream', 'stream', 'hash' }) do
   local found = redis.call('TYPE', KEYS[key]).ok
@@ -14,7 +14,7 @@ end
 
 local stored = redis.call('HGET', KEYS[5], 'epoch')
 if #ARGV == 2 then
-  -- What is there already is written again: the server may have read it from a log whose last sync never happened.
+  -- Write an equal epoch again: the server may have loaded it from a log (AOF) whose last sync never happened.
   if stored == ARGV[2] or (stored and '+' .. stored or '-') == ARGV[1] then
     local reply = redis.pcall('HSET', KEYS[5], 'epoch', ARGV[2])
     if type(reply) == 'table' and reply.err then

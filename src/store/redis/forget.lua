@@ -1,8 +1,8 @@
--- Takes blocks out of the chain that an archive holds: never the last one, on which the next write follows. Those that
--- are gone already are no matter.
+-- Removes archived blocks from the chain. Refuses to remove the last block, because the next write must follow it.
+-- Ignores blocks that are already removed.
 --
 -- KEYS: the streams chain, log, refused, state; the fields. ARGV: the epoch; the ids of the blocks' entries.
--- Gives {'applied'}, {'epoch', stored}, {'record', stream, id}, {'type', key, type}.
+-- Returns {'applied'}, {'epoch', stored}, {'record', stream, id}, {'type', key, type}.
 
 for key, expected in ipairs({ 'stream', 'stream', 'stream', 'stream', 'hash' }) do
   local found = redis.call('TYPE', KEYS[key]).ok

@@ -1,4 +1,4 @@
-//! Evaluates the output of the command `INFO`.
+//! Evaluates the output of the command `INFO`. The *log* is the append-only file (AOF) of the Redis.
 
 use std::collections::BTreeMap;
 
@@ -54,9 +54,9 @@ impl<'a> Info<'a> {
     /// Returns the number of successful calls of a command since the server's start, or since its statistics were
     /// reset.
     fn calls(&self, command: &str) -> u64 {
-        let said = self.0.get(format!("cmdstat_{command}").as_str()).copied().unwrap_or_default();
+        let statistics = self.0.get(format!("cmdstat_{command}").as_str()).copied().unwrap_or_default();
         let number = |name: &str| {
-            let parts = said.split(',').filter_map(|part| part.split_once('='));
+            let parts = statistics.split(',').filter_map(|part| part.split_once('='));
             parts.filter(|(found, _)| *found == name).find_map(|(_, number)| number.parse::<u64>().ok()).unwrap_or(0)
         };
         number("calls").saturating_sub(number("failed_calls"))
@@ -84,10 +84,10 @@ impl<'a> Info<'a> {
     }
 
     /// Returns a reason if the server cannot be used yet, but will be ready without help.
-    pub(super) fn not_yet(&self) -> Option<&'static str> {
+    pub(super) fn not_ready_reason(&self) -> Option<&'static str> {
         if self.get("loading") == "1" {
             Some("LOADING, it is still loading its data")
-        } else if self.may_begin_log() {
+        } else if self.may_be_creating_log() {
             Some("it is still creating its log of changes, so a crash would lose current writes")
         } else {
             None
@@ -99,11 +99,13 @@ impl<'a> Info<'a> {
     /// After `CONFIG SET appendonly yes`, a restart loses new writes until the first rewrite of the log is complete,
     /// even if there was a log before. No field of `INFO` identifies this rewrite. But in contrast to others, it was
     /// not started by `BGREWRITEAOF`.
-    pub(super) fn may_begin_log(&self) -> bool {
-        let (rewrites, asked) = (self.rewrites(), self.calls("bgrewriteaof"));
+    pub(super) fn may_be_creating_log(&self) -> bool {
+        let (rewrites, requested) = (self.rewrites(), self.calls("bgrewriteaof"));
         match self.settings_changed() {
             Some((0, 0)) => false,
-            Some((_, 0)) => self.is_rewriting_now() && rewrites > asked || self.will_rewrite() && rewrites >= asked,
+            Some((_, 0)) => {
+                self.is_rewriting_now() && rewrites > requested || self.will_rewrite() && rewrites >= requested
+            }
             _ => self.is_rewriting(),
         }
     }
@@ -125,7 +127,7 @@ impl<'a> Info<'a> {
 
     /// Returns true if the next start will not use the log, because it was switched on at run time and there is no
     /// configuration file.
-    pub(super) fn forgets_log(&self) -> bool {
+    pub(super) fn loses_log_at_restart(&self) -> bool {
         let switched_on = match self.settings_changed() {
             Some((changed, _)) => changed > 0 && self.rewrites() > self.calls("bgrewriteaof"),
             None => self.get("aof_last_rewrite_time_sec") != "-1" && self.calls("bgrewriteaof") == 0,
@@ -135,7 +137,7 @@ impl<'a> Info<'a> {
 
     /// Returns an error if the server cannot be a store at all, even if unsafe settings are accepted.
     pub(super) fn check(&self, address: &RedisAddress) -> Result<(), StoreError> {
-        let refuse = |setting: &str, needed: String| not_safe(address, setting, self.get(setting), needed);
+        let refuse = |setting: &str, needed: String| unsafe_error(address, setting, self.get(setting), needed);
         match () {
             () if self.version() < VERSION_MIN => {
                 Err(refuse("redis_version", format!("{}.{} or newer", VERSION_MIN.0, VERSION_MIN.1)))
@@ -150,10 +152,10 @@ impl<'a> Info<'a> {
 
 /// Returns the error for a server that is a replica.
 pub(super) fn unsafe_role(address: &RedisAddress, found: &str) -> StoreError {
-    not_safe(address, "role", found, "master".to_owned())
+    unsafe_error(address, "role", found, "master".to_owned())
 }
 
-fn not_safe(address: &RedisAddress, name: &str, found: &str, needed: String) -> StoreError {
+fn unsafe_error(address: &RedisAddress, name: &str, found: &str, needed: String) -> StoreError {
     let setting = UnsafeSetting { name: name.to_owned(), found: found.to_owned(), needed };
     StoreError::Unsafe { address: address.to_string(), settings: vec![setting] }
 }

@@ -12,8 +12,8 @@ impl RedisStore {
     /// # Errors
     /// Like [`RedisStore::open`], if the server cannot be reached, or is unusable whatever its settings.
     pub fn fault(address: &RedisAddress) -> Result<Option<StoreError>, StoreError> {
-        let any = RedisAddress { accept_unsafe: true, ..address.clone() };
-        RedisConnection::open(&any, &mut true)?.fault(address)
+        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
+        RedisConnection::open(&lenient, &mut true)?.fault(address)
     }
 
     /// Like [`RedisStore::fault`], with a separate error for each setting. Each contains the advice for all of them.
@@ -24,13 +24,13 @@ impl RedisStore {
         let Some(StoreError::Unsafe { address, settings }) = Self::fault(address)? else { return Ok(Vec::new()) };
         // The advice is appended to the needed value of the last setting, after a semicolon.
         let advice = settings.last().and_then(|last| last.needed.split_once("; ")).map(|(_, advice)| advice.to_owned());
-        let alone = |mut setting: UnsafeSetting| {
+        let single_error = |mut setting: UnsafeSetting| {
             if let Some(advice) = advice.as_ref().filter(|_| !setting.needed.contains("; ")) {
                 setting.needed = format!("{}; {advice}", setting.needed);
             }
             StoreError::Unsafe { address: address.clone(), settings: vec![setting] }
         };
-        Ok(settings.into_iter().map(alone).collect())
+        Ok(settings.into_iter().map(single_error).collect())
     }
 
     /// Returns an error if the Redis has a file that it did not load at its start, and that contains a node's store.
@@ -41,8 +41,8 @@ impl RedisStore {
     /// # Errors
     /// [`StoreError::Untrusted`] with advice, and errors of [`RedisStore::fault`].
     pub fn check_unread(address: &RedisAddress, held: &[NodeId]) -> Result<(), StoreError> {
-        let any = RedisAddress { accept_unsafe: true, ..address.clone() };
-        RedisConnection::open(&any, &mut true)?.check_unread(address, None, held)
+        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
+        RedisConnection::open(&lenient, &mut true)?.check_unloaded_files(address, None, held)
     }
 
     /// Returns the used memory of the Redis and its limit. A full Redis rejects writes.
@@ -50,8 +50,8 @@ impl RedisStore {
     /// # Errors
     /// Like [`RedisStore::faults`].
     pub fn memory(address: &RedisAddress) -> Result<RedisMemory, StoreError> {
-        let any = RedisAddress { accept_unsafe: true, ..address.clone() };
-        RedisConnection::open(&any, &mut true)?.memory(address)
+        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
+        RedisConnection::open(&lenient, &mut true)?.memory(address)
     }
 
     /// Returns the nodes that have keys in the Redis, ordered by name.
@@ -66,7 +66,7 @@ impl RedisStore {
             let mut scan = ::redis::cmd("SCAN");
             scan.arg(&cursor).arg("MATCH").arg("SERVER-*").arg("COUNT").arg(1_000);
             let (next, keys): (String, Vec<Vec<u8>>) =
-                connection.ask(scan).map_err(|error| CallKind::Read.failed(address, &error))?;
+                connection.query(scan).map_err(|error| CallKind::Read.failed(address, &error))?;
             let names = keys.iter().filter_map(|key| std::str::from_utf8(key).ok());
             let names = names.filter_map(|key| PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix)));
             // Other keys can have the same prefix.

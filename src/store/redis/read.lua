@@ -1,7 +1,7 @@
--- The records of a stream, at least one where there is one, and none after the bound was passed.
+-- Reads records of a stream. Stops after the record that exceeds the byte limit.
 --
 -- KEYS: the stream. ARGV: first id, last id, bytes at most.
--- Gives {entry id, record, entry id, record, ...}; in place of what is no record stands nothing, and it is the last.
+-- Returns {entry id, record, entry id, record, ...}. An entry that is not a record has a nil value, and ends the list.
 
 local last, bytes_max = ARGV[2], tonumber(ARGV[3])
 local found, start, bytes = {}, ARGV[1], 0

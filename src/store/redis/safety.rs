@@ -1,4 +1,6 @@
 //! Checks that a server keeps acknowledged writes: its settings, its log, and files that it did not load at its start.
+//!
+//! In this file, the *log* is the append-only file (AOF) of the Redis, and the *snapshot* is its RDB file.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,11 +11,11 @@ use ::redis::RedisError;
 use tracing::warn;
 
 use super::address::RedisAddress;
-use super::advice::{OldLog, RedisServer, Unread};
-use super::connection::{PASSING, RedisConnection, code, not_opened, words};
-use super::files::{LOG, LOG_PARTS, Reached, SNAPSHOT, ServerFiles, are_here, stores_in};
+use super::advice::{OldLog, RedisServer, UnloadedFile};
+use super::connection::{RedisConnection, TRANSIENT_CODES, code, connection_error, error_text};
+use super::files::{LOG, LOG_PARTS, SNAPSHOT, ServerFiles, StoreProgress, are_files_local, stores_in};
 use super::info::Info;
-use crate::store::address::UNDER_WAY;
+use crate::store::address::IN_PROGRESS_SUFFIX;
 use crate::store::record::{self, Kind};
 use crate::store::{Head, StoreError, UnsafeSetting, field};
 use crate::types::{Epoch, NodeId};
@@ -26,7 +28,7 @@ const SETTINGS: [(&str, &str); 4] = [
     ("maxmemory-policy", "noeviction"),
 ];
 
-/// Pause between two looks at a log that is being rewritten. A small log takes less than all of them.
+/// Pause between two polls while the log is being rewritten. A small log is done within `REWRITE_PAUSES` pauses.
 const REWRITE_PAUSE: Duration = Duration::from_millis(20);
 const REWRITE_PAUSES: u32 = 15;
 
@@ -40,7 +42,7 @@ pub(super) struct ServerState {
     /// Number of changed settings when the server was last not rewriting its log.
     settings_changed: Option<(u64, u64)>,
     /// True if the next start of the server will not use the log.
-    forgets_log: bool,
+    loses_log_at_restart: bool,
 }
 
 /// Memory of a Redis in bytes.
@@ -54,22 +56,22 @@ pub struct RedisMemory {
 
 impl RedisConnection {
     pub(super) fn check(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
-        let said = self.info_after(address, |info| info.may_begin_log())?;
-        let info = Info::parse(&said);
-        if let Some(what) = info.not_yet() {
-            return Err(not_yet(address, what, &info));
+        let output = self.wait_for_info(address, |info| info.may_be_creating_log())?;
+        let info = Info::parse(&output);
+        if let Some(what) = info.not_ready_reason() {
+            return Err(not_ready_error(address, what, &info));
         }
         self.last_state = ServerState {
             on_old_log: info.is_on_old_log(),
             will_rewrite: info.will_rewrite(),
             settings_changed: info.settings_changed(),
-            forgets_log: info.forgets_log(),
+            loses_log_at_restart: info.loses_log_at_restart(),
         };
         self.check_settings(address, &info, warned)?;
         if address.database != 0 {
             self.select(address.database).map_err(|error| match code(&error) {
-                Some("ERR") => StoreError::Open { path: address.to_string(), what: words(&error) },
-                _ => not_opened(address, &error),
+                Some("ERR") => StoreError::Open { path: address.to_string(), what: error_text(&error) },
+                _ => connection_error(address, &error),
             })?;
         }
         Ok(())
@@ -78,18 +80,18 @@ impl RedisConnection {
     fn select(&mut self, database: u32) -> Result<(), RedisError> {
         let mut select = ::redis::cmd("SELECT");
         select.arg(database);
-        self.ask(select)
+        self.query(select)
     }
 
     /// Checks the server again, because its settings can change while the connection is open.
     pub(super) fn check_again(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
-        let said = self.info(address)?;
-        let info = Info::parse(&said);
+        let output = self.info(address)?;
+        let info = Info::parse(&output);
         if !info.is_rewriting() {
             self.last_state.settings_changed = info.settings_changed();
-        } else if info.may_begin_log() && self.last_state.settings_changed != info.settings_changed() {
+        } else if info.may_be_creating_log() && self.last_state.settings_changed != info.settings_changed() {
             // The log may have been off in between, and the server may just be creating a new one.
-            return Err(not_yet(address, "its settings were changed, and it is writing a new log", &info));
+            return Err(not_ready_error(address, "its settings were changed, and it is writing a new log", &info));
         }
         self.check_settings(address, &info, warned)
     }
@@ -97,8 +99,8 @@ impl RedisConnection {
     /// Makes a server with an old log write a new one, before the first write of this node.
     ///
     /// The last write in the old log may be incomplete. Redis then keeps its open `MULTI` in the file, and appends
-    /// later writes after it. At the next start, these would belong to the incomplete transaction, and a half of a
-    /// write would count that was never acknowledged.
+    /// later writes after it. At the next start, these would belong to the incomplete transaction, and the server would
+    /// apply half of a write that it never acknowledged.
     ///
     /// Redis 7 uses the new log as soon as it begins the rewrite. Redis 6.2 uses it at the end, so this function waits
     /// for that.
@@ -106,48 +108,50 @@ impl RedisConnection {
         if !self.last_state.on_old_log && !self.last_state.will_rewrite {
             return Ok(());
         }
-        let refused = self.ask::<String>(::redis::cmd("BGREWRITEAOF")).err();
-        if let Some(error) = refused.as_ref().filter(|error| code(error).is_none_or(|code| PASSING.contains(&code))) {
-            return Err(not_opened(address, error));
+        let refused = self.query::<String>(::redis::cmd("BGREWRITEAOF")).err();
+        if let Some(error) =
+            refused.as_ref().filter(|error| code(error).is_none_or(|code| TRANSIENT_CODES.contains(&code)))
+        {
+            return Err(connection_error(address, error));
         }
         // Another node may already have started the rewrite, or the server may have another background task.
-        let said = self.info_after(address, |info| info.is_rewriting() && !info.has_log_in_parts())?;
-        let info = Info::parse(&said);
+        let output = self.wait_for_info(address, |info| info.is_rewriting() && !info.has_log_in_parts())?;
+        let info = Info::parse(&output);
         if info.will_rewrite() {
             let what = "it must finish another background write before it rewrites its log of changes";
-            return Err(not_yet(address, what, &info));
+            return Err(not_ready_error(address, what, &info));
         }
         if info.is_rewriting() && !info.has_log_in_parts() {
-            return Err(not_yet(address, "it is rewriting its log of changes", &info));
+            return Err(not_ready_error(address, "it is rewriting its log of changes", &info));
         }
         if let Some(error) = refused.filter(|_| info.is_on_old_log()) {
             warn!(
                 "{address}: {}; if its log was truncated in the middle of a write, it may restart with half of that \
                  write: run BGREWRITEAOF there before it is started again",
-                words(&error)
+                error_text(&error)
             );
         }
         Ok(())
     }
 
     /// Returns the output of `INFO` when `is_busy` is false, or after a bounded time.
-    fn info_after(&mut self, address: &RedisAddress, is_busy: fn(&Info<'_>) -> bool) -> Result<String, StoreError> {
-        let mut said = self.info(address)?;
+    fn wait_for_info(&mut self, address: &RedisAddress, is_busy: fn(&Info<'_>) -> bool) -> Result<String, StoreError> {
+        let mut output = self.info(address)?;
         for _ in 0..REWRITE_PAUSES {
-            if !is_busy(&Info::parse(&said)) {
+            if !is_busy(&Info::parse(&output)) {
                 break;
             }
             pause();
-            said = self.info(address)?;
+            output = self.info(address)?;
         }
-        Ok(said)
+        Ok(output)
     }
 
     /// Returns the output of `INFO`, if the server can be a store.
     fn info(&mut self, address: &RedisAddress) -> Result<String, StoreError> {
-        let mut asked = ::redis::cmd("INFO");
-        asked.arg("all");
-        let info: String = self.ask(asked).map_err(|error| not_opened(address, &error))?;
+        let mut command = ::redis::cmd("INFO");
+        command.arg("all");
+        let info: String = self.query(command).map_err(|error| connection_error(address, &error))?;
         Info::parse(&info).check(address)?;
         Ok(info)
     }
@@ -158,25 +162,25 @@ impl RedisConnection {
             return Ok(());
         }
         let fault = self.unsafe_settings(address, info)?;
-        accept(address, fault, warned)
+        reject_or_warn(address, fault, warned)
     }
 
     /// Rejects a server whose next start will not use the log. Only checked before the first write: a running node
     /// would gain nothing by stopping.
-    pub(super) fn check_lasting(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
-        if !self.last_state.forgets_log || address.accept_unsafe && *warned {
+    pub(super) fn check_log_persists(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
+        if !self.last_state.loses_log_at_restart || address.accept_unsafe && *warned {
             return Ok(());
         }
         let fault = self.fault(address)?;
-        accept(address, fault, warned)
+        reject_or_warn(address, fault, warned)
     }
 
     /// Returns all unsafe settings with advice, or `None` if the server is safe.
     pub(super) fn fault(&mut self, address: &RedisAddress) -> Result<Option<StoreError>, StoreError> {
-        let said = self.info(address)?;
-        let info = Info::parse(&said);
+        let output = self.info(address)?;
+        let info = Info::parse(&output);
         let fault = self.unsafe_settings(address, &info)?;
-        if fault.is_some() || !info.forgets_log() {
+        if fault.is_some() || !info.loses_log_at_restart() {
             return Ok(fault);
         }
         let setting = UnsafeSetting {
@@ -186,25 +190,25 @@ impl RedisConnection {
                 .to_owned(),
             needed: "yes from its start on".to_owned(),
         };
-        Ok(Some(with_advice(address, vec![setting], &self.server(address, &info).keep_log())))
+        Ok(Some(with_advice(address, vec![setting], &self.server(address, &info).make_log_permanent())))
     }
 
     /// Returns all settings with wrong values, with advice.
     fn unsafe_settings(&mut self, address: &RedisAddress, info: &Info<'_>) -> Result<Option<StoreError>, StoreError> {
         let mut settings = Vec::new();
         for (name, needed) in SETTINGS {
-            let is = |found| UnsafeSetting { name: name.to_owned(), found, needed: needed.to_owned() };
+            let unsafe_setting = |found| UnsafeSetting { name: name.to_owned(), found, needed: needed.to_owned() };
             match self.setting(name) {
                 Ok(Some(value)) if value == needed => {}
-                Ok(value) => settings.push(is(value.unwrap_or_else(|| "missing".to_owned()))),
-                Err(error) if code(&error).is_some_and(|code| !PASSING.contains(&code)) => {
-                    let said = words(&error);
-                    settings.push(is(format!("unreadable ({said})")));
+                Ok(value) => settings.push(unsafe_setting(value.unwrap_or_else(|| "missing".to_owned()))),
+                Err(error) if code(&error).is_some_and(|code| !TRANSIENT_CODES.contains(&code)) => {
+                    let message = error_text(&error);
+                    settings.push(unsafe_setting(format!("unreadable ({message})")));
                     // The server will not show the other settings either.
-                    let advice = self.server(address, info).show_settings(&said);
+                    let advice = self.server(address, info).show_settings(&message);
                     return Ok(Some(with_advice(address, settings, &advice)));
                 }
-                Err(error) => return Err(not_opened(address, &error)),
+                Err(error) => return Err(connection_error(address, &error)),
             }
         }
         if settings.is_empty() {
@@ -212,22 +216,22 @@ impl RedisConnection {
         }
         let server = self.server(address, info);
         let old_log = if info.has_log() { OldLog::Replaceable } else { self.old_log(&server) };
-        let advice = server.mend(&settings, old_log);
+        let advice = server.fix_settings(&settings, old_log);
         Ok(Some(with_advice(address, settings, &advice)))
     }
 
     fn setting(&mut self, name: &str) -> Result<Option<String>, RedisError> {
-        let mut asked = ::redis::cmd("CONFIG");
-        asked.arg("GET").arg(name);
-        Ok(self.ask::<Vec<String>>(asked)?.into_iter().nth(1))
+        let mut command = ::redis::cmd("CONFIG");
+        command.arg("GET").arg(name);
+        Ok(self.query::<Vec<String>>(command)?.into_iter().nth(1))
     }
 
     /// Collects facts for the advice. Uses defaults if the server does not report them, because nothing else depends on
     /// them.
     fn server<'a>(&mut self, address: &'a RedisAddress, info: &'a Info<'a>) -> RedisServer<'a> {
-        let mut name = |setting, usual: &str| match self.setting(setting) {
-            Ok(name) => name.unwrap_or_else(|| usual.to_owned()),
-            Err(_) => usual.to_owned(),
+        let mut name = |setting, default: &str| match self.setting(setting) {
+            Ok(name) => name.unwrap_or_else(|| default.to_owned()),
+            Err(_) => default.to_owned(),
         };
         let directory = PathBuf::from(name("dir", ""));
         let files = ServerFiles {
@@ -243,31 +247,31 @@ impl RedisConnection {
 
     /// Compares an unused log with the data in the server.
     fn old_log(&mut self, server: &RedisServer<'_>) -> OldLog {
-        let Some(files) = server.files.as_ref().filter(|_| are_here(&server.address.place, server.info)) else {
-            return OldLog::Unseen;
+        let Some(files) = server.files.as_ref().filter(|_| are_files_local(&server.address.place, server.info)) else {
+            return OldLog::Unreadable;
         };
         let database = server.address.database;
         let logs = [&files.log, &files.log_parts].map(|path| stores_in(path, database));
-        let [Ok(log), Ok(parts)] = logs else { return OldLog::Unseen };
+        let [Ok(log), Ok(parts)] = logs else { return OldLog::Unreadable };
         if self.select(database).is_err() {
-            return OldLog::Unseen;
+            return OldLog::Unreadable;
         }
-        for (node, reached) in log.into_iter().chain(parts) {
-            match self.reached(node) {
+        for (node, progress) in log.into_iter().chain(parts) {
+            match self.store_progress(node) {
                 // If the log shows no numbers, it was rewritten after the last write. Then the log is probably newer.
-                Ok(Some(held)) if reached != Reached::default() && held >= reached => {}
+                Ok(Some(held)) if progress != StoreProgress::default() && held >= progress => {}
                 Ok(_) => return OldLog::Newer,
-                Err(_) => return OldLog::Unseen,
+                Err(_) => return OldLog::Unreadable,
             }
         }
         OldLog::Replaceable
     }
 
     /// Returns the progress of a node's store in the server's memory, or `None` if there is none.
-    fn reached(&mut self, node: NodeId) -> Result<Option<Reached>, RedisError> {
-        let mut asked = ::redis::cmd("HMGET");
-        asked.arg(format!("SERVER-PAXOS-{node}")).arg(field::EPOCH).arg(field::HEAD);
-        let (epoch, head): (Option<Vec<u8>>, Option<Vec<u8>>) = self.ask(asked)?;
+    fn store_progress(&mut self, node: NodeId) -> Result<Option<StoreProgress>, RedisError> {
+        let mut command = ::redis::cmd("HMGET");
+        command.arg(format!("SERVER-PAXOS-{node}")).arg(field::EPOCH).arg(field::HEAD);
+        let (epoch, head): (Option<Vec<u8>>, Option<Vec<u8>>) = self.query(command)?;
         let epoch = epoch.and_then(|bytes| record::decode::<Epoch>(field::EPOCH, Kind::Epoch, &bytes).ok());
         let head = head.and_then(|bytes| record::decode::<Head>(field::HEAD, Kind::Head, &bytes).ok());
         Ok(epoch.map(|epoch| (epoch.number, head.map_or(0, |head| head.write))))
@@ -275,62 +279,62 @@ impl RedisConnection {
 
     /// Returns an error if a file of the server has a store that the server did not load: a store of `node`, or without
     /// `node` any store that is not in `held`.
-    pub(super) fn check_unread(
+    pub(super) fn check_unloaded_files(
         &mut self,
         address: &RedisAddress,
         node: Option<NodeId>,
         held: &[NodeId],
     ) -> Result<(), StoreError> {
-        let said = self.info(address)?;
-        let info = Info::parse(&said);
+        let output = self.info(address)?;
+        let info = Info::parse(&output);
         let server = self.server(address, &info);
-        let Some(files) = server.files.as_ref().filter(|_| are_here(&address.place, &info)) else {
-            self.warn_of_snapshot(address, &info);
+        let Some(files) = server.files.as_ref().filter(|_| are_files_local(&address.place, &info)) else {
+            self.warn_about_snapshot(address, &info);
             return Ok(());
         };
-        let unread = match (info.has_log(), info.has_log_in_parts()) {
-            (true, true) => [Unread::Log, Unread::Snapshot],
-            (true, false) => [Unread::LogParts, Unread::Snapshot],
-            (false, _) => [Unread::LogParts, Unread::Log],
+        let unloaded = match (info.has_log(), info.has_log_in_parts()) {
+            (true, true) => [UnloadedFile::Log, UnloadedFile::Snapshot],
+            (true, false) => [UnloadedFile::LogParts, UnloadedFile::Snapshot],
+            (false, _) => [UnloadedFile::LogParts, UnloadedFile::Log],
         };
-        let mut is_unseen = false;
-        for kind in unread {
-            let stores: io::Result<BTreeMap<NodeId, Reached>> = stores_in(files.path(kind), address.database);
-            let lost = |found: &NodeId| node.map_or_else(|| !held.contains(found), |node| node == *found);
+        let mut has_unreadable_file = false;
+        for kind in unloaded {
+            let stores: io::Result<BTreeMap<NodeId, StoreProgress>> = stores_in(files.path(kind), address.database);
+            let is_unloaded = |found: &NodeId| node.map_or_else(|| !held.contains(found), |node| node == *found);
             // Typically a server that was installed as a system service. Only its own user can read the directory.
             let Ok(stores) = stores else {
-                is_unseen = true;
+                has_unreadable_file = true;
                 continue;
             };
-            if let Some(node) = stores.into_keys().find(lost) {
+            if let Some(node) = stores.into_keys().find(is_unloaded) {
                 let what = format!(
                     "{} contains a store of node {node}, which the server did not read when it was started; {}",
                     files.path(kind).display(),
-                    server.bring_back(node, kind, files)
+                    server.recover_store(node, kind, files)
                 );
                 return Err(StoreError::Untrusted { address: address.to_string(), what });
             }
         }
-        if is_unseen {
-            self.warn_of_snapshot(address, &info);
+        if has_unreadable_file {
+            self.warn_about_snapshot(address, &info);
         }
         Ok(())
     }
 
     /// Returns why a server is empty under a running node, and what to do.
-    pub(super) fn emptied(&mut self, address: &RedisAddress, node: NodeId) -> StoreError {
-        let explained = self.check_unread(address, Some(node), &[]).and_then(|()| self.info(address));
+    pub(super) fn empty_server_error(&mut self, address: &RedisAddress, node: NodeId) -> StoreError {
+        let explained = self.check_unloaded_files(address, Some(node), &[]).and_then(|()| self.info(address));
         explained.map_or_else(
             |error| error,
-            |said| {
-                let what = self.server(address, &Info::parse(&said)).emptied(node);
+            |output| {
+                let what = self.server(address, &Info::parse(&output)).explain_empty(node);
                 StoreError::Untrusted { address: address.to_string(), what }
             },
         )
     }
 
     /// Warns if an empty server may have a snapshot that it did not load, and this process cannot read its files.
-    fn warn_of_snapshot(&mut self, address: &RedisAddress, info: &Info<'_>) {
+    fn warn_about_snapshot(&mut self, address: &RedisAddress, info: &Info<'_>) {
         let mut takes_snapshots = || self.setting("save").is_ok_and(|save| save.is_some_and(|save| !save.is_empty()));
         if info.has_log() && !info.holds_keys() && takes_snapshots() {
             warn!(
@@ -342,9 +346,9 @@ impl RedisConnection {
 
     /// Returns the used memory as the server compares it with the limit.
     pub(super) fn memory(&mut self, address: &RedisAddress) -> Result<RedisMemory, StoreError> {
-        let mut asked = ::redis::cmd("INFO");
-        asked.arg("memory");
-        let info: String = self.ask(asked).map_err(|error| not_opened(address, &error))?;
+        let mut command = ::redis::cmd("INFO");
+        command.arg("memory");
+        let info: String = self.query(command).map_err(|error| connection_error(address, &error))?;
         let info = Info::parse(&info);
         let number = |name| info.get(name).parse::<u64>().unwrap_or(0);
         let used = number("used_memory").saturating_sub(number("mem_not_counted_for_evict"));
@@ -358,7 +362,7 @@ fn pause() {
 }
 
 /// Returns the error for a server that will be ready soon, or advice if its log cannot be written.
-fn not_yet(address: &RedisAddress, what: &str, info: &Info<'_>) -> StoreError {
+fn not_ready_error(address: &RedisAddress, what: &str, info: &Info<'_>) -> StoreError {
     let cli = address.command();
     StoreError::Unread(if info.has_failed_to_rewrite() {
         format!(
@@ -366,12 +370,12 @@ fn not_yet(address: &RedisAddress, what: &str, info: &Info<'_>) -> StoreError {
              that, then `{cli} BGREWRITEAOF`"
         )
     } else {
-        format!("{address}: {what}; {UNDER_WAY}")
+        format!("{address}: {what}; {IN_PROGRESS_SUFFIX}")
     })
 }
 
 /// Returns a fault as an error, or logs it once if unsafe settings are accepted.
-fn accept(address: &RedisAddress, fault: Option<StoreError>, warned: &mut bool) -> Result<(), StoreError> {
+fn reject_or_warn(address: &RedisAddress, fault: Option<StoreError>, warned: &mut bool) -> Result<(), StoreError> {
     match fault {
         Some(error) if !address.accept_unsafe => Err(error),
         Some(error) => {

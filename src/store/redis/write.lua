@@ -1,11 +1,11 @@
--- One write. Redis takes nothing back of a script that fails, so that everything is checked before the first change,
--- and after it no command can fail.
+-- Applies one write. Redis does not roll back a script that fails, so everything is checked before the first change,
+-- and no command can fail after it.
 --
 -- KEYS: the streams chain, log, refused, state; the fields.
 -- ARGV: the epoch; the head before; the new head; then four lists, each after its length: appends (stream, id of the
 --       record before or '', id, record), trims (stream, first id that stays), fields to set (name, value), fields
 --       to delete (name). The head before is '-' for none, or '+' and its bytes.
--- Gives what was found: {'applied'}, {'done'}, {'epoch', stored}, {'head', stored}, {'record', stream, id},
+-- Returns one of: {'applied'}, {'done'}, {'epoch', stored}, {'head', stored}, {'record', stream, id},
 --       {'field', name}, {'type', key, type}.
 
 local position = 3
@@ -38,7 +38,7 @@ local sets = list(function()
 end)
 local deletes = list(argument)
 
--- Redis has no entry 0-0, where genesis would be.
+-- Redis does not allow the entry id 0-0, so the genesis has 0-1.
 local function entry_id(id)
   return id == '0' and '0-1' or id .. '-0'
 end
@@ -47,7 +47,7 @@ local function number_of(entry)
   return entry:match('^%d+')
 end
 
--- Ids have 64 bits, numbers of Lua 53: they are compared as texts.
+-- Ids have 64 bits, but Lua numbers only 53, so ids are compared as strings.
 local function below(a, b)
   if #a ~= #b then
     return #a < #b
@@ -75,8 +75,8 @@ if stored_epoch ~= epoch then
   return { 'epoch', stored_epoch }
 end
 
--- What is there already may have been read from a log whose last sync never happened, by a server that was killed before
--- it: so something is written again, and the answer waits for its sync, and with it for that of all before.
+-- Checks a repeated write. A server that was killed may have loaded the first copy from a log (AOF) that was never
+-- synced. So the epoch is written again: the reply then waits for a sync, which also covers all earlier writes.
 local function done()
   for _, append in ipairs(appends) do
     local trimmed = false
@@ -123,7 +123,7 @@ if (stored_head and '+' .. stored_head or '-') ~= head_before then
   return { 'head', stored_head }
 end
 
--- The last entry of a stream, and the id that XADD must exceed: that of an entry which may be gone by now.
+-- Returns the last entry of a stream, and the id that XADD must exceed, whose entry may have been removed.
 local function end_of(stream)
   local last, generated = '', '0-0'
   if there[stream] then
@@ -153,8 +153,8 @@ for _, append in ipairs(appends) do
   ends[stream] = { last = id, generated = id }
 end
 
--- What changes nothing goes first, so that a command which this user may not run, or which was renamed, fails here.
--- The very first is one that Redis refuses when its memory is full: it looks at that once in a script.
+-- Run commands without effect first, so that a forbidden or renamed command fails before any change. Begin with a
+-- command that Redis refuses when its memory is full, because Redis checks its memory only once in a script.
 local rehearsal = { { 'HSET', KEYS[5], 'epoch', epoch }, { 'HDEL', KEYS[5], '' } }
 local touched = {}
 for _, changes in ipairs({ appends, trims }) do
