@@ -51,14 +51,14 @@ pub const ALL: [(&str, Target); 14] = [
 ];
 
 /// Checks that a message has no line breaks and no invisible characters.
-fn is_harmless(told: &str) {
-    assert_eq!(printable(told), told);
+fn assert_printable(message: &str) {
+    assert_eq!(printable(message), message);
 }
 
-fn takes_in<T: Serialize + DeserializeOwned + PartialEq + Debug>(data: &[u8]) {
+fn check_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(data: &[u8]) {
     let value = match codec::decode::<T>(data) {
         Ok(value) => value,
-        Err(error) => return is_harmless(&error.to_string()),
+        Err(error) => return assert_printable(&error.to_string()),
     };
     let mut bytes = Vec::new();
     codec::encode_into(&mut bytes, &value);
@@ -67,18 +67,18 @@ fn takes_in<T: Serialize + DeserializeOwned + PartialEq + Debug>(data: &[u8]) {
 
 /// Reads a call without its length, as a node does at its client port.
 pub fn calls(data: &[u8]) {
-    takes_in::<Call>(data);
+    check_round_trip::<Call>(data);
     assert_eq!(Call::from_bytes(data).ok(), codec::decode(data).ok(), "with serde and without");
 }
 
 /// Reads a reply without its length, as a client does.
 pub fn replies(data: &[u8]) {
-    takes_in::<Reply>(data);
+    check_round_trip::<Reply>(data);
 }
 
 /// Reads a message without its length, as a node does at its peer port.
 pub fn messages(data: &[u8]) {
-    takes_in::<Message>(data);
+    check_round_trip::<Message>(data);
 }
 
 /// Reads all frames of a client's connection.
@@ -98,16 +98,16 @@ pub fn records(data: &[u8]) {
     assert!(record::decode::<Head>("head", Kind::Head, data).is_err() || data.len() > 18, "a record has a header");
     let Some((kind, payload)) = data.split_first() else { return };
     match kind % 10 {
-        0 => takes_in::<Genesis>(payload),
-        1 => takes_in::<Block>(payload),
-        2 => takes_in::<LogBatch>(payload),
-        3 => takes_in::<RefusedBatch>(payload),
-        4 => takes_in::<Head>(payload),
-        5 => takes_in::<Identity>(payload),
-        6 => takes_in::<Slot>(payload),
-        7 => takes_in::<Peer>(payload),
-        8 => takes_in::<Horizon>(payload),
-        _ => takes_in::<Epoch>(payload),
+        0 => check_round_trip::<Genesis>(payload),
+        1 => check_round_trip::<Block>(payload),
+        2 => check_round_trip::<LogBatch>(payload),
+        3 => check_round_trip::<RefusedBatch>(payload),
+        4 => check_round_trip::<Head>(payload),
+        5 => check_round_trip::<Identity>(payload),
+        6 => check_round_trip::<Slot>(payload),
+        7 => check_round_trip::<Peer>(payload),
+        8 => check_round_trip::<Horizon>(payload),
+        _ => check_round_trip::<Epoch>(payload),
     }
 }
 
@@ -116,7 +116,7 @@ pub fn triplets(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let read = match triplets::parse(&text, |_| true, "") {
         Ok(read) => read,
-        Err(error) => return is_harmless(&error.to_string()),
+        Err(error) => return assert_printable(&error.to_string()),
     };
     let written: String =
         read.iter().map(|Triplet { from, to, amount, .. }| format!("({from}, {to}, {amount})\n")).collect();
@@ -136,7 +136,7 @@ pub fn texts(data: &[u8]) {
                 Ok(Some(line)) => lines.push((line.number(), line.text().is_ok(), line.bytes().to_vec())),
                 Ok(None) => return lines,
                 Err(error) => {
-                    is_harmless(&error.to_string());
+                    assert_printable(&error.to_string());
                     return lines;
                 }
             }
@@ -166,7 +166,7 @@ pub fn accounts(data: &[u8]) {
     let nodes = ["A", "B", "C"].map(|name| name.parse().expect("a name")).into();
     let table = match GenesisTable::read(data, &nodes, None) {
         Ok(table) => table,
-        Err(error) => return is_harmless(&error.to_string()),
+        Err(error) => return assert_printable(&error.to_string()),
     };
     let written = table.toml(&nodes);
     assert_eq!(genesis_file::parse(Path::new("genesis.toml"), &written), Ok(table.genesis(&nodes).expect("a bank")));
@@ -175,14 +175,14 @@ pub fn accounts(data: &[u8]) {
 /// Reads a history of requests and responses.
 pub fn histories(data: &[u8]) {
     if let Err(error) = history::read(data, &mut History::default()) {
-        is_harmless(&error.to_string());
+        assert_printable(&error.to_string());
     }
 }
 
 /// Reads an exported chain.
 pub fn exports(data: &[u8]) {
-    if let Err(told) = cli::check_export(data) {
-        is_harmless(&told);
+    if let Err(message) = cli::check_export(data) {
+        assert_printable(&message);
     }
 }
 
@@ -190,7 +190,7 @@ pub fn exports(data: &[u8]) {
 pub fn commands(data: &[u8]) {
     for command in shell::parse_each(&String::from_utf8_lossy(data), Grammar::Cluster) {
         if let Err(error) = command {
-            is_harmless(&error.to_string());
+            assert_printable(&error.to_string());
         }
     }
 }
@@ -201,7 +201,7 @@ pub fn access(data: &[u8]) {
     let read = |text: &str| access_file::parse(Path::new("access.toml"), text).map_err(|error| error.to_string());
     let whole = match read(&text) {
         Ok(rights) => rights,
-        Err(told) => return is_harmless(&told),
+        Err(message) => return assert_printable(&message),
     };
     let lines = text.char_indices().filter(|(_, c)| *c == '\n');
     for part in lines.filter_map(|(end, _)| read(&text[..end]).ok()) {
@@ -219,14 +219,15 @@ pub fn config(data: &[u8]) {
     let read = |text: &str| cli::settings(Path::new("a.toml"), text);
     let settings = match read(&String::from_utf8_lossy(data)) {
         Ok(settings) => settings,
-        Err(told) => return is_harmless(&told),
+        Err(message) => return assert_printable(&message),
     };
-    let written: String = settings.iter().map(|(key, values)| format!("{key} = {}\n", value(key, values))).collect();
+    let written: String =
+        settings.iter().map(|(key, values)| format!("{key} = {}\n", format_setting(key, values))).collect();
     assert_eq!(read(&written).as_ref(), Ok(&settings), "{written}");
 }
 
 /// Formats the values of a setting for the file: as a list, a boolean, a number or a string.
-fn value(key: &str, values: &[String]) -> String {
+fn format_setting(key: &str, values: &[String]) -> String {
     let text = |text: &String| toml_text(text);
     match (key, values) {
         ("peer" | "founders", values) => format!("[{}]", values.iter().map(text).collect::<Vec<_>>().join(", ")),
@@ -248,7 +249,7 @@ pub fn genesis(data: &[u8]) {
     let read = |text: &str| genesis_file::parse(Path::new("genesis.toml"), text).map_err(|error| error.to_string());
     let genesis = match read(&String::from_utf8_lossy(data)) {
         Ok(genesis) => genesis,
-        Err(told) => return is_harmless(&told),
+        Err(message) => return assert_printable(&message),
     };
     let nodes: Vec<_> = genesis.nodes().iter().map(|node| format!("{:?}", node.as_str())).collect();
     let accounts: BTreeMap<_, _> =

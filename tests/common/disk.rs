@@ -61,8 +61,8 @@ impl FaultyDisk {
 
     /// Returns the files and directories that were synced, with `fsync`.
     pub fn synced(&self) -> Vec<PathBuf> {
-        let noted = std::fs::read_to_string(self.directory.path().join("synced")).unwrap();
-        noted.lines().map(PathBuf::from).collect()
+        let recorded = std::fs::read_to_string(self.directory.path().join("synced")).unwrap();
+        recorded.lines().map(PathBuf::from).collect()
     }
 
     /// Ends all faults.

@@ -119,8 +119,8 @@ impl RedisServer {
     /// incomplete write of an earlier kill. Then it needs a second start.
     pub fn restart(&self) {
         let refusal = "the truncated file is not the last file";
-        let has_cut = || self.log().rsplit("Redis is starting").next().is_some_and(|last| last.contains(refusal));
-        assert!(self.starts() || has_cut() && self.starts(), "redis-server does not start again: {}", self.log());
+        let has_truncated = || self.log().rsplit("Redis is starting").next().is_some_and(|last| last.contains(refusal));
+        assert!(self.starts() || has_truncated() && self.starts(), "redis-server does not start again: {}", self.log());
     }
 
     /// Starts the server on its files. Returns false if it refuses to start.
@@ -140,10 +140,11 @@ impl RedisServer {
             .arg(self.directory.path())
             .args(["--logfile", "redis.log"])
             .args(&self.overrides);
-        self.runs(command)
+        self.run_server(command)
     }
 
-    fn runs(&self, mut command: Command) -> bool {
+    /// Replaces the running server by `command`. Returns true once it responds, and false if it ends or times out.
+    fn run_server(&self, mut command: Command) -> bool {
         self.kill();
         let server = command
             .envs(self.environment.iter().map(|(name, value)| (name, value)))
@@ -159,7 +160,7 @@ impl RedisServer {
         *self.process() = Some(Process { server, watchdog });
         let began = Instant::now();
         while began.elapsed() < START_MAX {
-            if self.answers() {
+            if self.is_responding() {
                 return true;
             }
             if self.has_ended() {
@@ -184,14 +185,14 @@ impl RedisServer {
             shell.current_dir(env!("CARGO_MANIFEST_DIR"));
             if command.starts_with("redis-server ") {
                 assert!(self.ends(), "it is started a second time by: {message}");
-                assert!(self.runs({
+                assert!(self.run_server({
                     shell.args(["-c", &format!("exec {command}")]);
                     shell
                 }));
             } else {
                 let output = shell.args(["-c", command]).output().unwrap();
-                let said = String::from_utf8_lossy(&output.stdout).into_owned();
-                assert!(output.status.success() && !said.contains("ERR"), "{command}: {output:?}");
+                let printed = String::from_utf8_lossy(&output.stdout).into_owned();
+                assert!(output.status.success() && !printed.contains("ERR"), "{command}: {output:?}");
             }
         }
     }
@@ -226,7 +227,7 @@ impl RedisServer {
         self.directory.path().join("appendonlydir")
     }
 
-    fn answers(&self) -> bool {
+    fn is_responding(&self) -> bool {
         let connection = redis::Client::open(redis::ConnectionAddr::Unix(self.socket().into()))
             .and_then(|client| client.get_connection_with_timeout(START_MAX));
         connection.is_ok_and(|mut connection| match redis::cmd("PING").query::<String>(&mut connection) {

@@ -1,4 +1,5 @@
-//! Tests of running nodes that move settled blocks out of their Redis. Checkpoints are frequent here.
+//! Tests of running nodes that move settled blocks out of their Redis into an archive file. Checkpoints are frequent
+//! here.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,7 @@ impl Stores {
     }
 
     /// Waits until at least this number of blocks has been moved out of the Redis.
-    async fn moved(&self, name: &str, blocks: u64) {
+    async fn wait_until_archived(&self, name: &str, blocks: u64) {
         let began = tokio::time::Instant::now();
         let key = format!("SERVER-BLOCKCHAIN-{name}");
         loop {
@@ -49,7 +50,7 @@ impl Stores {
 }
 
 #[actix_rt::test]
-async fn a_peer_that_was_away_gets_the_blocks_that_the_others_moved_and_all_chains_are_whole() {
+async fn a_returning_peer_gets_archived_blocks_and_all_chains_are_complete() {
     let redis = NAMES.into_iter().map(|name| (name, RedisServer::start())).collect();
     let stores = Stores { redis, directory: tempfile::tempdir().unwrap() };
     let (mut sockets, mut addresses) = (BTreeMap::new(), BTreeMap::new());
@@ -78,7 +79,7 @@ async fn a_peer_that_was_away_gets_the_blocks_that_the_others_moved_and_all_chai
     }
     let height = b.status().await.height;
     for name in ["B", "C"] {
-        stores.moved(name, 10).await;
+        stores.wait_until_archived(name, 10).await;
     }
     // Requests for moved blocks, and for ids in them, still work.
     let Told::Chain { blocks, .. } = b.ask(Ask::Chain { from: Height(1), to: height }).await else { panic!() };
@@ -92,7 +93,7 @@ async fn a_peer_that_was_away_gets_the_blocks_that_the_others_moved_and_all_chai
     a.until_ready().await;
     let Told::Chain { blocks: of_a, .. } = a.ask(Ask::Chain { from: Height(1), to: height }).await else { panic!() };
     assert_eq!(of_a, blocks);
-    stores.moved("A", 10).await;
+    stores.wait_until_archived("A", 10).await;
     for (_, server) in servers {
         assert!(server.stop().await);
     }

@@ -113,8 +113,8 @@ pub async fn three_over(opening: u64, bytes_a_second: Option<usize>) -> BTreeMap
     let mut addresses = addresses;
     if let Some(rate) = bytes_a_second {
         // A connects to B.
-        let narrow = narrow(addresses["B"].clone(), rate).await;
-        addresses.insert("B", narrow);
+        let proxy = start_slow_proxy(addresses["B"].clone(), rate).await;
+        addresses.insert("B", proxy);
     }
     let mut servers = BTreeMap::new();
     for (name, sockets) in sockets {
@@ -166,10 +166,10 @@ impl Client {
     pub async fn outcomes(&mut self, tag: u64, count: usize) -> BTreeMap<u32, Answer> {
         let mut outcomes = BTreeMap::new();
         while outcomes.len() < count {
-            let Reply { tag: of, told } = self.reply().await.unwrap();
-            let Told::Outcomes(some) = told else { panic!("{told:?}") };
-            assert_eq!(of, tag);
-            for outcome in some {
+            let Reply { tag: reply_tag, told } = self.reply().await.unwrap();
+            let Told::Outcomes(batch) = told else { panic!("{told:?}") };
+            assert_eq!(reply_tag, tag);
+            for outcome in batch {
                 let (index, home) = (outcome.index(), self.home.expect("after a hello"));
                 assert_eq!(outcomes.insert(index, outcome.answer(home).unwrap()), None, "told once");
             }
@@ -238,7 +238,7 @@ pub fn transfers(wait: Wait, within_ms: u64, transfers: &[(u128, &str, &str, u64
 }
 
 /// Starts a proxy to `target` with a limited bandwidth in each direction. Returns its address.
-async fn narrow(target: String, bytes_a_second: usize) -> String {
+async fn start_slow_proxy(target: String, bytes_a_second: usize) -> String {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(1 << 14).unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -252,8 +252,8 @@ async fn narrow(target: String, bytes_a_second: usize) -> String {
             let ((near_from, near_to), (far_from, far_to)) = (near.into_split(), far.into_split());
             tokio::task::spawn_local(async move {
                 tokio::select! {
-                    () = drip(near_from, far_to, bytes_a_second) => {}
-                    () = drip(far_from, near_to, bytes_a_second) => {}
+                    () = copy_slowly(near_from, far_to, bytes_a_second) => {}
+                    () = copy_slowly(far_from, near_to, bytes_a_second) => {}
                 }
             });
         }
@@ -261,13 +261,13 @@ async fn narrow(target: String, bytes_a_second: usize) -> String {
     address
 }
 
-async fn drip(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin, bytes_a_second: usize) {
+async fn copy_slowly(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin, bytes_a_second: usize) {
     let mut buffer = vec![0; bytes_a_second / 50];
     while let Ok(count) = from.read(&mut buffer).await {
         if count == 0 || to.write_all(&buffer[..count]).await.is_err() {
             return;
         }
-        let takes = Duration::from_secs_f64(count as f64 / bytes_a_second as f64);
-        tokio::time::sleep(takes).await;
+        let duration = Duration::from_secs_f64(count as f64 / bytes_a_second as f64);
+        tokio::time::sleep(duration).await;
     }
 }

@@ -22,7 +22,7 @@ fn credentials(keys: &Path, name: &str, plain_nodes: bool) -> Arc<Credentials> {
 }
 
 /// Returns the access settings of a node that presents the certificate of `name`.
-fn showing(keys: &Path, name: &str) -> Access {
+fn access_with_certificate(keys: &Path, name: &str) -> Access {
     Access::new(watch::channel(credentials(keys, name, false)).1)
 }
 
@@ -35,17 +35,20 @@ fn keys() -> TempDir {
 }
 
 #[actix_rt::test]
-async fn nobody_takes_the_name_of_another_node() {
+async fn a_node_with_the_certificate_of_another_node_is_refused() {
     let keys = keys();
     let names = ["A", "B", "C"];
     let [a, b] = [Sockets::new().await, Sockets::new().await];
     let (at_a, at_b, nowhere) = (a.peer_address(), b.peer_address(), "127.0.0.1:1".to_owned());
-    let plan = |name, shows| Plan { access: Some(showing(keys.path(), shows)), ..Plan::new(name, &names) };
+    let plan = |name, certificate| Plan {
+        access: Some(access_with_certificate(keys.path(), certificate)),
+        ..Plan::new(name, &names)
+    };
     let honest = plan("B", "B").start(b, &[("A", at_a), ("C", nowhere.clone())]).await;
-    let posing = plan("A", "C").start(a, &[("B", at_b), ("C", nowhere)]).await;
+    let impostor = plan("A", "C").start(a, &[("B", at_b), ("C", nowhere)]).await;
     let began = Instant::now();
     loop {
-        let reason = posing.status().await.unwrap().reason.unwrap_or_default();
+        let reason = impostor.status().await.unwrap().reason.unwrap_or_default();
         if reason.contains("A was expected, and the certificate is that of paxbank:node/C") {
             break;
         }
@@ -56,7 +59,7 @@ async fn nobody_takes_the_name_of_another_node() {
 }
 
 /// Starts A and B with these credentials. A connects to B at `at_b`.
-async fn two(b: Sockets, at_b: String, access: [Access; 2]) -> [Server; 2] {
+async fn start_pair(b: Sockets, at_b: String, access: [Access; 2]) -> [Server; 2] {
     let (names, nowhere) = (["A", "B", "C"], || "127.0.0.1:1".to_owned());
     let [of_a, of_b] = access.map(Some);
     let b = Plan { access: of_b, ..Plan::new("B", &names) }.start(b, &[("A", nowhere()), ("C", nowhere())]).await;
@@ -65,7 +68,7 @@ async fn two(b: Sockets, at_b: String, access: [Access; 2]) -> [Server; 2] {
 }
 
 /// Waits until A and B are connected, with TLS or without.
-async fn connected([a, b]: &[Server; 2], secured: bool) {
+async fn wait_until_connected([a, b]: &[Server; 2], secured: bool) {
     let began = Instant::now();
     loop {
         let links = [(a.status().await.unwrap(), node("B")), (b.status().await.unwrap(), node("A"))];
@@ -79,7 +82,7 @@ async fn connected([a, b]: &[Server; 2], secured: bool) {
 
 /// Starts a proxy to `target` that closes the first connection during its handshake, like a node that restarts. Returns
 /// its address.
-async fn breaking_once(target: String) -> String {
+async fn start_proxy_that_breaks_once(target: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::task::spawn_local(async move {
@@ -95,12 +98,12 @@ async fn breaking_once(target: String) -> String {
 }
 
 #[actix_rt::test]
-async fn a_broken_handshake_leaves_no_link_without_tls() {
+async fn a_broken_handshake_does_not_downgrade_a_link_to_plain_text() {
     let keys = keys();
     let access = ["A", "B"].map(|name| Access::new(watch::channel(credentials(keys.path(), name, true)).1));
     let b = Sockets::new().await;
-    let at_b = breaking_once(b.peer_address()).await;
-    connected(&two(b, at_b, access).await, true).await;
+    let at_b = start_proxy_that_breaks_once(b.peer_address()).await;
+    wait_until_connected(&start_pair(b, at_b, access).await, true).await;
 }
 
 #[actix_rt::test]
@@ -110,8 +113,8 @@ async fn a_link_is_encrypted_once_the_certificate_of_a_node_is_good() {
     let of_b = watch::channel(credentials(keys.path(), "B", true)).1;
     let b = Sockets::new().await;
     let at_b = b.peer_address();
-    let servers = two(b, at_b, [of_a, of_b].map(Access::new)).await;
-    connected(&servers, false).await;
+    let servers = start_pair(b, at_b, [of_a, of_b].map(Access::new)).await;
+    wait_until_connected(&servers, false).await;
     renew.send_replace(credentials(keys.path(), "A", true));
-    connected(&servers, true).await;
+    wait_until_connected(&servers, true).await;
 }

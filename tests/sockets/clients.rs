@@ -16,8 +16,8 @@ fn approved(seq: u64, height: Option<u64>) -> Answer {
     Answer::Approved(Approval { origin: node("A"), seq: Seq(seq), height: height.map(Height) })
 }
 
-fn code_of(told: &Told) -> FailureCode {
-    let Told::Failed(failure) = told else { panic!("{told:?}") };
+fn code_of(response: &Told) -> FailureCode {
+    let Told::Failed(failure) = response else { panic!("{response:?}") };
     failure.code
 }
 
@@ -26,7 +26,7 @@ fn balance(name: &str, read: ReadLevel, seen: u64) -> Ask {
 }
 
 #[actix_rt::test]
-async fn a_batch_is_decided_in_its_order_and_each_outcome_is_told_once() {
+async fn a_batch_is_decided_in_order_and_each_outcome_is_reported_once() {
     let server = alone().await;
     let mut client = Client::greeted(server.client_address()).await;
     let batch = [(1, "A", "x@A", 1), (2, "A", "A", 1), (3, "A", "B", 0), (4, "B", "A", 1)];
@@ -45,12 +45,12 @@ async fn calls_are_pipelined_and_a_slow_one_does_not_hold_up_the_next() {
     let mut client = Client::greeted(servers["A"].client_address()).await;
     let slow = client.send(transfers(Wait::Settled, 20_000, &[(1, "A", "B", 5)])).await;
     let quick = client.send(transfers(Wait::Local, 5_000, &[(2, "A", "B", 5)])).await;
-    let mut told = BTreeMap::new();
-    while told.len() < 2 {
+    let mut answers = BTreeMap::new();
+    while answers.len() < 2 {
         let Reply { tag, told: Told::Outcomes(mut outcomes) } = client.reply().await.unwrap() else { panic!() };
-        told.insert(tag, outcomes.remove(0).answer(node("A")).unwrap());
+        answers.insert(tag, outcomes.remove(0).answer(node("A")).unwrap());
     }
-    assert_eq!((told[&slow].clone(), told[&quick].clone()), (approved(1, Some(1)), approved(2, None)));
+    assert_eq!((answers[&slow].clone(), answers[&quick].clone()), (approved(1, Some(1)), approved(2, None)));
 }
 
 #[actix_rt::test]
@@ -65,7 +65,7 @@ async fn r10_the_same_id_has_the_same_outcome_over_any_connection() {
 }
 
 #[actix_rt::test]
-async fn who_waits_for_a_settlement_that_does_not_come_is_told_what_is_so_far() {
+async fn a_call_that_times_out_without_a_majority_reports_the_outcomes_so_far() {
     // Start all three nodes first, because A would not be admitted alone.
     let servers = three().await;
     let mut servers = servers;
@@ -116,12 +116,12 @@ async fn an_account_is_opened_once_and_known_to_all_once_it_is_settled() {
     let tag = b.send(transfers(Wait::Settled, 10_000, &[(4, "B", "new@A", 7)])).await;
     assert!(matches!(b.outcomes(tag, 1).await[&0], Answer::Approved(_)));
     a.until(|status| status.height == Height(2)).await;
-    let Told::Balance(told) = a.ask(balance("new@A", ReadLevel::Local, 2)).await else { panic!() };
-    assert_eq!((told.spendable, told.settled), (Some(Amount::new(7)), Amount::new(7)));
+    let Told::Balance(at_a) = a.ask(balance("new@A", ReadLevel::Local, 2)).await else { panic!() };
+    assert_eq!((at_a.spendable, at_a.settled), (Some(Amount::new(7)), Amount::new(7)));
 }
 
 #[actix_rt::test]
-async fn balances_logs_chains_and_ids_can_be_asked_for() {
+async fn balances_logs_chains_and_ids_can_be_queried() {
     let servers = three().await;
     let mut a = Client::greeted(servers["A"].client_address()).await;
     let mut b = Client::greeted(servers["B"].client_address()).await;
@@ -150,7 +150,7 @@ async fn balances_logs_chains_and_ids_can_be_asked_for() {
 }
 
 #[actix_rt::test]
-async fn a_baby_tells_its_status_and_decides_nothing() {
+async fn a_node_that_is_not_admitted_reports_its_status_and_decides_nothing() {
     let sockets = Sockets::new().await;
     let peers = [("B", "127.0.0.1:1".to_owned()), ("C", "127.0.0.1:1".to_owned())];
     let server = Plan::new("A", &["A", "B", "C"]).start(sockets, &peers).await;
@@ -167,7 +167,7 @@ async fn a_baby_tells_its_status_and_decides_nothing() {
 }
 
 #[actix_rt::test]
-async fn a_node_that_stops_tells_what_it_decided_and_then_closes() {
+async fn a_stopping_node_reports_its_decisions_and_then_closes_the_connection() {
     let local = LocalSet::new();
     local
         .run_until(async {
@@ -183,20 +183,20 @@ async fn a_node_that_stops_tells_what_it_decided_and_then_closes() {
 }
 
 #[actix_rt::test]
-async fn whoever_does_not_say_hello_first_or_in_another_version_is_told_and_closed() {
+async fn a_client_without_a_hello_or_with_another_version_gets_an_error_and_is_closed() {
     let server = alone().await;
-    let mut rude = Client::connect(server.client_address()).await;
-    rude.send(Ask::Status).await;
-    let replies = rude.until_closed().await;
+    let mut ungreeted = Client::connect(server.client_address()).await;
+    ungreeted.send(Ask::Status).await;
+    let replies = ungreeted.until_closed().await;
     assert_eq!((replies.len(), replies[0].tag, code_of(&replies[0].told)), (1, 1, FailureCode::BadCall));
-    let mut later = Client::connect(server.client_address()).await;
-    later.send(Ask::Hello { version: 99 }).await;
-    let replies = later.until_closed().await;
+    let mut newer = Client::connect(server.client_address()).await;
+    newer.send(Ask::Hello { version: 99 }).await;
+    let replies = newer.until_closed().await;
     assert_eq!((replies.len(), code_of(&replies[0].told)), (1, FailureCode::Version));
 }
 
 #[actix_rt::test]
-async fn no_input_brings_a_node_down_and_honest_clients_go_on() {
+async fn invalid_input_does_not_crash_a_node_or_disturb_other_clients() {
     let server = alone().await;
     let mut honest = Client::greeted(server.client_address()).await;
     let mut nested = vec![0x00, 0x01, 0x00, 0x00];
@@ -227,26 +227,26 @@ async fn no_input_brings_a_node_down_and_honest_clients_go_on() {
 }
 
 #[actix_rt::test]
-async fn a_place_that_silence_fills_is_soon_free_again() {
+async fn silent_connections_are_closed() {
     let server = alone().await;
-    let mut mute = Client::connect(server.client_address()).await;
+    let mut silent = Client::connect(server.client_address()).await;
     // This client begins a frame, and does not finish it.
     let mut slow = Client::greeted(server.client_address()).await;
     slow.raw(&[0, 0, 1, 0, 0x82]).await;
-    assert_eq!(mute.until_closed().await, [], "it said no hello");
+    assert_eq!(silent.until_closed().await, [], "it said no hello");
     assert_eq!(slow.until_closed().await, []);
 }
 
 #[actix_rt::test]
-async fn a_client_that_reads_nothing_is_not_read_from_either_holds_up_nobody_and_misses_nothing_once_it_reads() {
+async fn a_client_that_does_not_read_gets_backpressure_blocks_nobody_and_loses_no_reply() {
     let server = alone().await;
-    let mut deaf = Client::greeted(server.client_address()).await;
+    let mut not_reading = Client::greeted(server.client_address()).await;
     let batch: Vec<_> = (0..TRANSFERS_MAX as u128).map(|number| (number, "A", "x@A", 1)).collect();
     let ask = transfers(Wait::Local, 5_000, &batch);
     // Send until the node stops reading, because the client's window and all buffers are full.
     let mut sent = 0;
     let refused = loop {
-        let write = deaf.send(ask.clone());
+        let write = not_reading.send(ask.clone());
         match tokio::time::timeout(std::time::Duration::from_secs(1), write).await {
             Ok(_) if sent < 500 => sent += 1,
             Ok(_) => break false,
@@ -257,14 +257,14 @@ async fn a_client_that_reads_nothing_is_not_read_from_either_holds_up_nobody_and
     let mut honest = Client::greeted(server.client_address()).await;
     assert_eq!(honest.status().await.state, State::Ready);
     // Some replies bypassed the writer, some were split, and some waited in their call.
-    let mut told = BTreeMap::new();
-    while told.values().map(BTreeSet::len).sum::<usize>() < sent * batch.len() {
-        let Reply { tag, told: Told::Outcomes(outcomes) } = deaf.reply().await.unwrap() else { panic!() };
+    let mut answered = BTreeMap::new();
+    while answered.values().map(BTreeSet::len).sum::<usize>() < sent * batch.len() {
+        let Reply { tag, told: Told::Outcomes(outcomes) } = not_reading.reply().await.unwrap() else { panic!() };
         for outcome in outcomes {
-            assert!(told.entry(tag).or_insert_with(BTreeSet::new).insert(outcome.index()), "told once");
+            assert!(answered.entry(tag).or_insert_with(BTreeSet::new).insert(outcome.index()), "told once");
         }
     }
-    assert!(told.values().all(|indices| indices.len() == batch.len()));
+    assert!(answered.values().all(|indices| indices.len() == batch.len()));
 }
 
 #[actix_rt::test]

@@ -1,4 +1,4 @@
-//! Tests of the chain's format level, and of programs that are older than it.
+//! Tests of the chain's format level (the version of its blocks), and of programs that are too old for a level.
 
 use std::collections::BTreeSet;
 
@@ -22,15 +22,15 @@ async fn greeted(address: std::net::SocketAddr) -> Client {
     client
 }
 
-fn failure(told: Told) -> Failure {
-    match told {
+fn failure(response: Told) -> Failure {
+    match response {
         Told::Failed(failure) => failure,
-        told => panic!("{told:?}"),
+        response => panic!("{response:?}"),
     }
 }
 
 #[actix_rt::test]
-async fn an_older_client_pays_on_and_is_told_which_program_reads_the_chain() {
+async fn an_older_client_can_still_pay_and_learns_which_version_reads_the_chain() {
     let servers = three().await;
     let address = servers["A"].client_address();
     let mut old = Client::greeted(address).await;
@@ -53,19 +53,19 @@ async fn an_older_client_pays_on_and_is_told_which_program_reads_the_chain() {
 }
 
 /// Plays a peer of C without blocks, until C closes the connection.
-async fn play(address: String, name: &'static str, newest: u32) {
+async fn play_peer(address: String, name: &'static str, newest: u32) {
     let mut link = Stranger::at(address).await;
     let hello = Hello { newest, ..hello(name, "C", 1, 1) };
-    link.say(&Message::from(hello.clone())).await;
-    while let Some(message) = link.hear().await {
+    link.send(&Message::from(hello.clone())).await;
+    while let Some(message) = link.receive().await {
         match message {
-            Message::Hello(told) => {
-                let known = KnownOfYou { incarnation: Some(told.incarnation), ..KnownOfYou::default() };
-                link.say(&Message::from(Hello { known, ..hello.clone() })).await;
+            Message::Hello(theirs) => {
+                let known = KnownOfYou { incarnation: Some(theirs.incarnation), ..KnownOfYou::default() };
+                link.send(&Message::from(Hello { known, ..hello.clone() })).await;
             }
             Message::ReconcileRequest(_) => {
                 let held = vec![(Height(0), Height(0))];
-                link.say(&Message::ReconcileAck(ReconcileAck { held, tip: cluster() })).await;
+                link.send(&Message::ReconcileAck(ReconcileAck { held, tip: cluster() })).await;
             }
             _ => {}
         }
@@ -73,13 +73,13 @@ async fn play(address: String, name: &'static str, newest: u32) {
 }
 
 #[actix_rt::test]
-async fn the_level_stays_while_a_node_runs_too_old_a_program() {
+async fn the_level_is_not_raised_while_a_node_runs_an_old_version() {
     let sockets = Sockets::new().await;
     let address = sockets.peer_address();
     let nowhere = || "127.0.0.1:1".to_owned();
     let server = Plan::new("C", &["A", "B", "C"]).start(sockets, &[("A", nowhere()), ("B", nowhere())]).await;
     for (name, newest) in [("A", 5), ("B", 3)] {
-        actix_rt::spawn(play(address.clone(), name, newest));
+        actix_rt::spawn(play_peer(address.clone(), name, newest));
     }
     let mut client = greeted(server.client_address()).await;
     client.until_ready().await;

@@ -23,11 +23,11 @@ impl Stranger {
         Self(TcpStream::connect(address).await.unwrap())
     }
 
-    pub async fn say(&mut self, message: &Message) {
+    pub async fn send(&mut self, message: &Message) {
         drop(self.0.write_all(&frame_of(message)).await);
     }
 
-    pub async fn hear(&mut self) -> Option<Message> {
+    pub async fn receive(&mut self) -> Option<Message> {
         let limits = FrameLimits { bytes_max: 32 << 20, idle: PATIENCE, finish: PATIENCE };
         match read_frame(&mut self.0, &limits).await {
             Ok(frame) => Some(codec::decode(&frame).unwrap()),
@@ -40,7 +40,7 @@ impl Stranger {
     /// open.
     async fn refusal(&mut self) -> Option<String> {
         let mut reason = None;
-        while let Some(message) = self.hear().await {
+        while let Some(message) = self.receive().await {
             if let Message::Refused(refused) = message {
                 reason = Some(refused.reason);
             }
@@ -71,7 +71,7 @@ pub fn hello(from: &str, to: &str, incarnation: u64, epoch: u64) -> Hello {
 }
 
 /// Starts B. The test plays its only peer.
-async fn b() -> (paxos_banking::node::server::Server, String) {
+async fn start_b() -> (paxos_banking::node::server::Server, String) {
     let sockets = Sockets::new().await;
     let address = sockets.peer_address();
     let nowhere = || "127.0.0.1:1".to_owned();
@@ -79,8 +79,8 @@ async fn b() -> (paxos_banking::node::server::Server, String) {
 }
 
 #[actix_rt::test]
-async fn whoever_does_not_belong_is_refused_with_the_reason() {
-    let (_server, address) = b().await;
+async fn an_invalid_first_message_of_a_peer_is_refused_with_the_reason() {
+    let (_server, address) = start_b().await;
     let good = hello("A", "B", 1, 5);
     let refused = [
         (Hello { cluster: Hash::ZERO, ..good.clone() }, "belongs to bank"),
@@ -93,24 +93,24 @@ async fn whoever_does_not_belong_is_refused_with_the_reason() {
     ];
     for (hello, expected) in refused {
         let mut stranger = Stranger::at(&address).await;
-        stranger.say(&Message::from(hello)).await;
+        stranger.send(&Message::from(hello)).await;
         let reason = stranger.refusal().await.unwrap();
         assert!(reason.contains(expected), "{reason}");
     }
     let mut stranger = Stranger::at(&address).await;
-    stranger.say(&Message::ReconcileRequest(ReconcileRequest {})).await;
+    stranger.send(&Message::ReconcileRequest(ReconcileRequest {})).await;
     let reason = stranger.refusal().await.unwrap();
     assert!(reason.contains("the first message is RECONCILE_REQUEST, not HELLO"), "{reason}");
 }
 
 #[actix_rt::test]
-async fn another_version_is_named_even_where_nothing_else_of_its_hello_is_understood() {
+async fn a_version_mismatch_is_reported_even_if_the_rest_of_the_hello_is_unreadable() {
     #[derive(serde::Serialize)]
     #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
     enum Later {
         Hello { version: u32, zone: &'static str },
     }
-    let (_server, address) = b().await;
+    let (_server, address) = start_b().await;
     let mut stranger = Stranger::at(&address).await;
     stranger.0.write_all(&frame_of(&Later::Hello { version: 3, zone: "eu" })).await.unwrap();
     let reason = stranger.refusal().await.unwrap();
@@ -118,45 +118,45 @@ async fn another_version_is_named_even_where_nothing_else_of_its_hello_is_unders
 }
 
 #[actix_rt::test]
-async fn a_restarted_peer_replaces_its_older_process_at_once_and_not_the_other_way_round() {
-    let (server, address) = b().await;
+async fn a_restarted_peer_replaces_its_older_process_but_not_the_reverse() {
+    let (server, address) = start_b().await;
     let mut client = Client::greeted(server.client_address()).await;
     let mut first = Stranger::at(&address).await;
-    first.say(&Message::from(hello("A", "B", 1, 5))).await;
+    first.send(&Message::from(hello("A", "B", 1, 5))).await;
     client.until(|status| status.peers_up.contains(&node("A"))).await;
 
     let mut restarted = Stranger::at(&address).await;
-    restarted.say(&Message::from(hello("A", "B", 1, 6))).await;
-    assert!(matches!(restarted.hear().await, Some(Message::Hello(_))));
+    restarted.send(&Message::from(hello("A", "B", 1, 6))).await;
+    assert!(matches!(restarted.receive().await, Some(Message::Hello(_))));
     // The old connection is closed, although it had no fault.
     assert_eq!(first.refusal().await, None);
 
     let mut older = Stranger::at(&address).await;
-    older.say(&Message::from(hello("A", "B", 1, 5))).await;
+    older.send(&Message::from(hello("A", "B", 1, 5))).await;
     let reason = older.refusal().await.unwrap();
     assert!(reason.contains("epoch 6 of it was heard"), "{reason}");
 
     let mut lost = Stranger::at(&address).await;
-    lost.say(&Message::from(hello("A", "B", 2, 9))).await;
-    let Some(Message::Hello(told)) = lost.hear().await else { panic!("B says whom it knows") };
-    assert_eq!(told.known.incarnation, Some(Incarnation(1)), "R11: so that a node with a lost disk learns of it");
+    lost.send(&Message::from(hello("A", "B", 2, 9))).await;
+    let Some(Message::Hello(greeting)) = lost.receive().await else { panic!("B says whom it knows") };
+    assert_eq!(greeting.known.incarnation, Some(Incarnation(1)), "R11: so that a node with a lost disk learns of it");
     let reason = lost.refusal().await.unwrap();
     assert!(reason.contains("for a new one, run paxbank members replace A"), "{reason}");
 
-    restarted.say(&Message::ReconcileRequest(ReconcileRequest {})).await;
-    let mut heard = restarted.hear().await;
-    while matches!(heard, Some(Message::Hello(_))) {
-        heard = restarted.hear().await;
+    restarted.send(&Message::ReconcileRequest(ReconcileRequest {})).await;
+    let mut received = restarted.receive().await;
+    while matches!(received, Some(Message::Hello(_))) {
+        received = restarted.receive().await;
     }
-    assert!(matches!(heard, Some(Message::ReconcileAck(_))), "the best connection goes on: {heard:?}");
+    assert!(matches!(received, Some(Message::ReconcileAck(_))), "the best connection goes on: {received:?}");
 }
 
 #[actix_rt::test]
 async fn a_peer_that_falls_silent_is_noticed_in_seconds() {
-    let (server, address) = b().await;
+    let (server, address) = start_b().await;
     let mut client = Client::greeted(server.client_address()).await;
     let mut silent = Stranger::at(&address).await;
-    silent.say(&Message::from(hello("A", "B", 1, 5))).await;
+    silent.send(&Message::from(hello("A", "B", 1, 5))).await;
     client.until(|status| status.peers_up.contains(&node("A"))).await;
     let began = tokio::time::Instant::now();
     client.until(|status| status.peers_up.is_empty()).await;
@@ -223,8 +223,8 @@ async fn a_mistaken_address_disturbs_no_link_that_works() {
 }
 
 #[actix_rt::test]
-async fn a_node_that_is_told_where_clients_are_taken_instead_of_peers_says_so() {
-    let (b, _) = b().await;
+async fn a_node_reports_a_peer_address_that_is_a_client_port() {
+    let (b, _) = start_b().await;
     let peers = [("B", b.client_address().to_string()), ("C", "127.0.0.1:1".to_owned())];
     let server = Plan::new("A", &["A", "B", "C"]).start(Sockets::new().await, &peers).await;
     let mut client = Client::greeted(server.client_address()).await;
@@ -233,7 +233,7 @@ async fn a_node_that_is_told_where_clients_are_taken_instead_of_peers_says_so() 
 }
 
 #[actix_rt::test]
-async fn a_port_that_refuses_for_a_while_is_found_again() {
+async fn a_node_reconnects_to_a_peer_that_refused_connections_at_first() {
     // B's address is not in use until later.
     let reserved = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let b_address = reserved.local_addr().unwrap().to_string();
@@ -251,7 +251,7 @@ async fn a_port_that_refuses_for_a_while_is_found_again() {
 }
 
 #[actix_rt::test]
-async fn a_message_that_is_long_under_way_on_a_slow_link_is_taken_all_the_same() {
+async fn a_long_message_on_a_slow_link_does_not_time_out() {
     let mut servers = three_over(1_000_000, Some(6_000)).await;
     servers.remove("C").unwrap().stop().await;
     let mut client = Client::greeted(servers["B"].client_address()).await;

@@ -26,7 +26,7 @@ struct Bank {
 
 impl Bank {
     /// Starts three nodes that remember this number of ids.
-    async fn remembering(ids_remembered_max: usize) -> Self {
+    async fn with_ids_remembered(ids_remembered_max: usize) -> Self {
         let mut sockets = BTreeMap::new();
         for name in NAMES {
             sockets.insert(name, Sockets::new().await);
@@ -69,7 +69,7 @@ impl Bank {
     }
 
     /// Runs a file to its end. Returns the exit status and the JSON value on stdout.
-    async fn finished(&self, file: &Path, arguments: &[&str]) -> (i32, Value) {
+    async fn run_to_end(&self, file: &Path, arguments: &[&str]) -> (i32, Value) {
         let mut run = self.run(file, &[arguments, &["--output", "json"]].concat());
         let output = tokio::time::timeout(2 * PATIENCE, run.output()).await.expect("it ends").unwrap();
         let value = serde_json::from_slice(&output.stdout).unwrap();
@@ -96,36 +96,36 @@ impl Bank {
 }
 
 /// Counts the lines of a file, by debit account and amount.
-fn wanted(file: &Path) -> BTreeMap<(String, u64), usize> {
-    let mut wanted = BTreeMap::new();
+fn expected_payments(file: &Path) -> BTreeMap<(String, u64), usize> {
+    let mut expected_payments = BTreeMap::new();
     for line in std::fs::read_to_string(file).unwrap().lines() {
         let parts: Vec<_> = line.trim_matches(['(', ')']).split(", ").collect();
-        *wanted.entry((parts[0].to_owned(), parts[2].parse().unwrap())).or_default() += 1;
+        *expected_payments.entry((parts[0].to_owned(), parts[2].parse().unwrap())).or_default() += 1;
     }
-    wanted
+    expected_payments
 }
 
 #[actix_rt::test]
-async fn r10_a_file_longer_than_the_memory_of_its_homes_is_paid_wholly_and_once() {
-    let bank = Bank::remembering(300).await;
+async fn r10_a_file_with_more_lines_than_the_homes_remember_ids_is_paid_exactly_once() {
+    let bank = Bank::with_ids_remembered(300).await;
     let file = bank.file(3_000);
-    let (status, told) = bank.finished(&file, &["--window", "200"]).await;
-    assert_eq!((status, &told["approved"], &told["unknown"]), (0, &json!(3_000), &json!(0)));
-    assert_eq!(bank.paid().await, wanted(&file));
+    let (status, report) = bank.run_to_end(&file, &["--window", "200"]).await;
+    assert_eq!((status, &report["approved"], &report["unknown"]), (0, &json!(3_000), &json!(0)));
+    assert_eq!(bank.paid().await, expected_payments(&file));
     // Run the file again. The homes have forgotten most ids, but the chain contains them.
     let (status, again) =
-        bank.finished(&file, &["--window", "200", "--run-id", told["run_id"].as_str().unwrap()]).await;
+        bank.run_to_end(&file, &["--window", "200", "--run-id", report["run_id"].as_str().unwrap()]).await;
     assert_eq!((status, &again["approved"]), (0, &json!(3_000)));
-    assert_eq!(bank.paid().await, wanted(&file), "nothing is paid twice");
-    let entries = |told: &Value| -> Vec<_> {
-        told["transfers"].as_array().unwrap().iter().map(|line| (line["id"].clone(), line["seq"].clone())).collect()
+    assert_eq!(bank.paid().await, expected_payments(&file), "nothing is paid twice");
+    let entries = |report: &Value| -> Vec<_> {
+        report["transfers"].as_array().unwrap().iter().map(|line| (line["id"].clone(), line["seq"].clone())).collect()
     };
-    assert_eq!(entries(&again), entries(&told), "the same entries are told");
+    assert_eq!(entries(&again), entries(&report), "the same entries are told");
 }
 
 #[actix_rt::test]
-async fn r10_a_run_that_was_killed_is_finished_under_its_id_while_others_pay_from_the_same_accounts() {
-    let bank = Bank::remembering(200).await;
+async fn r10_a_killed_run_is_resumed_by_its_id_while_others_pay_from_the_same_accounts() {
+    let bank = Bank::with_ids_remembered(200).await;
     let file = bank.file(1_200);
     let client = bank.client();
     let others = tokio::task::spawn_local(async move {
@@ -134,8 +134,8 @@ async fn r10_a_run_that_was_killed_is_finished_under_its_id_while_others_pay_fro
                 let (from, to, amount) = (account(from), account(to), Amount::new(1));
                 let request = Request { id: client.new_id(), from, to, amount, wait: Wait::Local };
                 // The id may expire before it arrives, because the homes remember few.
-                let told = client.transfer(request, PATIENCE).await;
-                assert!(matches!(told, Ok(_) | Err(ClientError::NotReady(_))), "{told:?}");
+                let result = client.transfer(request, PATIENCE).await;
+                assert!(matches!(result, Ok(_) | Err(ClientError::NotReady(_))), "{result:?}");
             }
         }
     });
@@ -143,19 +143,19 @@ async fn r10_a_run_that_was_killed_is_finished_under_its_id_while_others_pay_fro
     for lines in [100, 150, 200] {
         let arguments: Vec<&str> = run.iter().flat_map(|run: &String| ["--run-id", run.as_str()]).collect();
         let mut child = bank.run(&file, &[&arguments[..], &["--window", "40"]].concat()).spawn().unwrap();
-        let mut told = BufReader::new(child.stdout.take().unwrap()).lines();
+        let mut output = BufReader::new(child.stdout.take().unwrap()).lines();
         for _ in 0..lines {
-            assert!(told.next_line().await.unwrap().unwrap().contains("approved"));
+            assert!(output.next_line().await.unwrap().unwrap().contains("approved"));
         }
         child.kill().await.unwrap();
-        let mut remarks = BufReader::new(child.stderr.take().unwrap()).lines();
-        let first = remarks.next_line().await.unwrap().unwrap();
+        let mut log = BufReader::new(child.stderr.take().unwrap()).lines();
+        let first = log.next_line().await.unwrap().unwrap();
         run = Some(first.split("--run-id ").nth(1).unwrap().to_owned());
         tokio::time::sleep(Duration::from_millis(300)).await;
     }
-    let (status, told) = bank.finished(&file, &["--window", "40", "--run-id", &run.unwrap()]).await;
+    let (status, report) = bank.run_to_end(&file, &["--window", "40", "--run-id", &run.unwrap()]).await;
     assert!(!others.is_finished(), "they pay to the end");
     others.abort();
-    assert_eq!((status, &told["approved"], &told["refused"]), (0, &json!(1_200), &json!(0)));
-    assert_eq!(bank.paid().await, wanted(&file));
+    assert_eq!((status, &report["approved"], &report["refused"]), (0, &json!(1_200), &json!(0)));
+    assert_eq!(bank.paid().await, expected_payments(&file));
 }

@@ -1,4 +1,4 @@
-//! A Redis with an archive as a store under test.
+//! A Redis with an archive as a store under test. The archive is a file into which the store moves settled blocks.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -26,11 +26,11 @@ impl ArchivedBench {
     }
 
     pub fn address(&self) -> RedisAddress {
-        self.address_by(&self.server.address_unix())
+        self.address_via(&self.server.address_unix())
     }
 
-    /// Returns the address of this store, with another way to its server.
-    pub fn address_by(&self, redis: &str) -> RedisAddress {
+    /// Returns the address of this store, with another address of its server, such as a proxy.
+    pub fn address_via(&self, redis: &str) -> RedisAddress {
         let address: StoreAddress = redis.parse().unwrap();
         match address.with_archive(Some(self.directory.path().join("archive"))).unwrap() {
             StoreAddress::Redis(address) => address,
@@ -47,8 +47,8 @@ impl ArchivedBench {
     }
 
     /// Opens a store that moves all possible blocks into the archive after each write.
-    pub fn open_tidied(&self) -> Box<dyn Store> {
-        Box::new(Tidied(self.open().unwrap()))
+    pub fn open_always_archiving(&self) -> Box<dyn Store> {
+        Box::new(AlwaysArchiving(self.open().unwrap()))
     }
 
     /// Returns the heights of the entries in the Redis. Genesis has height 0.
@@ -66,9 +66,9 @@ pub fn tidy(store: &mut dyn Store) {
     while store.tidy().unwrap() {}
 }
 
-struct Tidied(ArchivedRedis);
+struct AlwaysArchiving(ArchivedRedis);
 
-impl Store for Tidied {
+impl Store for AlwaysArchiving {
     fn take_epoch(&mut self, token: u64) -> Result<Epoch, StoreError> {
         self.0.take_epoch(token)
     }
@@ -103,18 +103,18 @@ impl Store for Tidied {
 }
 
 /// A growing chain, with its journal and its model.
-pub struct Growing {
+pub struct GrowingChain {
     pub journal: Journal,
     pub model: Model,
 }
 
-impl Growing {
+impl GrowingChain {
     pub fn on(store: &mut dyn Store) -> Self {
         Self { journal: recover(store, &options()).unwrap().journal, model: Model::new() }
     }
 
     /// Recovers after a restart, and checks the recovered state.
-    pub fn again(self, store: &mut dyn Store) -> Self {
+    pub fn recover_and_check(self, store: &mut dyn Store) -> Self {
         let recovered = recover(store, &options()).unwrap();
         assert_eq!(State::of(&recovered), self.model.state());
         Self { journal: recovered.journal, ..self }
@@ -158,13 +158,13 @@ impl Growing {
 const CHAIN: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("chain");
 
 /// Reads the record of a height from the archive's file, without the store.
-pub fn archived(bench: &ArchivedBench, height: u64) -> Option<Vec<u8>> {
+pub fn read_archived(bench: &ArchivedBench, height: u64) -> Option<Vec<u8>> {
     let database = Database::open(bench.file()).unwrap();
     let table = database.begin_read().unwrap().open_table(CHAIN).unwrap();
     table.get(height).unwrap().map(|bytes| bytes.value().to_vec())
 }
 
-pub fn put(bench: &ArchivedBench, height: u64, bytes: Option<&[u8]>) {
+pub fn put_archived(bench: &ArchivedBench, height: u64, bytes: Option<&[u8]>) {
     let database = Database::open(bench.file()).unwrap();
     let transaction = database.begin_write().unwrap();
     {
@@ -178,7 +178,7 @@ pub fn put(bench: &ArchivedBench, height: u64, bytes: Option<&[u8]>) {
 }
 
 /// Replaces the identity in the archive's file, without the store. Returns the previous one.
-pub fn identity(bench: &ArchivedBench, bytes: Option<&[u8]>) -> Option<Vec<u8>> {
+pub fn replace_identity(bench: &ArchivedBench, bytes: Option<&[u8]>) -> Option<Vec<u8>> {
     const FIELDS: TableDefinition<'static, &str, &[u8]> = TableDefinition::new("fields");
     let transaction = Database::open(bench.file()).unwrap().begin_write().unwrap();
     let mut table = transaction.open_table(FIELDS).unwrap();
@@ -192,9 +192,9 @@ pub fn identity(bench: &ArchivedBench, bytes: Option<&[u8]>) -> Option<Vec<u8>> 
 }
 
 /// Creates a store with ten blocks and a checkpoint at height 8, and moves all possible blocks into the archive.
-pub fn moved(bench: &ArchivedBench) -> Growing {
+pub fn fill_and_archive(bench: &ArchivedBench) -> GrowingChain {
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 8, 2);
     growing.checkpoint(&mut store);
     growing.grow(&mut store, 10, 2);
@@ -204,11 +204,11 @@ pub fn moved(bench: &ArchivedBench) -> Growing {
 }
 
 /// Runs the check of a closed store. Returns the number of blocks, including genesis.
-pub fn checked(bench: &ArchivedBench) -> Result<usize, StoreError> {
+pub fn run_check(bench: &ArchivedBench) -> Result<usize, StoreError> {
     audit(&mut ArchivedRedis::look(&bench.address(), node("A"))?).map(|audit| audit.hashes.len())
 }
 
 /// Starts a node on the store, and returns the recovered state.
-pub fn started(bench: &ArchivedBench) -> Result<State, StoreError> {
+pub fn start_node(bench: &ArchivedBench) -> Result<State, StoreError> {
     state(&mut bench.open()?)
 }

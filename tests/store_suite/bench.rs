@@ -10,10 +10,10 @@ use redb::{Database, ReadableDatabase, TableDefinition};
 use crate::blocks_file;
 use crate::redis_bench::RedisBench;
 
-/// A place for one store that outlives restarts, and in which a test can damage the store.
+/// A test fixture for one store. It keeps the data across restarts, and lets a test damage it.
 pub trait Bench {
     fn name(&self) -> &'static str;
-    /// Creates another, empty place of the same kind.
+    /// Creates another, empty fixture of the same kind.
     fn fresh(&self) -> Box<dyn Bench>;
     /// Opens the store, like a process that starts. The caller must have dropped the store of the previous process.
     fn open(&self) -> Result<Box<dyn Store>, StoreError>;
@@ -92,7 +92,7 @@ impl RedbBench {
 
     /// Converts the store to the format of the first release if `key` is a block. That format has the blocks in the
     /// database. The tests in `redb_blocks` cover damage of the separate file.
-    fn in_one_file(&self, key: &str) {
+    fn move_blocks_into_database(&self, key: &str) {
         if key.starts_with("chain/") && blocks_file::beside(&self.path()).exists() {
             blocks_file::into_database(&self.path());
         }
@@ -119,7 +119,7 @@ impl Bench for RedbBench {
     }
 
     fn get(&self, key: &str) -> Option<Vec<u8>> {
-        self.in_one_file(key);
+        self.move_blocks_into_database(key);
         let database = Database::open(self.path()).unwrap();
         let transaction = database.begin_read().unwrap();
         match record_key(key) {
@@ -135,7 +135,7 @@ impl Bench for RedbBench {
     }
 
     fn put(&self, key: &str, bytes: Option<Vec<u8>>) {
-        self.in_one_file(key);
+        self.move_blocks_into_database(key);
         let database = Database::open(self.path()).unwrap();
         let transaction = database.begin_write().unwrap();
         match record_key(key) {

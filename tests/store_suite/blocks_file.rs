@@ -46,7 +46,7 @@ pub fn blocks(file: &[u8]) -> Vec<Range<usize>> {
         let words = file[at + FRAME..end]
             .chunks(4)
             .map(|word| u64::from(word.iter().rev().fold(0_u32, |number, byte| number << 8 | u32::from(*byte))));
-        let weighted: u64 = (1..).zip(words.clone()).map(|(place, word): (u64, u64)| place * word).sum();
+        let weighted: u64 = (1..).zip(words.clone()).map(|(position, word): (u64, u64)| position * word).sum();
         assert_eq!([32, 40].map(|sum| number(&file[at + sum..])), [words.sum::<u64>(), weighted], "block {height}");
         found.push(at..end);
         at = end.next_multiple_of(16);
@@ -55,7 +55,7 @@ pub fn blocks(file: &[u8]) -> Vec<Range<usize>> {
 }
 
 /// Reads a record about the log or the file of blocks from the database, without the store.
-pub fn of_files(database: &Path, key: &str) -> Option<Vec<u8>> {
+pub fn read_wal_record(database: &Path, key: &str) -> Option<Vec<u8>> {
     let table = Database::open(database).unwrap().begin_read().unwrap().open_table(WAL).unwrap();
     table.get(key).unwrap().map(|bytes| bytes.value().to_vec())
 }

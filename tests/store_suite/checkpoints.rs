@@ -1,4 +1,5 @@
-//! Tests of recovery from a checkpoint, which is checked like every other record.
+//! Tests of recovery from a checkpoint, which is checked like every other record. A checkpoint is a snapshot of the
+//! ledger. Its tail is the range of blocks from which a start still reads entries.
 
 use paxos_banking::effect::Record;
 use paxos_banking::ledger::outcome::{Content, Lookup, Outcome};
@@ -10,11 +11,11 @@ use paxos_banking::types::{Amount, Hash, Height, Seq};
 use crate::bench::{Bench, on_every_store};
 use crate::script::*;
 
-/// The key of the only part of the checkpoint in [`filled`].
+/// The key of the only part of the checkpoint in [`fill`].
 const PART: &str = "state/1";
 
 /// Writes five blocks, and a checkpoint at height 4. A start still reads the entries of blocks 3 and 4 from the blocks.
-fn filled(bench: &dyn Bench) -> State {
+fn fill(bench: &dyn Bench) -> State {
     let mut store = bench.open().unwrap();
     let (mut journal, mut model) = (recover(&mut *store, &options()).unwrap().journal, Model::new());
     let mut write = |model: &mut Model, record: Record| {
@@ -37,7 +38,7 @@ fn filled(bench: &dyn Bench) -> State {
 
 /// Settles payment 7 out of hold 8, and writes a checkpoint. Entries after `tail` are not in the checkpoint, but only
 /// in the blocks.
-fn charged(bench: &dyn Bench, tail: Seq) {
+fn write_charge(bench: &dyn Bench, tail: Seq) {
     let mut store = bench.open().unwrap();
     let (mut journal, mut model) = (recover(&mut *store, &options()).unwrap().journal, Model::new());
     let mut write = |model: &mut Model, records: Vec<Record>| {
@@ -57,17 +58,17 @@ fn charged(bench: &dyn Bench, tail: Seq) {
 }
 
 /// Looks up payment 7 after a start, as a payment out of the given hold.
-fn charge(bench: &dyn Bench, hold: u128) -> Lookup {
+fn look_up_charge(bench: &dyn Bench, hold: u128) -> Lookup {
     let home = recover(&mut *bench.open().unwrap(), &options()).unwrap().home;
     let (operation, from) = (transfer(7, "A", "B"), account("A"));
     let content = Content::new(&operation.action, Some(hold.into()));
     home.memory.look_up(home.bank.balances(), Some(from), (operation.id, from), content)
 }
 
-fn charges_one_hold(bench: &dyn Bench, tail: Seq) {
+fn check_charge_of_one_hold(bench: &dyn Bench, tail: Seq) {
     let approved = Lookup::Decided(Outcome::Approved(Seq(1)));
-    charged(bench, tail);
-    assert_eq!((charge(bench, 8), charge(bench, 9)), (approved.clone(), Lookup::Conflict));
+    write_charge(bench, tail);
+    assert_eq!((look_up_charge(bench, 8), look_up_charge(bench, 9)), (approved.clone(), Lookup::Conflict));
     audit(&mut *bench.open().unwrap()).unwrap();
     // Version 0.3.0 did not list ended holds.
     forge(bench, |checkpoint| {
@@ -75,14 +76,14 @@ fn charges_one_hold(bench: &dyn Bench, tail: Seq) {
         checkpoint.ended_holds.clear();
     });
     let other = if tail == Seq(0) { Lookup::Conflict } else { approved.clone() };
-    assert_eq!((charge(bench, 8), charge(bench, 9)), (approved, other));
+    assert_eq!((look_up_charge(bench, 8), look_up_charge(bench, 9)), (approved, other));
     audit(&mut *bench.open().unwrap()).unwrap();
 }
 
 #[test]
 fn r10_an_id_that_charged_a_hold_charges_no_other_after_a_start() {
-    on_every_store(|bench| charges_one_hold(bench, Seq(0)));
-    on_every_store(|bench| charges_one_hold(bench, Seq(1)));
+    on_every_store(|bench| check_charge_of_one_hold(bench, Seq(0)));
+    on_every_store(|bench| check_charge_of_one_hold(bench, Seq(1)));
 }
 
 fn forge(bench: &dyn Bench, change: impl FnOnce(&mut Checkpoint)) {
@@ -100,9 +101,9 @@ fn expect_corrupt<T: std::fmt::Debug>(result: Result<T, StoreError>, expected: &
 }
 
 #[test]
-fn a_start_needs_no_block_below_the_tail_and_whoever_reads_one_still_finds_it_missing() {
+fn a_start_needs_no_block_below_the_tail_but_a_read_of_it_reports_it_missing() {
     on_every_store(|bench| {
-        let expected = filled(bench);
+        let expected = fill(bench);
         for key in ["chain/1", "chain/2"] {
             let intact = bench.get(key);
             bench.put(key, None);
@@ -124,30 +125,30 @@ fn a_start_needs_no_block_below_the_tail_and_whoever_reads_one_still_finds_it_mi
 }
 
 #[test]
-fn r13_a_forged_checkpoint_that_cannot_be_is_named_by_a_start() {
+fn r13_an_inconsistent_forged_checkpoint_is_reported_by_a_start() {
     on_every_store(|bench| {
-        filled(bench);
+        fill(bench);
         let intact = bench.get(PART);
-        let forged = |change: fn(&mut Checkpoint), named: &str| {
+        let check_forgery = |change: fn(&mut Checkpoint), named: &str| {
             forge(bench, change);
             expect_corrupt(state(&mut *bench.open().unwrap()), named);
             bench.put(PART, intact.clone());
         };
-        forged(|found| found.balances[0].1 = Amount::new(1), PART);
-        forged(|found| found.at.height = Height(3), PART);
-        forged(|found| found.at.tail = Height(9), PART);
-        forged(|found| found.at.tip = Hash::ZERO, "chain/4");
-        forged(|found| found.at.state = Hash::ZERO, "chain/5");
-        forged(|found| found.at.watermarks.values_mut().for_each(|seq| *seq = Seq(1)), "chain/3");
+        check_forgery(|found| found.balances[0].1 = Amount::new(1), PART);
+        check_forgery(|found| found.at.height = Height(3), PART);
+        check_forgery(|found| found.at.tail = Height(9), PART);
+        check_forgery(|found| found.at.tip = Hash::ZERO, "chain/4");
+        check_forgery(|found| found.at.state = Hash::ZERO, "chain/5");
+        check_forgery(|found| found.at.watermarks.values_mut().for_each(|seq| *seq = Seq(1)), "chain/3");
     });
 }
 
 #[test]
-fn r13_a_forged_checkpoint_that_could_be_is_named_by_a_check() {
+fn r13_a_plausible_forged_checkpoint_is_reported_by_a_check() {
     on_every_store(|bench| {
-        filled(bench);
+        fill(bench);
         let intact = bench.get(PART);
-        let forged = |change: fn(&mut Checkpoint)| {
+        let check_forgery = |change: fn(&mut Checkpoint)| {
             forge(bench, change);
             expect_corrupt(audit(&mut *bench.open().unwrap()), PART);
             bench.put(PART, intact.clone());
@@ -157,10 +158,10 @@ fn r13_a_forged_checkpoint_that_could_be_is_named_by_a_check() {
             from.1 = from.1.checked_sub(Amount::new(1)).unwrap();
             to.1 = to.1.checked_add(Amount::new(1)).unwrap();
         };
-        forged(moved);
-        forged(|found| found.approvals.truncate(3));
-        forged(|found| found.approvals[0].1 = transfer(1, "A", "C"));
-        forged(|found| found.settled[0].1 = Height(2));
+        check_forgery(moved);
+        check_forgery(|found| found.approvals.truncate(3));
+        check_forgery(|found| found.approvals[0].1 = transfer(1, "A", "C"));
+        check_forgery(|found| found.settled[0].1 = Height(2));
         assert!(audit(&mut *bench.open().unwrap()).is_ok());
     });
 }

@@ -1,4 +1,5 @@
-//! Tests that every damaged record is found and named when the store is loaded (R13).
+//! Tests that every damaged record is found and named when the store is loaded (R13). The record `head` describes
+//! the store's last write, and a horizon is the id up to which a home has forgotten requests.
 
 use paxos_banking::store::{StoreError, Stream, audit, read_blocks, read_stored, recover};
 use paxos_banking::types::{Hasher, Height};
@@ -7,7 +8,7 @@ use crate::bench::{Bench, dump, on_every_store};
 use crate::script::*;
 
 /// Runs the script, closes the store, and returns its keys.
-fn filled(bench: &dyn Bench) -> Vec<String> {
+fn fill(bench: &dyn Bench) -> Vec<String> {
     let mut store = bench.open().unwrap();
     run_script(&mut *store);
     dump(&mut *store).into_keys().collect()
@@ -23,10 +24,10 @@ fn name_when_missing(key: &str) -> &str {
 }
 
 #[track_caller]
-fn expect_corrupt<T: std::fmt::Debug>(result: Result<T, StoreError>, expected: &str, why: &str) {
+fn expect_corrupt<T: std::fmt::Debug>(result: Result<T, StoreError>, expected: &str, context: &str) {
     match result {
         Err(StoreError::Corrupt { key, .. }) if key == expected => {}
-        other => panic!("{why}: {expected} should be named, not {other:?}"),
+        other => panic!("{context}: {expected} should be named, not {other:?}"),
     }
 }
 
@@ -41,7 +42,7 @@ fn load(bench: &dyn Bench) -> Result<State, StoreError> {
 #[test]
 fn r13_every_flipped_byte_of_every_record_is_found_and_named() {
     on_every_store(|bench| {
-        for key in filled(bench) {
+        for key in fill(bench) {
             let intact = bench.get(&key).unwrap();
             for index in (0..intact.len()).step_by(bench.stride()) {
                 let mut damaged = intact.clone();
@@ -64,7 +65,7 @@ fn r13_every_flipped_byte_of_every_record_is_found_and_named() {
 #[test]
 fn r13_every_cut_record_is_found_and_named() {
     on_every_store(|bench| {
-        for key in filled(bench) {
+        for key in fill(bench) {
             let intact = bench.get(&key).unwrap();
             for length in [0, 1, 15, 16, 17, 18, intact.len() - 1] {
                 bench.put(&key, Some(intact[..length].to_vec()));
@@ -78,9 +79,9 @@ fn r13_every_cut_record_is_found_and_named() {
 #[test]
 fn r13_a_record_that_should_be_gone_is_found_and_named() {
     on_every_store(|bench| {
-        filled(bench);
-        for (key, like) in [("log/1", "log/7"), ("refused/1", "refused/2"), ("state/1", "state/2")] {
-            bench.put(key, bench.get(like));
+        fill(bench);
+        for (key, source) in [("log/1", "log/7"), ("refused/1", "refused/2"), ("state/1", "state/2")] {
+            bench.put(key, bench.get(source));
             expect_corrupt(load(bench), key, "left over from a write of which only a part is there");
             bench.put(key, None);
         }
@@ -91,7 +92,7 @@ fn r13_a_record_that_should_be_gone_is_found_and_named() {
 #[test]
 fn r13_every_missing_record_is_found_and_named() {
     on_every_store(|bench| {
-        let keys = filled(bench);
+        let keys = fill(bench);
         assert_eq!(
             keys,
             [
@@ -129,7 +130,7 @@ fn r13_every_missing_record_is_found_and_named() {
 #[test]
 fn r13_the_lost_tail_of_each_stream_is_found_and_named() {
     on_every_store(|bench| {
-        let keys = filled(bench);
+        let keys = fill(bench);
         for stream in Stream::ALL {
             let prefix = format!("{}/", stream.name());
             let mut lost: Vec<_> = Vec::new();
@@ -148,9 +149,9 @@ fn r13_the_lost_tail_of_each_stream_is_found_and_named() {
 }
 
 #[test]
-fn r13_a_gap_in_what_is_served_is_found_and_named() {
+fn r13_a_gap_in_the_blocks_for_a_reader_is_found_and_named() {
     on_every_store(|bench| {
-        filled(bench);
+        fill(bench);
         bench.put("chain/2", None);
         let mut store = bench.open().unwrap();
         for from in [1, 2] {
@@ -163,10 +164,10 @@ fn r13_a_gap_in_what_is_served_is_found_and_named() {
 #[test]
 fn r13_a_record_that_the_head_does_not_know_is_found_and_named() {
     on_every_store(|bench| {
-        filled(bench);
+        fill(bench);
         let streams = [("chain/4", "chain/3"), ("log/10", "log/9"), ("refused/4", "refused/3"), ("state/3", "state/2")];
-        for (key, like) in streams.into_iter().chain([("extra", "slot")]) {
-            bench.put(key, bench.get(like));
+        for (key, source) in streams.into_iter().chain([("extra", "slot")]) {
+            bench.put(key, bench.get(source));
             expect_corrupt(load(bench), key, "unknown");
             bench.put(key, None);
         }
@@ -177,7 +178,7 @@ fn r13_a_record_that_the_head_does_not_know_is_found_and_named() {
 }
 
 #[test]
-fn r13_an_older_state_of_one_field_among_newer_ones_is_found() {
+fn r13_an_outdated_head_among_newer_records_is_found() {
     on_every_store(|bench| {
         let mut store = bench.open().unwrap();
         let mut journal = recover(&mut *store, &options()).unwrap().journal;
@@ -196,9 +197,9 @@ fn r13_an_older_state_of_one_field_among_newer_ones_is_found() {
 }
 
 #[test]
-fn r13_a_store_that_lost_its_fields_is_not_created_anew_over_the_rest() {
+fn r13_a_store_that_lost_its_fields_is_not_recreated_over_its_streams() {
     on_every_store(|bench| {
-        let keys = filled(bench);
+        let keys = fill(bench);
         let (streams, fields): (Vec<_>, Vec<_>) =
             keys.into_iter().partition(|key| Stream::ALL.iter().any(|stream| key.starts_with(stream.name())));
         for key in fields.iter().filter(|key| *key != "epoch") {
@@ -246,7 +247,7 @@ fn r13_a_stream_that_changed_under_a_running_process_is_not_written_to() {
 #[test]
 fn a_record_of_a_newer_format_is_refused_by_name() {
     on_every_store(|bench| {
-        for key in filled(bench) {
+        for key in fill(bench) {
             let intact = bench.get(&key).unwrap();
             let mut rest = intact[16..].to_vec();
             rest[0] = 9;

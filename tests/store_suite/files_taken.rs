@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use paxos_banking::store::{RedbStore, Store};
 
-use crate::archived_bench::{ArchivedBench, Growing, tidy};
+use crate::archived_bench::{ArchivedBench, GrowingChain, tidy};
 use crate::bench::{Bench as _, RedbBench};
 use crate::script::state;
 
@@ -14,39 +14,39 @@ fn wal(bench: &RedbBench) -> PathBuf {
 }
 
 #[test]
-fn a_database_that_was_moved_is_missing_and_holds_all_when_it_is_back() {
+fn a_moved_database_is_reported_missing_and_is_complete_when_moved_back() {
     let bench = RedbBench::new();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut *store);
+    let mut growing = GrowingChain::on(&mut *store);
     growing.grow(&mut *store, 2, 1);
     assert_eq!(store.missing(), None);
-    let (place, elsewhere) = (bench.directory.path().join("nodes"), bench.directory.path().join("elsewhere"));
-    fs::rename(&place, &elsewhere).unwrap();
+    let (original, elsewhere) = (bench.directory.path().join("nodes"), bench.directory.path().join("elsewhere"));
+    fs::rename(&original, &elsewhere).unwrap();
     let missing = store.missing().unwrap();
     assert!(missing.starts_with(bench.path().to_str().unwrap()), "{missing}");
     // Another store at the same path must not be mistaken for this one, and must keep its files when this one is
     // closed.
     let mut other = bench.open().unwrap();
-    Growing::on(&mut *other).grow(&mut *other, 1, 1);
+    GrowingChain::on(&mut *other).grow(&mut *other, 1, 1);
     assert!(store.missing().is_some() && wal(&bench).exists());
     growing.grow(&mut *store, 4, 1);
     drop(store);
     assert!(wal(&bench).exists());
     drop(other);
-    fs::remove_dir_all(&place).unwrap();
-    fs::rename(&elsewhere, &place).unwrap();
+    fs::remove_dir_all(&original).unwrap();
+    fs::rename(&elsewhere, &original).unwrap();
     assert_eq!(state(&mut *bench.open().unwrap()).unwrap(), growing.model.state());
 }
 
 #[test]
-fn a_log_that_was_deleted_or_emptied_is_made_anew_and_loses_nothing() {
-    let takes: [fn(PathBuf); 2] = [|wal| fs::remove_file(wal).unwrap(), |wal| fs::write(wal, "").unwrap()];
-    for take in takes {
+fn a_deleted_or_emptied_log_is_recreated_without_loss() {
+    let removals: [fn(PathBuf); 2] = [|wal| fs::remove_file(wal).unwrap(), |wal| fs::write(wal, "").unwrap()];
+    for remove in removals {
         let bench = RedbBench::new();
         let mut store = bench.open().unwrap();
-        let mut growing = Growing::on(&mut *store);
+        let mut growing = GrowingChain::on(&mut *store);
         growing.grow(&mut *store, 3, 1);
-        take(wal(&bench));
+        remove(wal(&bench));
         assert_eq!(store.missing(), None);
         growing.grow(&mut *store, 5, 1);
         // Copy the files as a killed process leaves them. The copy has no lock.
@@ -60,10 +60,10 @@ fn a_log_that_was_deleted_or_emptied_is_made_anew_and_loses_nothing() {
 }
 
 #[test]
-fn a_file_in_the_place_of_the_log_is_left_alone_until_it_is_moved_away() {
+fn a_foreign_file_at_the_path_of_the_log_is_not_overwritten() {
     let bench = RedbBench::new();
     let mut store = RedbStore::open(bench.path()).unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 1, 1);
     fs::remove_file(wal(&bench)).unwrap();
     fs::write(wal(&bench), "somebody's").unwrap();
@@ -77,10 +77,10 @@ fn a_file_in_the_place_of_the_log_is_left_alone_until_it_is_moved_away() {
 }
 
 #[test]
-fn no_block_leaves_a_redis_for_an_archive_that_was_deleted() {
+fn no_block_is_moved_from_redis_into_a_deleted_archive() {
     let bench = ArchivedBench::new();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 3, 1);
     tidy(&mut store);
     growing.checkpoint(&mut store);

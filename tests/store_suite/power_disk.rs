@@ -28,7 +28,7 @@ pub struct Cut {
     /// The number of the operation, counted from now. 1 is the next one.
     pub count: u64,
     /// If true, the operation is completed first, but its caller gets an error.
-    pub after: bool,
+    pub completes: bool,
 }
 
 /// Kinds of damage to a synced sector.
@@ -50,30 +50,31 @@ impl Damage {
 
 /// The files of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
+pub enum FileKind {
     Database,
     Wal,
     Blocks,
 }
 
-impl Part {
+impl FileKind {
     const ALL: [Self; 3] = [Self::Database, Self::Wal, Self::Blocks];
 }
 
 /// The position of damage.
 #[derive(Clone, Copy, Debug)]
-pub struct Site {
-    pub part: Part,
+pub struct DamageLocation {
+    pub file_kind: FileKind,
     pub sector: usize,
     /// The byte offset in the file and the mask of a flipped bit.
     pub bit: Option<(usize, u8)>,
 }
 
+/// The cached and the durable content of one file.
 #[derive(Clone, Debug)]
-struct Platter {
+struct FileContent {
     sector_bytes: usize,
     /// The content that a running process reads.
-    seen: Vec<u8>,
+    cached: Vec<u8>,
     /// The durable content, as of the last sync.
     synced: Vec<u8>,
     /// The versions of each sector since the last sync, oldest first.
@@ -83,31 +84,31 @@ struct Platter {
     /// The previous content of sectors that a sync has changed.
     replaced: BTreeMap<usize, Vec<u8>>,
     /// If true, the disk acknowledges syncs without doing them.
-    lies: bool,
+    ignores_syncs: bool,
 }
 
 /// All files of a disk, and their common power supply.
 #[derive(Clone, Debug)]
 struct Machine {
-    platters: [Platter; 3],
+    contents: [FileContent; 3],
     operations: u64,
     syncs: u64,
     /// The planned loss of power.
     cut: Option<Cut>,
     /// The operation at which the power failed. All operations fail until the power is back.
-    off: Option<Action>,
+    failed_at: Option<Action>,
 }
 
-impl Platter {
-    fn new(sector_bytes: usize, lies: bool) -> Self {
+impl FileContent {
+    fn new(sector_bytes: usize, ignores_syncs: bool) -> Self {
         Self {
             sector_bytes,
-            seen: Vec::new(),
+            cached: Vec::new(),
             synced: Vec::new(),
             unsynced: BTreeMap::new(),
             lengths: Vec::new(),
             replaced: BTreeMap::new(),
-            lies,
+            ignores_syncs,
         }
     }
 
@@ -116,8 +117,8 @@ impl Platter {
         bytes.get(start..start + self.sector_bytes).unwrap_or_default()
     }
 
-    fn remember(&mut self, sector: usize) {
-        let now = self.sector_of(&self.seen, sector).to_vec();
+    fn record_version(&mut self, sector: usize) {
+        let now = self.sector_of(&self.cached, sector).to_vec();
         let latest = match self.unsynced.get(&sector) {
             Some(versions) => versions.last().map_or(&[][..], Vec::as_slice),
             None => self.sector_of(&self.synced, sector),
@@ -128,28 +129,28 @@ impl Platter {
     }
 
     fn write(&mut self, offset: usize, data: &[u8]) -> Result<()> {
-        let target = self.seen.get_mut(offset..offset + data.len()).ok_or_else(beyond_the_end)?;
+        let target = self.cached.get_mut(offset..offset + data.len()).ok_or_else(beyond_the_end)?;
         target.copy_from_slice(data);
         let last = (offset + data.len()).div_ceil(self.sector_bytes);
-        (offset / self.sector_bytes..last).for_each(|sector| self.remember(sector));
+        (offset / self.sector_bytes..last).for_each(|sector| self.record_version(sector));
         Ok(())
     }
 
     fn resize(&mut self, length: usize) {
         assert_eq!(length % self.sector_bytes, 0, "a file of whole sectors");
-        let before = self.seen.len();
-        self.seen.resize(length, 0);
+        let before = self.cached.len();
+        self.cached.resize(length, 0);
         self.lengths.push(length);
         // A part that was cut off and is added again contains zeros, unless the disk loses both changes.
         for sector in before / self.sector_bytes..length / self.sector_bytes {
             if self.unsynced.contains_key(&sector) || sector * self.sector_bytes < self.synced.len() {
-                self.remember(sector);
+                self.record_version(sector);
             }
         }
     }
 
     fn sync(&mut self) {
-        if self.lies {
+        if self.ignores_syncs {
             return;
         }
         for (sector, mut versions) in std::mem::take(&mut self.unsynced) {
@@ -160,7 +161,7 @@ impl Platter {
             self.replaced.insert(sector, before);
         }
         self.lengths.clear();
-        self.synced.resize(self.seen.len(), 0);
+        self.synced.resize(self.cached.len(), 0);
         let end = self.synced.len() / self.sector_bytes;
         self.replaced.split_off(&end);
     }
@@ -175,36 +176,36 @@ impl Platter {
     }
 
     /// Decides which of the unsynced changes are durable after a loss of power.
-    fn settle(&mut self, chance: &mut Entropy) {
+    fn lose_unsynced(&mut self, entropy: &mut Entropy) {
         let (unsynced, lengths) = (std::mem::take(&mut self.unsynced), std::mem::take(&mut self.lengths));
-        let which = index(chance, lengths.len() + 1);
+        let which = index(entropy, lengths.len() + 1);
         let length = which.checked_sub(1).map_or(self.synced.len(), |index| lengths[index]);
-        let odd_one = index(chance, unsynced.len().max(1));
+        let odd_one = index(entropy, unsynced.len().max(1));
         // Independent choices would rarely keep all sectors but one, or only one. These cases are the most difficult
         // ones.
-        let manner = chance.below(5);
+        let pattern = entropy.below(5);
         for (position, (sector, versions)) in unsynced.iter().enumerate() {
-            let there = match manner {
+            let survives = match pattern {
                 0 => false,
                 1 => true,
                 2 => position == odd_one,
                 3 => position != odd_one,
-                _ => chance.below(2) == 0,
+                _ => entropy.below(2) == 0,
             };
-            if there {
-                let version = if manner == 1 { versions.len() - 1 } else { index(chance, versions.len()) };
+            if survives {
+                let version = if pattern == 1 { versions.len() - 1 } else { index(entropy, versions.len()) };
                 self.put(*sector, &versions[version]);
                 self.replaced.remove(sector);
             }
         }
         self.synced.resize(length, 0);
         self.replaced.split_off(&(length / self.sector_bytes));
-        self.seen.clone_from(&self.synced);
+        self.cached.clone_from(&self.synced);
     }
 }
 
-fn index(chance: &mut Entropy, length: usize) -> usize {
-    usize::try_from(chance.below(length as u64)).unwrap()
+fn index(entropy: &mut Entropy, length: usize) -> usize {
+    usize::try_from(entropy.below(length as u64)).unwrap()
 }
 
 fn beyond_the_end() -> Error {
@@ -219,17 +220,17 @@ pub struct PowerDisk(Arc<Mutex<Machine>>);
 #[derive(Clone, Debug)]
 pub struct PowerFile {
     disk: PowerDisk,
-    part: Part,
+    file_kind: FileKind,
 }
 
 impl PowerDisk {
-    pub fn new(sector_bytes: usize, lies: bool) -> Self {
-        let platters = Part::ALL.map(|_| Platter::new(sector_bytes, lies));
-        Self(Arc::new(Mutex::new(Machine { platters, operations: 0, syncs: 0, cut: None, off: None })))
+    pub fn new(sector_bytes: usize, ignores_syncs: bool) -> Self {
+        let contents = FileKind::ALL.map(|_| FileContent::new(sector_bytes, ignores_syncs));
+        Self(Arc::new(Mutex::new(Machine { contents, operations: 0, syncs: 0, cut: None, failed_at: None })))
     }
 
-    pub fn file(&self, part: Part) -> PowerFile {
-        PowerFile { disk: self.clone(), part }
+    pub fn file(&self, file_kind: FileKind) -> PowerFile {
+        PowerFile { disk: self.clone(), file_kind }
     }
 
     /// Returns an independent disk with the same content.
@@ -250,64 +251,64 @@ impl PowerDisk {
 
     /// Cuts the power now, unless it has failed before.
     pub fn cut_now(&self) {
-        self.machine().off.get_or_insert(Action::Nothing);
+        self.machine().failed_at.get_or_insert(Action::Nothing);
     }
 
     /// Returns the operation at which the power failed.
-    pub fn off(&self) -> Option<Action> {
-        self.machine().off
+    pub fn failed_at(&self) -> Option<Action> {
+        self.machine().failed_at
     }
 
-    /// Restores the power. Only now is it decided which unsynced changes are durable.
-    pub fn restart(&self, chance: &mut Entropy) {
+    /// Restores the power. Decides at random which unsynced changes are durable.
+    pub fn restart(&self, entropy: &mut Entropy) {
         let mut machine = self.machine();
-        machine.platters.iter_mut().for_each(|platter| platter.settle(chance));
-        (machine.cut, machine.off) = (None, None);
+        machine.contents.iter_mut().for_each(|content| content.lose_unsynced(entropy));
+        (machine.cut, machine.failed_at) = (None, None);
     }
 
     /// Damages one synced sector. Returns `None` if its content would not change.
-    pub fn damage(&self, damage: Damage, chance: &mut Entropy) -> Option<Site> {
+    pub fn damage(&self, damage: Damage, entropy: &mut Entropy) -> Option<DamageLocation> {
         let mut machine = self.machine();
-        let part = match chance.below(8) {
-            0..=1 => Part::Wal,
-            2 => Part::Blocks,
-            _ => Part::Database,
+        let file_kind = match entropy.below(8) {
+            0..=1 => FileKind::Wal,
+            2 => FileKind::Blocks,
+            _ => FileKind::Database,
         };
-        let platter = &mut machine.platters[part as usize];
-        let count = platter.synced.len() / platter.sector_bytes;
+        let content = &mut machine.contents[file_kind as usize];
+        let count = content.synced.len() / content.sector_bytes;
         // Damage of sectors that were never written cannot be detected.
-        let used = |sector: &usize| platter.sector_of(&platter.synced, *sector).iter().any(|byte| *byte != 0);
+        let used = |sector: &usize| content.sector_of(&content.synced, *sector).iter().any(|byte| *byte != 0);
         let sectors: Vec<usize> = match damage {
-            Damage::LostWrite => platter.replaced.keys().copied().collect(),
+            Damage::LostWrite => content.replaced.keys().copied().collect(),
             _ => (0..count).filter(used).collect(),
         };
         // All other sectors depend on the first one, so it is damaged more often.
-        let first = sectors.first().filter(|_| chance.below(4) == 0);
-        let sector = *first.or_else(|| sectors.get(index(chance, sectors.len().max(1))))?;
-        let mut bytes = platter.sector_of(&platter.synced, sector).to_vec();
+        let first = sectors.first().filter(|_| entropy.below(4) == 0);
+        let sector = *first.or_else(|| sectors.get(index(entropy, sectors.len().max(1))))?;
+        let mut bytes = content.sector_of(&content.synced, sector).to_vec();
         let mut bit = None;
         match damage {
             Damage::BitRot => {
                 // redb uses only 320 bytes of the first sector.
-                let used = if sector == 0 && part == Part::Database { 320 } else { bytes.len() };
-                let within = index(chance, used);
-                let mask = 1 << chance.below(8);
+                let used = if sector == 0 && file_kind == FileKind::Database { 320 } else { bytes.len() };
+                let within = index(entropy, used);
+                let mask = 1 << entropy.below(8);
                 bytes[within] ^= mask;
-                bit = Some((sector * platter.sector_bytes + within, mask));
+                bit = Some((sector * content.sector_bytes + within, mask));
             }
             Damage::Zeroed => bytes.fill(0),
             Damage::Misdirected => {
-                let other = sectors[index(chance, sectors.len())];
-                bytes.copy_from_slice(platter.sector_of(&platter.synced, other));
+                let other = sectors[index(entropy, sectors.len())];
+                bytes.copy_from_slice(content.sector_of(&content.synced, other));
             }
-            Damage::LostWrite => bytes.clone_from(&platter.replaced[&sector]),
+            Damage::LostWrite => bytes.clone_from(&content.replaced[&sector]),
         }
-        if platter.sector_of(&platter.synced, sector) == bytes {
+        if content.sector_of(&content.synced, sector) == bytes {
             return None;
         }
-        platter.put(sector, &bytes);
-        platter.seen = platter.synced.clone();
-        Some(Site { part, sector, bit })
+        content.put(sector, &bytes);
+        content.cached = content.synced.clone();
+        Some(DamageLocation { file_kind, sector, bit })
     }
 
     fn machine(&self) -> MutexGuard<'_, Machine> {
@@ -316,33 +317,33 @@ impl PowerDisk {
 }
 
 impl PowerFile {
-    fn operate<T>(&self, action: Action, operation: impl FnOnce(&mut Platter) -> Result<T>) -> Result<T> {
+    fn operate<T>(&self, action: Action, operation: impl FnOnce(&mut FileContent) -> Result<T>) -> Result<T> {
         let mut machine = self.disk.machine();
         let no_power = || Err(Error::other("the disk has no power"));
-        if machine.off.is_some() {
+        if machine.failed_at.is_some() {
             return no_power();
         }
         machine.operations += 1;
         machine.syncs += u64::from(action == Action::Sync);
-        let after = match &mut machine.cut {
-            Some(Cut { action: kind, count, after }) if kind.is_none_or(|kind| kind == action) => {
+        let completes = match &mut machine.cut {
+            Some(Cut { action: kind, count, completes }) if kind.is_none_or(|kind| kind == action) => {
                 *count -= 1;
-                (*count == 0).then_some(*after)
+                (*count == 0).then_some(*completes)
             }
             _ => None,
         };
-        let platter = &mut machine.platters[self.part as usize];
-        let Some(after) = after else { return operation(platter) };
-        if after {
-            operation(platter)?;
+        let content = &mut machine.contents[self.file_kind as usize];
+        let Some(completes) = completes else { return operation(content) };
+        if completes {
+            operation(content)?;
         }
-        machine.off = Some(action);
+        machine.failed_at = Some(action);
         no_power()
     }
 }
 
-/// The place of a write-ahead log on a simulated disk, and of the file of settled blocks if there is one. A file exists
-/// if it is not empty. Its removal is not synced.
+/// The location of a write-ahead log on a simulated disk, and of the file of settled blocks if there is one. A file
+/// exists if it is not empty. Its removal is not synced.
 pub struct WalOn<F>(pub F, pub Option<F>);
 
 impl<F: StorageBackend + Clone> WalPlace for WalOn<F> {
@@ -366,13 +367,13 @@ impl<F: StorageBackend + Clone> WalPlace for WalOn<F> {
 
 impl StorageBackend for PowerFile {
     fn len(&self) -> Result<u64> {
-        self.operate(Action::Read, |platter| Ok(platter.seen.len() as u64))
+        self.operate(Action::Read, |content| Ok(content.cached.len() as u64))
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<()> {
         let offset = usize::try_from(offset).unwrap();
-        self.operate(Action::Read, |platter| {
-            let bytes = platter.seen.get(offset..offset + out.len()).ok_or_else(beyond_the_end)?;
+        self.operate(Action::Read, |content| {
+            let bytes = content.cached.get(offset..offset + out.len()).ok_or_else(beyond_the_end)?;
             out.copy_from_slice(bytes);
             Ok(())
         })
@@ -380,21 +381,21 @@ impl StorageBackend for PowerFile {
 
     fn set_len(&self, length: u64) -> Result<()> {
         let length = usize::try_from(length).unwrap();
-        self.operate(Action::Resize, |platter| {
-            platter.resize(length);
+        self.operate(Action::Resize, |content| {
+            content.resize(length);
             Ok(())
         })
     }
 
     fn sync_data(&self) -> Result<()> {
-        self.operate(Action::Sync, |platter| {
-            platter.sync();
+        self.operate(Action::Sync, |content| {
+            content.sync();
             Ok(())
         })
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<()> {
         let offset = usize::try_from(offset).unwrap();
-        self.operate(Action::Write, |platter| platter.write(offset, data))
+        self.operate(Action::Write, |content| content.write(offset, data))
     }
 }

@@ -43,13 +43,17 @@ impl Found {
 /// Results of a start after damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fate {
+    /// The start fails with an error that names the damaged part.
     Named,
+    /// The start recovers the acknowledged state.
     Harmless,
+    /// The store has lost its last commit in a way that only peers can detect.
     WentBack,
 }
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Tally {
+    /// The number of simulated stores, each from its creation through many restarts.
     pub lives: u64,
     pub operations: u64,
     /// The number of processes that ended cleanly.
@@ -79,28 +83,28 @@ impl Tally {
         self.cuts.values().sum()
     }
 
-    fn cuts_where(&self, of_it: impl Fn(Phase, Action) -> bool) -> u64 {
-        self.cuts.iter().filter(|((phase, action), _)| of_it(*phase, *action)).map(|(_, count)| count).sum()
+    fn cuts_where(&self, matches: impl Fn(Phase, Action) -> bool) -> u64 {
+        self.cuts.iter().filter(|((phase, action), _)| matches(*phase, *action)).map(|(_, count)| count).sum()
     }
 
-    fn damaged_where(&self, of_it: impl Fn(Damage, Fate) -> bool) -> u64 {
-        self.damaged.iter().filter(|((damage, fate), _)| of_it(*damage, *fate)).map(|(_, count)| count).sum()
+    fn damaged_where(&self, matches: impl Fn(Damage, Fate) -> bool) -> u64 {
+        self.damaged.iter().filter(|((damage, fate), _)| matches(*damage, *fate)).map(|(_, count)| count).sum()
     }
 
     /// Panics if the campaign has met too few events of any kind for its size.
     pub fn assert_enough(&self) {
         let all = self.cuts();
-        let enough = |what: &str, count: u64, share: u64| {
-            assert!(count >= all / share, "only {count} times {what} in {all} losses of power");
+        let enough = |what: &str, count: u64, divisor: u64| {
+            assert!(count >= all / divisor, "only {count} times {what} in {all} losses of power");
         };
-        for (phase, share) in Phase::ALL.into_iter().zip([8, 10, 5, 20, 50]) {
-            enough(&format!("{phase:?}"), self.cuts_where(|at, _| at == phase), share);
+        for (phase, divisor) in Phase::ALL.into_iter().zip([8, 10, 5, 20, 50]) {
+            enough(&format!("{phase:?}"), self.cuts_where(|at, _| at == phase), divisor);
         }
-        for (action, share) in [(Action::Read, 20), (Action::Write, 20), (Action::Resize, 400), (Action::Sync, 4)] {
-            enough(&format!("{action:?}"), self.cuts_where(|_, at| at == action), share);
+        for (action, divisor) in [(Action::Read, 20), (Action::Write, 20), (Action::Resize, 400), (Action::Sync, 4)] {
+            enough(&format!("{action:?}"), self.cuts_where(|_, at| at == action), divisor);
         }
-        for (found, share) in Found::ALL.into_iter().zip([40, 1_000, 8, 15, 40]) {
-            enough(&format!("{found:?}"), self.found.get(&found).copied().unwrap_or(0), share);
+        for (found, divisor) in Found::ALL.into_iter().zip([40, 1_000, 8, 15, 40]) {
+            enough(&format!("{found:?}"), self.found.get(&found).copied().unwrap_or(0), divisor);
         }
         for damage in Damage::ALL {
             enough(&format!("{damage:?} named"), self.damaged_where(|a, b| (a, b) == (damage, Fate::Named)), 50);

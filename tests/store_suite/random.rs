@@ -1,4 +1,5 @@
-//! Random lives of a node, with failing writes and crashes. All stores must recover the same state as a model.
+//! Random lives of a node: sequences of writes, failed writes and crashes. All stores must recover the same state as a
+//! model.
 
 use paxos_banking::effect::{Record, Slot};
 use paxos_banking::entropy::Entropy;
@@ -93,11 +94,11 @@ impl Dice {
     /// Returns random metadata of the last entries.
     fn extras(&mut self, model: &Model, first: Seq) -> Extras {
         let (mut extras, begin) = (Extras::default(), usize::try_from(first.0 - 1).unwrap());
-        for place in 0..model.entries.len() - begin {
-            extras.push(place, 1, self.roll(3));
+        for position in 0..model.entries.len() - begin {
+            extras.push(position, 1, self.roll(3));
             if self.roll(3) == 0 {
                 let details = Details::new(&format!("R-{}", self.roll(1 << 40)), "", None).unwrap();
-                extras.put(first.plus(place as u64), details);
+                extras.put(first.plus(position as u64), details);
             }
         }
         extras.of(first, 0..model.entries.len() - begin)
@@ -122,7 +123,7 @@ impl Life {
 
     fn open(disk: &Disk, benches: &(RedbBench, RedisBench, ArchivedBench)) -> [Box<dyn Store>; 4] {
         let (redb, redis) = (benches.0.open().unwrap(), benches.1.open().unwrap());
-        [Box::new(disk.open()), redb, redis, benches.2.open_tidied()]
+        [Box::new(disk.open()), redb, redis, benches.2.open_always_archiving()]
     }
 
     fn restart_and_compare(mut self, model: &Model) -> Self {
@@ -144,7 +145,7 @@ impl Life {
 
 /// Runs a life. Returns the number of blocks that were moved into the archive.
 fn run(seed: u64, writes: usize) -> u64 {
-    let _named = Seed(seed);
+    let _replay_on_panic = Seed(seed);
     let mut dice = Dice(Entropy::from_seed(seed));
     let (mut life, mut model) = (Life::new(), Model::new());
     for _ in 0..writes {
@@ -196,14 +197,14 @@ fn run(seed: u64, writes: usize) -> u64 {
 }
 
 #[test]
-fn r13_random_lives_come_back_from_every_store_as_they_were() {
+fn r13_every_store_recovers_the_state_of_the_model_after_random_writes_and_crashes() {
     match std::env::var("STORE_SEED") {
         Ok(seed) => drop(run(seed.parse().unwrap(), 120)),
         Err(_) => {
             // Run the lives in parallel: they mostly wait for their disks.
-            let some = |first: u64| move || [0, 4, 8].map(|further| run(first + further, 120));
+            let run_three = |first: u64| move || [0, 4, 8].map(|further| run(first + further, 120));
             let moved = std::thread::scope(|scope| {
-                let threads = [0, 1, 2, 3].map(|first| scope.spawn(some(first)));
+                let threads = [0, 1, 2, 3].map(|first| scope.spawn(run_three(first)));
                 threads.map(|thread| thread.join().unwrap())
             });
             assert!(moved.as_flattened().iter().all(|moved| *moved > 0), "{moved:?}");

@@ -12,7 +12,7 @@ use paxos_banking::store::{RecoverOptions, RedbStore, Store, StoreError, audit, 
 use paxos_banking::types::{Amount, Height};
 use redb::StorageBackend;
 
-use crate::archived_bench::{Growing, tidy};
+use crate::archived_bench::{GrowingChain, tidy};
 use crate::bench::{Bench, RedbBench, dump};
 use crate::blocks_file;
 use crate::power_disk::WalOn;
@@ -20,15 +20,15 @@ use crate::script::*;
 
 /// A file in memory that counts the bytes read.
 #[derive(Clone, Debug, Default)]
-struct Counting(Arc<(Mutex<Vec<u8>>, AtomicU64)>);
+struct CountingFile(Arc<(Mutex<Vec<u8>>, AtomicU64)>);
 
-impl Counting {
+impl CountingFile {
     fn bytes_read(&self) -> u64 {
         self.0.1.load(Ordering::Relaxed)
     }
 }
 
-impl StorageBackend for Counting {
+impl StorageBackend for CountingFile {
     fn len(&self) -> std::io::Result<u64> {
         Ok(self.0.0.lock().unwrap().len() as u64)
     }
@@ -58,37 +58,37 @@ impl StorageBackend for Counting {
 
 /// Returns the bytes that a start reads from the database and from the file of blocks, for a chain of this height.
 fn read_by_a_start(height: u64) -> [u64; 2] {
-    let [database, wal, blocks] = [(); 3].map(|()| Counting::default());
+    let [database, wal, blocks] = [(); 3].map(|()| CountingFile::default());
     let files = (database.clone(), blocks.clone());
     let open = || {
         let database = database.clone();
         RedbStore::on_backends("disk", move || database.clone(), WalOn(wal.clone(), Some(blocks.clone())), 64).unwrap()
     };
     let mut store = open();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, height - 1, 0);
     // A start reads only the blocks after the last one with own entries, because the checkpoint covers the others.
     growing.grow(&mut store, height, 1);
     growing.checkpoint(&mut store);
     drop(store);
     let before = [files.0.bytes_read(), files.1.bytes_read()];
-    growing.again(&mut open());
+    growing.recover_and_check(&mut open());
     [files.0.bytes_read() - before[0], files.1.bytes_read() - before[1]]
 }
 
 #[test]
-fn a_start_reads_no_more_where_the_chain_is_ten_times_as_long() {
-    let [[database, blocks], [of_long, blocks_of_long]] = [100, 1_000].map(read_by_a_start);
-    println!("database {database} and {of_long} bytes, blocks {blocks} and {blocks_of_long}");
-    assert!(of_long * 10 <= database * 12, "{of_long} bytes after {database}");
+fn a_start_reads_no_more_if_the_chain_is_ten_times_as_long() {
+    let [[database, blocks], [database_of_long, blocks_of_long]] = [100, 1_000].map(read_by_a_start);
+    println!("database {database} and {database_of_long} bytes, blocks {blocks} and {blocks_of_long}");
+    assert!(database_of_long * 10 <= database * 12, "{database_of_long} bytes after {database}");
     // The size of the rest of the last page may differ.
     assert!(blocks_of_long <= blocks + 3 * 4_096, "{blocks_of_long} bytes after {blocks}");
 }
 
 /// Creates a closed store with ten blocks. A start reads the last three.
-fn grown(bench: &RedbBench) -> State {
+fn fill(bench: &RedbBench) -> State {
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut *store);
+    let mut growing = GrowingChain::on(&mut *store);
     growing.grow(&mut *store, 8, 2);
     growing.checkpoint(&mut *store);
     growing.grow(&mut *store, 10, 2);
@@ -96,15 +96,15 @@ fn grown(bench: &RedbBench) -> State {
 }
 
 /// Returns true if the error names the block and its file.
-fn names(error: &StoreError, height: u64) -> bool {
+fn names_block(error: &StoreError, height: u64) -> bool {
     let key = format!("chain/{height}");
     matches!(error, StoreError::Corrupt { key: found, what } if *found == key && what.contains("A.redb.blocks"))
 }
 
 #[test]
-fn r13_a_flipped_byte_in_a_block_is_named_by_whoever_reads_it_and_put_right_by_its_node() {
+fn r13_a_flipped_byte_in_a_block_is_reported_by_reads_and_repaired_by_the_node() {
     let bench = RedbBench::new();
-    let expected = grown(&bench);
+    let expected = fill(&bench);
     let file = blocks_file::beside(&bench.path());
     let intact = std::fs::read(&file).unwrap();
     let blocks = blocks_file::blocks(&intact);
@@ -116,9 +116,9 @@ fn r13_a_flipped_byte_in_a_block_is_named_by_whoever_reads_it_and_put_right_by_i
             damaged[byte] ^= 1 << (byte % 8);
             std::fs::write(&file, &damaged).unwrap();
             let mut store = RedbStore::open(bench.path()).unwrap();
-            assert!(names(&audit(&mut store).unwrap_err(), height), "byte {byte}");
+            assert!(names_block(&audit(&mut store).unwrap_err(), height), "byte {byte}");
             let read = read_stored(&mut store, Height(1), Height(10), usize::MAX).unwrap_err();
-            assert!(names(&read, height), "byte {byte}: {read}");
+            assert!(names_block(&read, height), "byte {byte}: {read}");
             for (from, to) in [(1, height - 1), (height + 1, 10)] {
                 let others = read_blocks(&mut store, Height(from), Height(to), usize::MAX).unwrap();
                 assert_eq!(others.len() as u64, (to + 1).saturating_sub(from), "byte {byte}");
@@ -130,17 +130,17 @@ fn r13_a_flipped_byte_in_a_block_is_named_by_whoever_reads_it_and_put_right_by_i
             assert_eq!(State::of(&recovered), expected);
             store.check_epoch(recovered.epoch).unwrap();
             tidy(&mut store);
-            let told = store.damaged_blocks().told().expect("the scrub finds what the start did not read");
-            assert!(told.contains(&format!("chain/{height} was")) && told.contains("A.redb.blocks"), "{told}");
+            let report = store.damaged_blocks().told().expect("the scrub finds what the start did not read");
+            assert!(report.contains(&format!("chain/{height} was")) && report.contains("A.redb.blocks"), "{report}");
             assert!(std::fs::read(&file).unwrap() == intact, "byte {byte}");
         }
     }
 }
 
 #[test]
-fn blocks_that_are_lost_side_by_side_are_replaced_by_copies_of_the_right_ones_alone() {
+fn adjacent_lost_blocks_are_repaired_only_from_correct_copies() {
     let bench = RedbBench::new();
-    grown(&bench);
+    fill(&bench);
     let file = blocks_file::beside(&bench.path());
     let intact = std::fs::read(&file).unwrap();
     let copies = read_blocks(&mut *bench.open().unwrap(), Height(1), Height(10), usize::MAX).unwrap();
@@ -169,31 +169,31 @@ fn blocks_that_are_lost_side_by_side_are_replaced_by_copies_of_the_right_ones_al
 }
 
 #[test]
-fn r13_a_file_of_blocks_that_is_gone_cut_or_of_another_store_is_named_by_a_start() {
+fn r13_a_missing_truncated_or_foreign_file_of_blocks_is_reported_by_a_start() {
     let (bench, other) = (RedbBench::new(), RedbBench::new());
-    let expected = grown(&bench);
-    grown(&other);
+    let expected = fill(&bench);
+    fill(&other);
     let [file, others] = [&bench, &other].map(|bench| blocks_file::beside(&bench.path()));
     let intact = std::fs::read(&file).unwrap();
-    let refused = |word: &str| {
+    let assert_refused = |word: &str| {
         let error = RedbStore::open(bench.path()).err().expect("it is refused");
         let named = matches!(&error, StoreError::Corrupt { what, .. } if what.contains(word));
         assert!(named && error.to_string().contains("A.redb.blocks"), "{error}");
     };
     std::fs::remove_file(&file).unwrap();
-    refused("missing");
+    assert_refused("missing");
     assert!(!file.exists());
     for length in [0, 4_096, intact.len() - 1] {
         std::fs::write(&file, &intact[..length]).unwrap();
-        refused("is truncated");
+        assert_refused("is truncated");
     }
     std::fs::copy(&others, &file).unwrap();
-    refused("another store");
+    assert_refused("another store");
     let mut damaged = intact.clone();
     let last = blocks_file::blocks(&intact).pop().unwrap();
     damaged[last.start..last.start + 48].fill(0);
     std::fs::write(&file, &damaged).unwrap();
-    refused("block 10 does not begin");
+    assert_refused("block 10 does not begin");
     // A file with damage in its first page only is identified by its blocks.
     damaged.clone_from(&intact);
     damaged[20] ^= 1;
@@ -203,19 +203,19 @@ fn r13_a_file_of_blocks_that_is_gone_cut_or_of_another_store_is_named_by_a_start
     damaged = intact.clone();
     damaged[last.end - 100..last.end].fill(0);
     std::fs::write(&file, damaged).unwrap();
-    assert!(names(&state(&mut *bench.open().unwrap()).unwrap_err(), 10), "a start needs it");
+    assert!(names_block(&state(&mut *bench.open().unwrap()).unwrap_err(), 10), "a start needs it");
     std::fs::write(&file, intact).unwrap();
     assert_eq!(state(&mut *bench.open().unwrap()).unwrap(), expected);
     // The file of blocks is there, but its database is missing.
     std::fs::remove_file(bench.path()).unwrap();
-    refused("another store");
+    assert_refused("another store");
     assert!(!bench.path().exists());
 }
 
 /// Creates a closed store in the format of the first release, with large blocks in its database.
-fn older(bench: &RedbBench) -> (Growing, PathBuf) {
+fn fill_in_first_format(bench: &RedbBench) -> (GrowingChain, PathBuf) {
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut *store);
+    let mut growing = GrowingChain::on(&mut *store);
     while growing.height() < 300 {
         let first = growing.height() * 1_000;
         let operations: Vec<_> = (0..200).map(|id| transfer((first + id).into(), "B", "A")).collect();
@@ -231,11 +231,11 @@ fn older(bench: &RedbBench) -> (Growing, PathBuf) {
 #[test]
 fn the_blocks_of_an_older_store_move_into_their_file_and_its_database_becomes_small() {
     let bench = RedbBench::new();
-    let (growing, path) = older(&bench);
+    let (growing, path) = fill_in_first_format(&bench);
     let file = blocks_file::beside(&path);
     let before = std::fs::metadata(&path).unwrap().len();
     let mut store = bench.open().unwrap();
-    let mut growing = growing.again(&mut *store);
+    let mut growing = growing.recover_and_check(&mut *store);
     // A block that is written before the migration has ended is stored after the older ones.
     growing.write(&mut *store, Record::Admitted);
     growing.grow(&mut *store, 301, 1);
@@ -249,9 +249,9 @@ fn the_blocks_of_an_older_store_move_into_their_file_and_its_database_becomes_sm
     let after = std::fs::metadata(&path).unwrap().len();
     assert!(after * 2 < before, "{after} bytes after {before}");
     // The first release reads this record first, and refuses the store without changing it.
-    let state = blocks_file::of_files(&path, WalState::KEY).unwrap();
+    let state = blocks_file::read_wal_record(&path, WalState::KEY).unwrap();
     assert_eq!(state[16..18], [2, Kind::WalState as u8], "version and kind");
-    growing.again(&mut *bench.open().unwrap());
+    growing.recover_and_check(&mut *bench.open().unwrap());
     assert_eq!(audit(&mut *bench.open().unwrap()).unwrap().hashes.len(), 303);
 }
 
@@ -259,22 +259,22 @@ fn the_blocks_of_an_older_store_move_into_their_file_and_its_database_becomes_sm
 /// then each part that is not zero with its offset and its length. All numbers have four bytes.
 const RELEASED: &[u8] = include_bytes!("store-0.1.0.sparse");
 
-fn released() -> Vec<u8> {
+fn unpack_released() -> Vec<u8> {
     let number = |at: usize| u32::from_le_bytes(*RELEASED[at..].first_chunk().unwrap()) as usize;
     let (mut file, mut at) = (vec![0; number(0)], 4);
     while at < RELEASED.len() {
-        let (place, length) = (number(at), number(at + 4));
-        file[place..place + length].copy_from_slice(&RELEASED[at + 8..at + 8 + length]);
+        let (offset, length) = (number(at), number(at + 4));
+        file[offset..offset + length].copy_from_slice(&RELEASED[at + 8..at + 8 + length]);
         at += 8 + length;
     }
     file
 }
 
 #[test]
-fn a_store_that_version_0_1_0_wrote_is_there_whole_before_and_after_its_blocks_moved() {
+fn a_store_of_version_0_1_0_is_complete_before_and_after_its_migration() {
     let bench = RedbBench::new();
     std::fs::create_dir(bench.path().parent().unwrap()).unwrap();
-    std::fs::write(bench.path(), released()).unwrap();
+    std::fs::write(bench.path(), unpack_released()).unwrap();
     let before = audit(&mut *bench.open().unwrap()).unwrap();
     assert_eq!((before.hashes.len(), before.home.log.len()), (4, 1));
     assert_eq!(before.home.bank.balance(account("alice@A")), Some(Amount::new(7)));

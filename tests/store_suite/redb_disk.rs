@@ -12,15 +12,15 @@ use crate::redb_file::Wal;
 use crate::script::*;
 
 #[derive(Clone, Debug, Default)]
-struct Platter {
+struct FileContent {
     cached: Vec<u8>,
     durable: Vec<u8>,
 }
 
 #[derive(Debug, Default)]
-struct Platters {
+struct DiskState {
     /// The database, the log and the file of settled blocks.
-    files: [Platter; 3],
+    files: [FileContent; 3],
     operations: u64,
     /// The number of the operation that fails.
     fails_at: Option<u64>,
@@ -32,30 +32,30 @@ struct Platters {
 
 /// A disk with simulated faults. Clones share its content.
 #[derive(Clone, Debug, Default)]
-struct FailingDisk(Arc<Mutex<Platters>>);
+struct FailingDisk(Arc<Mutex<DiskState>>);
 
 /// A file on a [`FailingDisk`], by its number.
 #[derive(Clone, Debug)]
 struct FailingFile(FailingDisk, usize);
 
 impl FailingFile {
-    fn operate<T>(&self, action: impl FnOnce(&mut Platter) -> T) -> Result<T> {
-        let mut platters = self.0.0.lock().unwrap();
-        platters.operations += 1;
-        let fails = platters.fails_at == Some(platters.operations);
-        if platters.ends_at.is_some_and(|end| end <= platters.operations) || fails && !platters.done {
+    fn operate<T>(&self, action: impl FnOnce(&mut FileContent) -> T) -> Result<T> {
+        let mut disk_state = self.0.0.lock().unwrap();
+        disk_state.operations += 1;
+        let fails = disk_state.fails_at == Some(disk_state.operations);
+        if disk_state.ends_at.is_some_and(|end| end <= disk_state.operations) || fails && !disk_state.done {
             return Err(Error::other("the disk had a fault"));
         }
-        let done = action(&mut platters.files[self.1]);
+        let done = action(&mut disk_state.files[self.1]);
         if fails { Err(Error::other("the disk had a fault, or so it says")) } else { Ok(done) }
     }
 }
 
 impl FailingDisk {
     /// Returns the content after a loss of power. Later operations do not change it.
-    fn durable(&self) -> [Platter; 3] {
+    fn durable(&self) -> [FileContent; 3] {
         let files = self.0.lock().unwrap().files.clone();
-        files.map(|file| Platter { cached: file.durable.clone(), ..file })
+        files.map(|file| FileContent { cached: file.durable.clone(), ..file })
     }
 
     fn operations(&self) -> u64 {
@@ -65,25 +65,25 @@ impl FailingDisk {
 
 impl StorageBackend for FailingFile {
     fn len(&self) -> Result<u64> {
-        self.operate(|platter| platter.cached.len() as u64)
+        self.operate(|content| content.cached.len() as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<()> {
         let offset = usize::try_from(offset).unwrap();
-        self.operate(|platter| out.copy_from_slice(&platter.cached[offset..offset + out.len()]))
+        self.operate(|content| out.copy_from_slice(&content.cached[offset..offset + out.len()]))
     }
 
     fn set_len(&self, length: u64) -> Result<()> {
-        self.operate(|platter| platter.cached.resize(usize::try_from(length).unwrap(), 0))
+        self.operate(|content| content.cached.resize(usize::try_from(length).unwrap(), 0))
     }
 
     fn sync_data(&self) -> Result<()> {
-        self.operate(|platter| platter.durable = platter.cached.clone())
+        self.operate(|content| content.durable = content.cached.clone())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<()> {
         let offset = usize::try_from(offset).unwrap();
-        self.operate(|platter| platter.cached[offset..offset + data.len()].copy_from_slice(data))
+        self.operate(|content| content.cached[offset..offset + data.len()].copy_from_slice(data))
     }
 }
 
@@ -98,17 +98,17 @@ fn open_with(disk: &FailingDisk, half_pages: u64) -> std::result::Result<RedbSto
 }
 
 /// Runs a step, and repeats it once if its error allows this.
-fn patiently<T>(mut step: impl FnMut() -> std::result::Result<T, StoreError>) -> std::result::Result<T, StoreError> {
+fn retry_once<T>(mut step: impl FnMut() -> std::result::Result<T, StoreError>) -> std::result::Result<T, StoreError> {
     step().or_else(|error| if error.may_be_retried() { step() } else { Err(error) })
 }
 
 /// Runs the script. Each step is repeated once if its error allows this.
-fn live(disk: &FailingDisk) -> std::result::Result<RedbStore, StoreError> {
+fn run_script_with_retries(disk: &FailingDisk) -> std::result::Result<RedbStore, StoreError> {
     let mut store = open(disk)?;
-    let mut journal = patiently(|| recover(&mut store, &options()))?.journal;
+    let mut journal = retry_once(|| recover(&mut store, &options()))?.journal;
     for records in script() {
         let write = journal.write(records);
-        patiently(|| store.write(&write))?;
+        retry_once(|| store.write(&write))?;
     }
     Ok(store)
 }
@@ -122,18 +122,18 @@ fn r13_a_disk_that_fails_once_anywhere_loses_nothing_and_repeats_nothing() {
     };
     let operations = {
         let disk = FailingDisk::default();
-        drop(live(&disk).unwrap());
+        drop(run_script_with_retries(&disk).unwrap());
         disk.operations()
     };
     for fails_at in 1..=operations {
         let disk = FailingDisk::default();
         disk.0.lock().unwrap().fails_at = Some(fails_at);
-        match live(&disk) {
+        match run_script_with_retries(&disk) {
             Ok(mut store) => {
                 disk.0.lock().unwrap().fails_at = None;
                 assert_eq!(state(&mut store).unwrap(), end_of_script(), "operation {fails_at} failed");
             }
-            // The error of a store that cannot be opened the first time says so. An operator has to remove its files.
+            // The first opening of the store has failed, and the error says so. An operator has to remove its files.
             Err(StoreError::Open { .. }) if fails_at <= opening => {}
             Err(error) => panic!("operation {fails_at} failed: {error}"),
         }
@@ -141,13 +141,13 @@ fn r13_a_disk_that_fails_once_anywhere_loses_nothing_and_repeats_nothing() {
 }
 
 #[test]
-fn r13_a_store_that_is_killed_while_it_repeats_what_was_done_already_is_opened_again() {
+fn r13_a_store_that_is_killed_while_it_retries_a_completed_operation_opens_again() {
     // Returns the numbers of operations when the store is open, and when the first start has ended. The start creates
     // the log.
     let start = |disk: &FailingDisk| {
         let mut store = open(disk)?;
         let opened = disk.operations();
-        patiently(|| recover(&mut store, &options()))?;
+        retry_once(|| recover(&mut store, &options()))?;
         Ok::<_, StoreError>([opened, disk.operations()])
     };
     let [opened, started] = start(&FailingDisk::default()).unwrap();
@@ -156,13 +156,13 @@ fn r13_a_store_that_is_killed_while_it_repeats_what_was_done_already_is_opened_a
         for ends_at in fails_at + 1.. {
             let disk = FailingDisk::default();
             *disk.0.lock().unwrap() =
-                Platters { fails_at: Some(fails_at), done: true, ends_at: Some(ends_at), ..Platters::default() };
-            let is_whole = start(&disk).is_ok();
+                DiskState { fails_at: Some(fails_at), done: true, ends_at: Some(ends_at), ..DiskState::default() };
+            let has_finished = start(&disk).is_ok();
             let again = FailingDisk::default();
             again.0.lock().unwrap().files = disk.0.lock().unwrap().files.clone();
             let next = start(&again);
             assert!(next.is_ok(), "operation {fails_at} was said to have failed, the end was {ends_at}: {next:?}");
-            if is_whole {
+            if has_finished {
                 break;
             }
             cut_short += 1;
@@ -192,16 +192,16 @@ fn r3_what_was_written_survives_a_loss_of_power_after_any_write() {
 
 /// A clean end removes the log. After a loss of power the removed log can be back, until another write is made.
 #[test]
-fn r13_a_write_in_doubt_that_one_start_did_not_find_no_later_one_finds() {
+fn r13_a_write_in_doubt_that_one_start_misses_stays_missing() {
     let disk = FailingDisk::default();
     let mut store = open_with(&disk, 16).unwrap();
     let mut journal = recover(&mut store, &options()).unwrap().journal;
     store.write(&journal.write(vec![Record::Admitted])).unwrap();
     let in_doubt = journal.write(vec![Record::Promise(ballot(90, "B"))]);
     {
-        let mut platters = disk.0.lock().unwrap();
+        let mut disk_state = disk.0.lock().unwrap();
         // The second operation from now is the sync of the record.
-        (platters.fails_at, platters.done) = (Some(platters.operations + 2), true);
+        (disk_state.fails_at, disk_state.done) = (Some(disk_state.operations + 2), true);
     }
     assert!(matches!(store.write(&in_doubt), Err(StoreError::Unknown(_))));
     let log = disk.0.lock().unwrap().files[1].clone();
@@ -215,12 +215,12 @@ fn r13_a_write_in_doubt_that_one_start_did_not_find_no_later_one_finds() {
 /// The disk reports that the sync of a block failed, although it succeeded. The vote for this block is already in the
 /// log. Then the node stops, and is killed during the shutdown.
 #[test]
-fn r13_a_write_in_doubt_before_an_end_that_is_cut_short_keeps_nobody_from_starting() {
+fn r13_a_write_in_doubt_before_an_interrupted_shutdown_does_not_prevent_a_start() {
     const HALF_PAGES: u64 = 16;
     let voted = block(&Model::new().bank, &[("B", &[transfer(7, "B", "C")])]);
     let slot = Slot { ballot: ballot(1, "B"), block: voted.clone() };
-    let is_there = (voted.hash(), None);
-    let is_not = (Model::new().bank.tip(), Some(slot.clone()));
+    let with_block = (voted.hash(), None);
+    let without_block = (Model::new().bank.tip(), Some(slot.clone()));
     let mut found = [0, 0];
     for ends_after in 1.. {
         let disk = FailingDisk::default();
@@ -229,14 +229,14 @@ fn r13_a_write_in_doubt_before_an_end_that_is_cut_short_keeps_nobody_from_starti
         store.write(&journal.write(vec![Record::Accepted(slot.clone())])).unwrap();
         let in_doubt = journal.write(vec![Record::Block(voted.clone())]);
         {
-            let mut platters = disk.0.lock().unwrap();
+            let mut disk_state = disk.0.lock().unwrap();
             // The second operation from now is the sync of the record.
-            (platters.fails_at, platters.done) = (Some(platters.operations + 2), true);
-            platters.ends_at = Some(platters.operations + 2 + ends_after);
+            (disk_state.fails_at, disk_state.done) = (Some(disk_state.operations + 2), true);
+            disk_state.ends_at = Some(disk_state.operations + 2 + ends_after);
         }
         assert!(matches!(store.write(&in_doubt), Err(StoreError::Unknown(_))));
         drop(store);
-        let is_whole = disk.operations() < disk.0.lock().unwrap().ends_at.unwrap();
+        let has_finished = disk.operations() < disk.0.lock().unwrap().ends_at.unwrap();
         for in_first_format in [false, true] {
             let again = FailingDisk::default();
             let mut files = disk.0.lock().unwrap().files.clone();
@@ -249,8 +249,8 @@ fn r13_a_write_in_doubt_before_an_end_that_is_cut_short_keeps_nobody_from_starti
             let recovered = recover(&mut store, &options()).unwrap();
             let state = State::of(&recovered);
             let state = (state.bank.tip(), state.slot);
-            assert!([&is_there, &is_not].contains(&&state), "{ends_after}: {state:?}");
-            found[usize::from(state == is_there)] += 1;
+            assert!([&with_block, &without_block].contains(&&state), "{ends_after}: {state:?}");
+            found[usize::from(state == with_block)] += 1;
             // The next write of the new process has to survive a kill.
             let mut journal = recovered.journal;
             store.write(&journal.write(vec![Record::Promise(ballot(90, "B"))])).unwrap();
@@ -259,7 +259,7 @@ fn r13_a_write_in_doubt_before_an_end_that_is_cut_short_keeps_nobody_from_starti
             let recovered = recover(&mut open_with(&killed, HALF_PAGES).unwrap(), &options()).unwrap();
             assert_eq!(recovered.promise, Some(ballot(90, "B")), "{ends_after}");
         }
-        if is_whole {
+        if has_finished {
             break;
         }
     }

@@ -75,7 +75,7 @@ impl Wal {
         written[8..8 + record.len()].copy_from_slice(&record);
         let mut page = 4096;
         while page < written.len() {
-            // A seal has no content.
+            // A seal, which marks the previous record as complete, has no content.
             let length = usize::try_from(number(&written[page + 40..])).ok().filter(|length| *length < written.len());
             let end = page + 48 + length.unwrap_or_default();
             if written[page..end].iter().any(|byte| *byte != 0) {
@@ -144,7 +144,7 @@ fn r13_a_flipped_byte_anywhere_in_a_closed_file_gives_the_same_state_or_an_error
 }
 
 #[test]
-fn r13_a_flipped_byte_anywhere_in_the_file_of_a_killed_process_gives_the_same_state_or_an_error() {
+fn r13_a_flipped_byte_anywhere_after_a_kill_gives_the_same_state_or_an_error() {
     flip_everywhere(1);
 }
 
@@ -157,7 +157,7 @@ enum Flip {
 }
 
 impl Flip {
-    fn do_to(self, files: &mut Files) {
+    fn apply_to(self, files: &mut Files) {
         match self {
             Self::Database(SLOT_BYTE) => files.database[SLOT_BYTE] ^= 0xfe,
             Self::Database(offset) => files.database[offset] ^= 1 << (offset % 8),
@@ -192,14 +192,14 @@ fn flip_everywhere(which: usize) {
     let files = &files()[which];
     let name = files.name;
     // Returns how many flips were harmless, and how many were refused.
-    let look = |flips: &[Flip]| -> [usize; 2] {
+    let try_flips = |flips: &[Flip]| -> [usize; 2] {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("A.redb");
         assert_eq!(files.load(&path).unwrap(), expected, "{name}, intact");
         let mut counts = [0, 0];
         for flip in flips {
             let mut damaged = files.clone();
-            flip.do_to(&mut damaged);
+            flip.apply_to(&mut damaged);
             match damaged.load(&path) {
                 Ok(state) => {
                     assert_eq!(state, expected, "{name}, {flip:?}");
@@ -215,7 +215,7 @@ fn flip_everywhere(which: usize) {
     let threads = std::thread::available_parallelism().map_or(1, usize::from).min(8);
     let counts: Vec<_> = std::thread::scope(|scope| {
         let parts = flips.chunks(flips.len().div_ceil(threads));
-        let running: Vec<_> = parts.map(|part| scope.spawn(move || look(part))).collect();
+        let running: Vec<_> = parts.map(|part| scope.spawn(move || try_flips(part))).collect();
         running.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
     let [same, refused] = [0, 1].map(|which| counts.iter().map(|counts| counts[which]).sum::<usize>());
@@ -249,7 +249,7 @@ fn r13_a_file_that_lost_its_end_is_refused() {
 }
 
 #[test]
-fn r13_without_its_log_or_with_that_of_another_store_a_store_is_not_opened() {
+fn r13_a_store_with_a_missing_or_foreign_log_is_not_opened() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("A.redb");
     let [closed, killed] = files();
@@ -275,7 +275,7 @@ fn r13_without_its_log_or_with_that_of_another_store_a_store_is_not_opened() {
 }
 
 #[test]
-fn r7_a_log_that_is_filled_again_and_again_shows_and_keeps_everything() {
+fn r7_a_log_that_wraps_around_keeps_all_records_readable() {
     let bench = RedbBench::new();
     let mut store = RedbStore::open(bench.path()).unwrap();
     let mut journal = recover(&mut store, &options()).unwrap().journal;
@@ -313,7 +313,7 @@ fn r7_a_log_that_is_filled_again_and_again_shows_and_keeps_everything() {
 }
 
 #[test]
-fn a_log_of_the_first_format_is_read_and_the_next_is_of_the_newest() {
+fn a_log_in_the_first_format_is_read_and_replaced_by_one_in_the_newest() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("A.redb");
     let [_, mut killed] = files();
@@ -367,7 +367,7 @@ fn r13_a_file_that_was_emptied_is_not_taken_for_a_new_one() {
 }
 
 #[test]
-fn a_path_that_cannot_be_is_refused_with_its_name() {
+fn an_invalid_path_is_refused_with_its_name() {
     let directory = tempfile::tempdir().unwrap();
     let error = RedbStore::open(directory.path()).err().unwrap();
     assert!(error.to_string().contains(&directory.path().display().to_string()), "{error}");

@@ -1,5 +1,5 @@
-//! Follows the advice of error messages literally, on servers with common configurations. The store must never be older
-//! afterwards, nor after the next crash.
+//! Follows the advice of error messages literally, on servers with common configurations. The store must not lose a
+//! write by that, nor in the next crash. "Log" means the append-only file of Redis here.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::script::*;
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/redis.conf");
 
 /// Starts a server with snapshots and without a log, like one without a configuration.
-fn plain() -> RedisServer {
+fn start_without_log() -> RedisServer {
     let server = RedisServer::start();
     assert!(server.starts_with(&[]));
     // Redis 6.2 has a file instead of the directory.
@@ -26,24 +26,24 @@ fn address(server: &RedisServer) -> RedisAddress {
     server.address_unix().parse().unwrap()
 }
 
-fn recovered(address: RedisAddress) -> Result<(RedisStore, Recovered), StoreError> {
+fn open_and_recover(address: RedisAddress) -> Result<(RedisStore, Recovered), StoreError> {
     let mut store = RedisStore::open(address, node("A"))?;
     let recovered = recover(&mut store, &options())?;
     Ok((store, recovered))
 }
 
 /// Runs a node that starts, writes something and ends.
-fn runs(address: RedisAddress) {
-    let (mut store, Recovered { mut journal, .. }) = recovered(address).unwrap();
+fn run_node(address: RedisAddress) {
+    let (mut store, Recovered { mut journal, .. }) = open_and_recover(address).unwrap();
     store.write(&journal.write(vec![Record::Admitted])).unwrap();
 }
 
-fn runs_unsafely(server: &RedisServer) {
-    runs(RedisAddress { accept_unsafe: true, ..address(server) });
+fn run_node_unsafely(server: &RedisServer) {
+    run_node(RedisAddress { accept_unsafe: true, ..address(server) });
 }
 
 fn refusal_of(server: &RedisServer) -> String {
-    let error = recovered(address(server)).err().unwrap();
+    let error = open_and_recover(address(server)).err().unwrap();
     assert!(!error.may_be_retried(), "{error}");
     error.to_string()
 }
@@ -55,32 +55,32 @@ fn head(server: &RedisServer) -> String {
 
 /// Checks that a node finds the expected head on this server. Its own writes must survive a crash of the server.
 #[track_caller]
-fn keeps(server: &RedisServer, expected: &str) {
+fn assert_keeps_head(server: &RedisServer, expected: &str) {
     assert_eq!(head(server), expected);
-    runs(address(server));
+    run_node(address(server));
     let newest = head(server);
     server.kill();
     assert!(server.starts());
     assert_eq!(head(server), newest);
-    runs(address(server));
+    run_node(address(server));
 }
 
 #[test]
-fn a_snapshot_without_a_log_becomes_a_log() {
-    let server = plain();
-    runs_unsafely(&server);
-    let held = head(&server);
+fn the_advice_converts_a_snapshot_without_a_log_into_a_log() {
+    let server = start_without_log();
+    run_node_unsafely(&server);
+    let stored_head = head(&server);
     let message = refusal_of(&server);
     assert!(message.contains("appendonly is no, and must be yes"), "{message}");
     server.follow(&message);
-    keeps(&server, &held);
+    assert_keeps_head(&server, &stored_head);
 }
 
 #[test]
-fn a_snapshot_that_a_new_log_hides_is_no_new_bank_and_comes_back() {
-    let server = plain();
-    runs_unsafely(&server);
-    let held = head(&server);
+fn a_snapshot_hidden_by_a_new_log_is_refused_and_the_advice_restores_it() {
+    let server = start_without_log();
+    run_node_unsafely(&server);
+    let stored_head = head(&server);
     server.terminate();
     // Start the server with a log, as earlier messages advised.
     assert!(server.starts());
@@ -89,26 +89,26 @@ fn a_snapshot_that_a_new_log_hides_is_no_new_bank_and_comes_back() {
     assert!(message.contains("dump.rdb contains a store of node A, which the server did not read"), "{message}");
     assert_eq!(server.cli(&["DBSIZE"]), "0", "nothing is begun");
     server.follow(&message);
-    keeps(&server, &held);
+    assert_keeps_head(&server, &stored_head);
 }
 
 #[test]
-fn a_new_store_may_begin_once_somebody_moved_the_old_one_away() {
-    let server = plain();
-    runs_unsafely(&server);
+fn a_new_store_can_be_created_after_the_old_one_is_moved_away() {
+    let server = start_without_log();
+    run_node_unsafely(&server);
     server.terminate();
     assert!(server.starts());
     let message = refusal_of(&server);
     let (_, command) = message.split_once("Only if you want to start a new store instead: `").unwrap();
     let command = command.split_once('`').unwrap().0;
     assert!(std::process::Command::new("sh").args(["-c", command]).status().unwrap().success());
-    runs(address(&server));
+    run_node(address(&server));
 }
 
 #[test]
-fn a_snapshot_beside_other_keys_comes_back_in_a_server_of_its_own() {
-    let server = plain();
-    runs_unsafely(&server);
+fn a_hidden_snapshot_beside_other_keys_gets_the_advice_to_use_a_separate_server() {
+    let server = start_without_log();
+    run_node_unsafely(&server);
     server.terminate();
     assert!(server.starts());
     server.cli(&["SET", "something", "else"]);
@@ -118,10 +118,10 @@ fn a_snapshot_beside_other_keys_comes_back_in_a_server_of_its_own() {
 }
 
 #[test]
-fn a_log_that_the_next_start_would_forget_is_not_used_until_it_is_lasting() {
-    let server = plain();
-    runs_unsafely(&server);
-    let held = head(&server);
+fn a_log_that_is_only_enabled_until_the_next_start_is_refused() {
+    let server = start_without_log();
+    run_node_unsafely(&server);
+    let stored_head = head(&server);
     for setting in [["appendonly", "yes"], ["appendfsync", "always"]] {
         server.cli(&["CONFIG", "SET", setting[0], setting[1]]);
     }
@@ -129,16 +129,16 @@ fn a_log_that_the_next_start_would_forget_is_not_used_until_it_is_lasting() {
     let message = refusal_of(&server);
     assert!(message.contains("yes until its next start only"), "{message}");
     server.follow(&message);
-    keeps(&server, &held);
+    assert_keeps_head(&server, &stored_head);
 }
 
 #[test]
-fn a_log_that_a_server_did_not_read_is_read_and_not_replaced() {
-    let server = plain();
-    runs_unsafely(&server);
+fn the_advice_loads_an_unread_log_instead_of_replacing_it() {
+    let server = start_without_log();
+    run_node_unsafely(&server);
     // The old snapshot stays beside the log.
     server.follow(&refusal_of(&server));
-    runs(address(&server));
+    run_node(address(&server));
     let newest = head(&server);
     server.kill();
     assert!(server.starts_with(&[]));
@@ -146,15 +146,15 @@ fn a_log_that_a_server_did_not_read_is_read_and_not_replaced() {
     let message = refusal_of(&server);
     assert!(message.contains("did not read its log") && !message.contains("`redis-cli CONFIG SET"), "{message}");
     server.follow(&message);
-    keeps(&server, &newest);
+    assert_keeps_head(&server, &newest);
 }
 
 #[test]
-fn a_log_that_is_older_than_what_a_server_holds_is_replaced() {
+fn the_advice_replaces_a_log_that_is_older_than_the_data_in_the_server() {
     let server = RedisServer::start();
-    runs(address(&server));
+    run_node(address(&server));
     server.cli(&["CONFIG", "SET", "appendonly", "no"]);
-    runs_unsafely(&server);
+    run_node_unsafely(&server);
     let newest = head(&server);
     let message = refusal_of(&server);
     let cli = format!("redis-cli -s {}", server.socket());
@@ -162,43 +162,43 @@ fn a_log_that_is_older_than_what_a_server_holds_is_replaced() {
     assert!(message.contains(&format!("`{cli} CONFIG REWRITE`, which writes that into {CONFIGURATION}")), "{message}");
     // The configuration file belongs to this project, and must not be changed.
     server.follow(&message.replace("CONFIG REWRITE", "PING"));
-    keeps(&server, &newest);
+    assert_keeps_head(&server, &newest);
 }
 
 #[test]
-fn a_server_without_a_log_makes_no_new_store_beside_one_in_a_log() {
+fn no_new_store_is_created_beside_one_in_an_unread_log() {
     let server = RedisServer::start();
-    runs(address(&server));
+    run_node(address(&server));
     let newest = head(&server);
     server.kill();
     assert!(server.starts_with(&[]));
     let accepting = RedisAddress { accept_unsafe: true, ..address(&server) };
-    let message = recovered(accepting).err().unwrap().to_string();
+    let message = open_and_recover(accepting).err().unwrap().to_string();
     assert!(message.contains("contains a store of node A, which the server did not read"), "{message}");
     server.follow(&message);
-    keeps(&server, &newest);
+    assert_keeps_head(&server, &newest);
 }
 
 #[test]
-fn a_store_is_found_wherever_it_lies_in_a_file_and_only_that_of_its_database() {
+fn an_unread_store_is_found_at_any_offset_but_only_in_its_own_database() {
     let server = RedisServer::start();
     // Redis 7 ignores this file if there is another log.
     let file = server.path().join(if server.log_directory().exists() { "appendonly.aof" } else { "appendonlydir" });
     let key = "\r\n$14\r\nSERVER-PAXOS-A\r\n";
     let mebibyte = 1 << 20;
     for length in [0, mebibyte - 4_100, mebibyte - 4_096, mebibyte - 30, mebibyte - 10, mebibyte, 3 * mebibyte - 20] {
-        for moved in 0..8 {
-            std::fs::write(&file, "x".repeat(length + moved) + key).unwrap();
+        for shift in 0..8 {
+            std::fs::write(&file, "x".repeat(length + shift) + key).unwrap();
             let message = refusal_of(&server);
             assert!(message.contains(&format!("{} contains a store of node A", file.display())), "{message}");
         }
     }
     std::fs::write(&file, format!("*2\r\n$6\r\nSELECT\r\n$1\r\n3{key}")).unwrap();
-    runs(address(&server));
+    run_node(address(&server));
 }
 
 #[test]
-fn where_settings_cannot_be_read_the_advice_does_without_them() {
+fn the_advice_works_if_settings_cannot_be_read() {
     let server = RedisServer::start_with(&["--rename-command", "CONFIG", ""]);
     let message = refusal_of(&server);
     assert!(
@@ -212,32 +212,32 @@ fn where_settings_cannot_be_read_the_advice_does_without_them() {
     let (_, command) = message.split_once("let this user read them: `").unwrap();
     let command = command.split_once('`').unwrap().0;
     assert!(std::process::Command::new("sh").args(["-c", command]).status().unwrap().success());
-    runs(address(&server));
+    run_node(address(&server));
 }
 
 #[tokio::test]
-async fn a_log_that_is_switched_on_again_is_waited_for_though_there_was_one() {
+async fn a_node_waits_for_the_rewrite_of_a_log_that_is_switched_on_again() {
     let server = RedisServer::start();
-    runs(address(&server));
+    run_node(address(&server));
     server.cli(&["CONFIG", "SET", "appendonly", "no"]);
     server.cli(&["CONFIG", "SET", "rdb-key-save-delay", "300000"]);
     server.cli(&["CONFIG", "SET", "appendonly", "yes"]);
-    let error = recovered(address(&server)).err().unwrap();
+    let error = open_and_recover(address(&server)).err().unwrap();
     assert!(matches!(&error, StoreError::Unread(what) if what.contains("still creating its log")), "{error}");
     // This takes longer than a node waits for a server that cannot be reached.
-    let opened = patiently(Duration::from_millis(1), || recovered(address(&server))).await;
+    let opened = patiently(Duration::from_millis(1), || open_and_recover(address(&server))).await;
     assert!(opened.is_ok());
     assert!(server.cli(&["INFO", "persistence"]).contains("aof_rewrite_in_progress:0"));
 }
 
 #[test]
-fn r13_a_log_that_was_off_between_two_looks_is_waited_for() {
+fn r13_writes_wait_for_a_log_that_was_switched_off_between_two_checks() {
     let server = RedisServer::start();
     if !server.log_directory().exists() {
         // Redis 6.2 does not report changed settings.
         return;
     }
-    let (mut store, Recovered { epoch, mut journal, .. }) = recovered(address(&server)).unwrap();
+    let (mut store, Recovered { epoch, mut journal, .. }) = open_and_recover(address(&server)).unwrap();
     store.check_epoch(epoch).unwrap();
     server.cli(&["CONFIG", "SET", "rdb-key-save-delay", "300000"]);
     store.check_epoch(epoch).unwrap();
@@ -255,14 +255,14 @@ fn r13_a_log_that_was_off_between_two_looks_is_waited_for() {
 }
 
 #[test]
-fn r13_a_log_that_begins_without_a_snapshot_is_renewed_too() {
+fn r13_a_log_without_a_snapshot_preamble_is_also_rewritten() {
     let server = RedisServer::start_with(&["--aof-use-rdb-preamble", "no"]);
-    runs(address(&server));
+    run_node(address(&server));
     server.kill();
     assert!(server.starts());
     let is_old = || server.cli(&["INFO", "persistence"]).contains("aof_last_rewrite_time_sec:-1");
     assert!(is_old());
-    runs(address(&server));
+    run_node(address(&server));
     while is_old() {
         std::thread::yield_now();
     }

@@ -50,19 +50,19 @@ fn open(address: &str) -> Result<RedisStore, StoreError> {
 }
 
 #[test]
-fn a_server_that_cannot_serve_now_says_so_and_may_be_asked_again() {
-    for said in [
+fn temporary_errors_of_a_server_are_told_apart_from_permanent_ones() {
+    for reply in [
         "LOADING Redis is loading the dataset in memory",
         "BUSY Redis is busy running a script",
         "MASTERDOWN Link with MASTER is down",
         "ERR max number of clients reached",
     ] {
-        let error = open(&server(vec![format!("-{said}\r\n").into_bytes()])).err().unwrap();
-        assert!(matches!(&error, StoreError::Unread(what) if what.contains(said)), "{error}");
+        let error = open(&server(vec![format!("-{reply}\r\n").into_bytes()])).err().unwrap();
+        assert!(matches!(&error, StoreError::Unread(what) if what.contains(reply)), "{error}");
     }
-    for said in ["DENIED Redis is running in protected mode", "NOAUTH Authentication required."] {
-        let error = open(&server(vec![format!("-{said}\r\n").into_bytes()])).err().unwrap();
-        assert!(matches!(&error, StoreError::Denied { what, .. } if what.contains(said)), "{error}");
+    for reply in ["DENIED Redis is running in protected mode", "NOAUTH Authentication required."] {
+        let error = open(&server(vec![format!("-{reply}\r\n").into_bytes()])).err().unwrap();
+        assert!(matches!(&error, StoreError::Denied { what, .. } if what.contains(reply)), "{error}");
     }
     let loading = INFO.replace("loading:0", "loading:1");
     let error = open(&server(vec![format!("${}\r\n{loading}\r\n", loading.len()).into_bytes()])).err().unwrap();
@@ -73,10 +73,10 @@ fn a_server_that_cannot_serve_now_says_so_and_may_be_asked_again() {
 }
 
 #[test]
-fn r13_a_write_that_is_refused_for_now_was_not_done_and_one_with_another_error_is_unknown() {
+fn r13_a_temporarily_refused_write_is_not_written_and_other_errors_leave_it_unknown() {
     let write = recover(&mut Disk::new().open(), &options()).unwrap().journal.write(vec![Record::Admitted]);
     let digest = b"$3\r\nabc\r\n".to_vec();
-    for (said, certain) in [
+    for (reply, certain) in [
         ("MISCONF Errors writing to the AOF file: No space left on device", true),
         ("NOREPLICAS Not enough good replicas to write.", true),
         ("OOM command not allowed when used memory > 'maxmemory'.", true),
@@ -84,15 +84,15 @@ fn r13_a_write_that_is_refused_for_now_was_not_done_and_one_with_another_error_i
         ("ERR something else", false),
         ("UNHEARDOF of", false),
     ] {
-        let answers = [handshake(), vec![digest.clone(), format!("-{said}\r\n").into_bytes()]].concat();
+        let answers = [handshake(), vec![digest.clone(), format!("-{reply}\r\n").into_bytes()]].concat();
         let error = open(&server(answers)).unwrap().write(&write).unwrap_err();
-        assert_eq!(matches!(error, StoreError::NotWritten(_)), certain, "{said}: {error}");
-        assert_eq!(matches!(error, StoreError::Unknown(_)), !certain, "{said}: {error}");
+        assert_eq!(matches!(error, StoreError::NotWritten(_)), certain, "{reply}: {error}");
+        assert_eq!(matches!(error, StoreError::Unknown(_)), !certain, "{reply}: {error}");
     }
 }
 
 #[test]
-fn r13_no_answer_makes_a_store_panic_or_take_a_write_for_done() {
+fn r13_no_invalid_answer_causes_a_panic_or_a_successful_write() {
     let write = recover(&mut Disk::new().open(), &options()).unwrap().journal.write(vec![Record::Admitted]);
     let mut entropy = Entropy::from_seed(11);
     let parts: [&[u8]; 21] = [
@@ -139,9 +139,9 @@ fn r13_no_answer_makes_a_store_panic_or_take_a_write_for_done() {
 }
 
 #[test]
-fn an_answer_that_repeats_the_password_is_not_repeated() {
-    let said = "-ERR unknown command 'AUTH', with args beginning with: 'hunter2' \r\n";
-    let mut address: RedisAddress = server(vec![said.into()]).parse().unwrap();
+fn an_error_does_not_show_a_password_that_the_server_echoes() {
+    let reply = "-ERR unknown command 'AUTH', with args beginning with: 'hunter2' \r\n";
+    let mut address: RedisAddress = server(vec![reply.into()]).parse().unwrap();
     address.credentials = Some(RedisCredentials::new(Some("me".to_owned()), "hunter2".to_owned()));
     let error = RedisStore::open(address, node("A")).err().unwrap();
     assert!(matches!(&error, StoreError::Denied { what, .. } if what.contains("is AUTH disabled")), "{error}");

@@ -7,7 +7,9 @@ use paxos_banking::store::{
 };
 use paxos_banking::types::{Amount, Height};
 
-use crate::archived_bench::{ArchivedBench, Growing, archived, checked, moved, started, tidy};
+use crate::archived_bench::{
+    ArchivedBench, GrowingChain, fill_and_archive, read_archived, run_check, start_node, tidy,
+};
 use crate::proxy::{Mode, Proxy};
 use crate::random::Dice;
 use crate::redis_bench;
@@ -18,10 +20,10 @@ fn whole_chain(store: &mut dyn Store) -> Vec<(u64, Vec<u8>)> {
 }
 
 #[test]
-fn blocks_up_to_the_checkpoint_move_and_all_who_read_the_chain_see_all_of_it() {
+fn blocks_up_to_the_checkpoint_are_archived_and_readers_see_the_whole_chain() {
     let bench = ArchivedBench::new();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 5, 1);
     tidy(&mut store);
     assert_eq!(bench.in_redis(), [0, 1, 2, 3, 4, 5], "nothing moves before there is a checkpoint");
@@ -33,7 +35,7 @@ fn blocks_up_to_the_checkpoint_move_and_all_who_read_the_chain_see_all_of_it() {
     growing.grow(&mut store, 9, 1);
     tidy(&mut store);
     assert_eq!(bench.in_redis(), [0, 6, 7, 8, 9], "and so does what is above the checkpoint");
-    growing = growing.again(&mut store);
+    growing = growing.recover_and_check(&mut store);
     let blocks = read_blocks(&mut store, Height(1), Height(9), usize::MAX).unwrap();
     assert_eq!(blocks.iter().map(|block| block.height().0).collect::<Vec<_>>(), (1..=9).collect::<Vec<_>>());
     drop(store);
@@ -41,13 +43,13 @@ fn blocks_up_to_the_checkpoint_move_and_all_who_read_the_chain_see_all_of_it() {
     assert_eq!((audited.hashes.len(), audited.home.bank.clone()), (10, growing.model.bank.clone()));
     let sum = audited.home.bank.balances().values().fold(Amount::ZERO, |sum, one| sum.checked_add(*one).unwrap());
     assert_eq!(sum, genesis().total(), "R12");
-    assert_eq!(started(&bench).unwrap(), growing.model.state());
+    assert_eq!(start_node(&bench).unwrap(), growing.model.state());
 }
 
 #[test]
-fn what_moved_stays_moved_through_a_rewrite_of_the_log_and_a_kill_of_the_server() {
+fn archived_blocks_stay_archived_after_a_log_rewrite_and_a_kill_of_the_server() {
     let bench = ArchivedBench::new();
-    let growing = moved(&bench);
+    let growing = fill_and_archive(&bench);
     bench.server.cli(&["BGREWRITEAOF"]);
     while bench.server.cli(&["INFO", "persistence"]).contains("aof_rewrite_in_progress:1") {
         std::thread::yield_now();
@@ -56,17 +58,17 @@ fn what_moved_stays_moved_through_a_rewrite_of_the_log_and_a_kill_of_the_server(
     bench.server.restart();
     assert_eq!(bench.in_redis(), [0, 9, 10]);
     let mut store = bench.open().unwrap();
-    let mut growing = growing.again(&mut store);
+    let mut growing = growing.recover_and_check(&mut store);
     growing.grow(&mut store, 12, 1);
     growing.checkpoint(&mut store);
     tidy(&mut store);
     assert_eq!(bench.in_redis(), [0, 12]);
     drop(store);
-    assert_eq!(checked(&bench).unwrap(), 13);
+    assert_eq!(run_check(&bench).unwrap(), 13);
 }
 
 /// Reads random ranges with random limits from both stores, and compares them.
-fn reads_alike(dice: &mut Dice, one: &mut dyn Store, other: &mut dyn Store, height: u64) {
+fn assert_equal_reads(dice: &mut Dice, one: &mut dyn Store, other: &mut dyn Store, height: u64) {
     for _ in 0..60 {
         let (from, to) = (dice.roll(height + 3), dice.roll(height + 3));
         let to = if dice.roll(8) == 0 { u64::MAX } else { to };
@@ -78,10 +80,10 @@ fn reads_alike(dice: &mut Dice, one: &mut dyn Store, other: &mut dyn Store, heig
 }
 
 #[test]
-fn a_store_with_an_archive_reads_as_one_without_whatever_is_asked_and_wherever_the_blocks_are() {
+fn reads_return_the_same_with_and_without_an_archive() {
     let bench = ArchivedBench::new();
     let (mut store, mut plain) = (bench.open().unwrap(), Disk::new().open());
-    let (mut growing, mut twin) = (Growing::on(&mut store), Growing::on(&mut plain));
+    let (mut growing, mut twin) = (GrowingChain::on(&mut store), GrowingChain::on(&mut plain));
     let mut dice = Dice(Entropy::from_seed(9));
     for round in 1..=6 {
         // The number of blocks in each part of a move is limited, and also their size.
@@ -92,22 +94,22 @@ fn a_store_with_an_archive_reads_as_one_without_whatever_is_asked_and_wherever_t
         growing.checkpoint(&mut store);
         twin.checkpoint(&mut plain);
         let mut parts = 1;
-        reads_alike(&mut dice, &mut store, &mut plain, height);
+        assert_equal_reads(&mut dice, &mut store, &mut plain, height);
         while store.tidy().unwrap() {
             parts += 1;
-            reads_alike(&mut dice, &mut store, &mut plain, height);
+            assert_equal_reads(&mut dice, &mut store, &mut plain, height);
         }
         assert!(round != 3 || parts == 3, "{parts} parts");
-        reads_alike(&mut dice, &mut store, &mut plain, height);
+        assert_equal_reads(&mut dice, &mut store, &mut plain, height);
         assert_eq!(bench.in_redis(), [0, height]);
     }
 }
 
 #[test]
-fn r13_a_crash_between_the_copy_and_the_removal_leaves_both_and_the_next_process_goes_on() {
+fn r13_a_crash_between_copy_and_removal_keeps_both_copies_and_the_move_resumes() {
     let bench = ArchivedBench::new();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 8, 1);
     growing.checkpoint(&mut store);
     bench.server.cli(&["ACL", "SETUSER", "default", "-xdel"]);
@@ -115,26 +117,26 @@ fn r13_a_crash_between_the_copy_and_the_removal_leaves_both_and_the_next_process
     assert!(error.may_be_retried(), "{error}");
     let copied = whole_chain(&mut store);
     drop(store);
-    assert!(archived(&bench, 7).is_some() && archived(&bench, 8).is_none());
+    assert!(read_archived(&bench, 7).is_some() && read_archived(&bench, 8).is_none());
     assert_eq!(bench.in_redis(), (0..=8).collect::<Vec<_>>());
-    assert_eq!(checked(&bench).unwrap(), 9, "what is in both is there once");
+    assert_eq!(run_check(&bench).unwrap(), 9, "what is in both is there once");
     let mut store = bench.open().unwrap();
-    let mut growing = growing.again(&mut store);
+    let mut growing = growing.recover_and_check(&mut store);
     growing.grow(&mut store, 9, 1);
     bench.server.cli(&["ACL", "SETUSER", "default", "+xdel"]);
     tidy(&mut store);
     assert_eq!(bench.in_redis(), [0, 9]);
     assert_eq!(whole_chain(&mut store)[..9], copied);
-    growing.again(&mut store);
+    growing.recover_and_check(&mut store);
 }
 
 #[test]
-fn r13_a_removal_whose_answer_was_lost_is_no_fault_to_the_process_nor_to_the_next_one() {
+fn r13_a_lost_answer_to_a_removal_harms_neither_this_process_nor_the_next() {
     for restart in [false, true] {
         let bench = ArchivedBench::new();
         let proxy = Proxy::start(bench.server.port());
-        let mut store = ArchivedRedis::open(bench.address_by(&proxy.address()), node("A")).unwrap();
-        let mut growing = Growing::on(&mut store);
+        let mut store = ArchivedRedis::open(bench.address_via(&proxy.address()), node("A")).unwrap();
+        let mut growing = GrowingChain::on(&mut store);
         growing.grow(&mut store, 4, 1);
         growing.checkpoint(&mut store);
         tidy(&mut store);
@@ -149,14 +151,14 @@ fn r13_a_removal_whose_answer_was_lost_is_no_fault_to_the_process_nor_to_the_nex
         if restart {
             drop(store);
             store = bench.open().unwrap();
-            growing = growing.again(&mut store);
+            growing = growing.recover_and_check(&mut store);
         }
         tidy(&mut store);
         growing.grow(&mut store, 9, 1);
         growing.checkpoint(&mut store);
         tidy(&mut store);
         assert_eq!(bench.in_redis(), [0, 9]);
-        growing.again(&mut store);
+        growing.recover_and_check(&mut store);
     }
 }
 
@@ -164,7 +166,7 @@ fn r13_a_removal_whose_answer_was_lost_is_no_fault_to_the_process_nor_to_the_nex
 fn r13_a_process_that_lost_the_store_to_another_removes_nothing() {
     let bench = ArchivedBench::new();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 8, 1);
     growing.checkpoint(&mut store);
     redis_bench::open(&bench.server.address_unix()).take_epoch(5).unwrap();
@@ -173,16 +175,16 @@ fn r13_a_process_that_lost_the_store_to_another_removes_nothing() {
     drop(store);
     // The blocks that it had already copied do no harm to the next process.
     let mut store = bench.open().unwrap();
-    growing.again(&mut store);
+    growing.recover_and_check(&mut store);
     tidy(&mut store);
     assert_eq!(bench.in_redis(), [0, 8]);
 }
 
 #[test]
-fn r13_a_server_that_is_killed_in_the_middle_of_a_move_holds_nothing_up() {
+fn r13_a_move_resumes_after_the_server_was_killed() {
     let bench = ArchivedBench::new();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 8, 1);
     growing.checkpoint(&mut store);
     bench.server.kill();
@@ -190,7 +192,7 @@ fn r13_a_server_that_is_killed_in_the_middle_of_a_move_holds_nothing_up() {
     bench.server.restart();
     tidy(&mut store);
     assert_eq!(bench.in_redis(), [0, 8]);
-    growing.again(&mut store);
+    growing.recover_and_check(&mut store);
 }
 
 #[test]
@@ -198,7 +200,7 @@ fn a_store_without_an_archive_moves_nothing() {
     let bench = ArchivedBench::new();
     let address: StoreAddress = bench.server.address_unix().parse().unwrap();
     let mut store = address.open(node("A"), &Disk::new()).unwrap();
-    let mut growing = Growing::on(&mut *store);
+    let mut growing = GrowingChain::on(&mut *store);
     growing.grow(&mut *store, 8, 1);
     growing.checkpoint(&mut *store);
     assert_eq!(store.tidy(), Ok(false));

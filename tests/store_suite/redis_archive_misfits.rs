@@ -1,4 +1,5 @@
-//! Tests that an archive which is damaged or belongs to another Redis is named, and that nothing is changed.
+//! Tests that an archive which is damaged or belongs to another Redis is reported, and that nothing is changed. The
+//! archive is the file into which a store moves settled blocks from its Redis.
 
 use std::path::Path;
 
@@ -7,7 +8,10 @@ use paxos_banking::store::{
 };
 use paxos_banking::types::{Height, Incarnation};
 
-use crate::archived_bench::{ArchivedBench, Growing, archived, checked, identity, moved, put, started, tidy};
+use crate::archived_bench::{
+    ArchivedBench, GrowingChain, fill_and_archive, put_archived, read_archived, replace_identity, run_check,
+    start_node, tidy,
+};
 use crate::redb_file::quiet_contained_panics;
 use crate::redis_bench;
 use crate::script::*;
@@ -18,13 +22,13 @@ fn two_processes_cannot_have_one_archive() {
     let _store = bench.open().unwrap();
     let path = bench.file().display().to_string();
     assert_eq!(bench.open().err(), Some(StoreError::Locked { path: path.clone() }));
-    assert_eq!(checked(&bench), Err(StoreError::Locked { path }));
+    assert_eq!(run_check(&bench), Err(StoreError::Locked { path }));
 }
 
 #[test]
-fn r13_an_archive_that_is_not_there_is_named_with_what_is_missing_before_the_store_is_taken() {
+fn r13_a_missing_archive_is_reported_with_its_blocks_before_an_epoch_is_taken() {
     let bench = ArchivedBench::new();
-    let growing = moved(&bench);
+    let growing = fill_and_archive(&bench);
     let store = bench.server.address_unix();
     let epoch = bench.server.cli(&["HGET", "SERVER-PAXOS-A", "epoch"]);
     let gap = |archive, first| {
@@ -34,62 +38,62 @@ fn r13_an_archive_that_is_not_there_is_named_with_what_is_missing_before_the_sto
     // Open the store without its archive.
     let plain: StoreAddress = store.parse().unwrap();
     let mut opened = plain.open(node("A"), &Disk::new()).unwrap();
-    let without = recover(&mut *opened, &options()).err();
-    assert_eq!(without, gap(None, 1));
-    assert!(without.unwrap().to_string().contains("--archive"));
+    let error_without_archive = recover(&mut *opened, &options()).err();
+    assert_eq!(error_without_archive, gap(None, 1));
+    assert!(error_without_archive.unwrap().to_string().contains("--archive"));
     assert_eq!(audit(&mut *opened).err(), gap(None, 1));
     assert_eq!(read_blocks(&mut *opened, Height(4), Height(10), 1).err(), gap(None, 4));
     assert_eq!(read_blocks(&mut *opened, Height(9), Height(10), 1 << 20).unwrap().len(), 2);
     // Open the store with an older copy of the archive, and with an empty one.
     let path = bench.file().display().to_string();
     let newest = std::fs::read(bench.file()).unwrap();
-    (6..=8).for_each(|height| put(&bench, height, None));
-    assert_eq!(started(&bench).err(), gap(Some(path.clone()), 6));
-    assert_eq!(checked(&bench).err(), gap(Some(path.clone()), 6));
+    (6..=8).for_each(|height| put_archived(&bench, height, None));
+    assert_eq!(start_node(&bench).err(), gap(Some(path.clone()), 6));
+    assert_eq!(run_check(&bench).err(), gap(Some(path.clone()), 6));
     std::fs::remove_file(bench.file()).unwrap();
-    assert_eq!(checked(&bench).err(), gap(Some(path.clone()), 1));
+    assert_eq!(run_check(&bench).err(), gap(Some(path.clone()), 1));
     assert!(!bench.file().exists(), "a check makes none");
-    assert_eq!(started(&bench).err(), gap(Some(path), 1));
+    assert_eq!(start_node(&bench).err(), gap(Some(path), 1));
     assert_eq!(bench.server.cli(&["HGET", "SERVER-PAXOS-A", "epoch"]), epoch, "nobody took the store");
     std::fs::write(bench.file(), newest).unwrap();
-    assert_eq!(started(&bench).unwrap(), growing.model.state());
+    assert_eq!(start_node(&bench).unwrap(), growing.model.state());
 }
 
 #[test]
 fn r13_an_archive_beside_a_new_redis_or_that_of_another_store_is_refused() {
     let (bench, other) = (ArchivedBench::new(), ArchivedBench::new());
-    let growing = moved(&bench);
-    moved(&other);
+    let growing = fill_and_archive(&bench);
+    fill_and_archive(&other);
     let mine = std::fs::read(bench.file()).unwrap();
-    let other_archive = |result: Result<State, StoreError>, expected: &str| match result {
+    let assert_other_archive = |result: Result<State, StoreError>, expected: &str| match result {
         Err(error @ StoreError::OtherArchive { .. }) => assert!(error.to_string().contains(expected), "{error}"),
         other => panic!("{other:?}"),
     };
     // The archive belongs to the same node of the same bank, but to another incarnation.
     let mut flushed = ArchivedBench { server: other.server, directory: bench.directory };
     flushed.server.flush_all();
-    other_archive(started(&flushed), "there is no store of this node");
-    let mut reborn = redis_bench::open(&flushed.server.address_unix());
-    recover(&mut reborn, &RecoverOptions { incarnation: Incarnation(7), ..options() }).unwrap();
-    drop(reborn);
-    other_archive(started(&flushed), "there is store 0000000000000007 of node A");
-    assert!(matches!(checked(&flushed), Err(StoreError::OtherArchive { .. })));
+    assert_other_archive(start_node(&flushed), "there is no store of this node");
+    let mut new_store = redis_bench::open(&flushed.server.address_unix());
+    recover(&mut new_store, &RecoverOptions { incarnation: Incarnation(7), ..options() }).unwrap();
+    drop(new_store);
+    assert_other_archive(start_node(&flushed), "there is store 0000000000000007 of node A");
+    assert!(matches!(run_check(&flushed), Err(StoreError::OtherArchive { .. })));
     assert_eq!(std::fs::read(flushed.file()).unwrap().len(), mine.len(), "it was left as it was");
     flushed.server = bench.server;
-    assert_eq!(started(&flushed).unwrap(), growing.model.state());
+    assert_eq!(start_node(&flushed).unwrap(), growing.model.state());
 }
 
 #[test]
-fn r13_a_redis_that_went_back_behind_its_archive_is_named() {
+fn r13_a_redis_that_is_older_than_its_archive_is_reported() {
     let bench = ArchivedBench::new();
     let copies = tempfile::tempdir().unwrap();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 4, 1);
     drop(store);
     copy(&bench.server.log_directory(), copies.path());
     let mut store = bench.open().unwrap();
-    let mut growing = growing.again(&mut store);
+    let mut growing = growing.recover_and_check(&mut store);
     growing.grow(&mut store, 9, 1);
     growing.checkpoint(&mut store);
     tidy(&mut store);
@@ -105,8 +109,8 @@ fn r13_a_redis_that_went_back_behind_its_archive_is_named() {
         archive: bench.file().display().to_string(),
         archived: Height(8),
     };
-    assert_eq!(started(&bench).err(), Some(expected.clone()));
-    assert_eq!(checked(&bench).err(), Some(expected));
+    assert_eq!(start_node(&bench).err(), Some(expected.clone()));
+    assert_eq!(run_check(&bench).err(), Some(expected));
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -117,19 +121,19 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn r13_another_block_in_the_archive_where_one_is_to_move_is_damage_and_nothing_is_removed() {
+fn r13_a_conflicting_block_in_the_archive_is_damage_and_nothing_is_removed() {
     let bench = ArchivedBench::new();
     let mut store = bench.open().unwrap();
-    let mut growing = Growing::on(&mut store);
+    let mut growing = GrowingChain::on(&mut store);
     growing.grow(&mut store, 8, 1);
     growing.checkpoint(&mut store);
     bench.server.cli(&["ACL", "SETUSER", "default", "-xdel"]);
     store.tidy().unwrap_err();
     bench.server.cli(&["ACL", "SETUSER", "default", "+xdel"]);
     drop(store);
-    put(&bench, 3, archived(&bench, 4).as_deref());
+    put_archived(&bench, 3, read_archived(&bench, 4).as_deref());
     let mut store = bench.open().unwrap();
-    growing.again(&mut store);
+    growing.recover_and_check(&mut store);
     match store.tidy() {
         Err(StoreError::Corrupt { key, what }) if key == "chain/3" => assert!(what.contains("A.archive"), "{what}"),
         other => panic!("{other:?}"),
@@ -141,25 +145,25 @@ fn r13_another_block_in_the_archive_where_one_is_to_move_is_damage_and_nothing_i
 fn damage_in_the_archive_is_found_and_named_when_it_is_read() {
     quiet_contained_panics();
     let bench = ArchivedBench::new();
-    let growing = moved(&bench);
+    let growing = fill_and_archive(&bench);
     for height in [1, 5, 8] {
-        let intact = archived(&bench, height).unwrap();
+        let intact = read_archived(&bench, height).unwrap();
         let mut forged = intact.clone();
         *forged.last_mut().unwrap() ^= 1;
-        put(&bench, height, Some(&forged));
+        put_archived(&bench, height, Some(&forged));
         let key = Stream::Chain.key(height);
-        assert!(matches!(checked(&bench), Err(StoreError::Corrupt { key: found, .. }) if found == key));
-        put(&bench, height, Some(&intact));
+        assert!(matches!(run_check(&bench), Err(StoreError::Corrupt { key: found, .. }) if found == key));
+        put_archived(&bench, height, Some(&intact));
     }
-    let intact = archived(&bench, 5).unwrap();
-    put(&bench, 5, None);
-    assert!(matches!(checked(&bench), Err(StoreError::Corrupt { key, .. }) if key == "chain/5"));
-    put(&bench, 5, Some(&intact));
-    assert_eq!(checked(&bench).unwrap(), 11);
-    let identity = identity(&bench, None);
+    let intact = read_archived(&bench, 5).unwrap();
+    put_archived(&bench, 5, None);
+    assert!(matches!(run_check(&bench), Err(StoreError::Corrupt { key, .. }) if key == "chain/5"));
+    put_archived(&bench, 5, Some(&intact));
+    assert_eq!(run_check(&bench).unwrap(), 11);
+    let identity = replace_identity(&bench, None);
     let path = bench.file().display().to_string();
-    assert!(matches!(checked(&bench), Err(StoreError::Corrupt { key, .. }) if key == path));
-    self::identity(&bench, identity.as_deref());
+    assert!(matches!(run_check(&bench), Err(StoreError::Corrupt { key, .. }) if key == path));
+    replace_identity(&bench, identity.as_deref());
     // Flip bits throughout the file. Each must be found, or must not affect any block.
     let file = std::fs::read(bench.file()).unwrap();
     let (mut found, mut harmless) = (0, 0);
@@ -167,7 +171,7 @@ fn damage_in_the_archive_is_found_and_named_when_it_is_read() {
         let mut damaged = file.clone();
         damaged[position] ^= 0x10;
         std::fs::write(bench.file(), &damaged).unwrap();
-        match checked(&bench) {
+        match run_check(&bench) {
             Ok(blocks) => {
                 assert_eq!(blocks, 11);
                 harmless += 1;
@@ -178,11 +182,11 @@ fn damage_in_the_archive_is_found_and_named_when_it_is_read() {
     }
     assert!(found > 0 && harmless > 0, "{found} found, {harmless} harmless");
     std::fs::write(bench.file(), &file[..file.len() / 2]).unwrap();
-    assert!(checked(&bench).is_err());
+    assert!(run_check(&bench).is_err());
     std::fs::write(bench.file(), []).unwrap();
-    assert!(matches!(checked(&bench), Err(StoreError::Corrupt { .. })));
+    assert!(matches!(run_check(&bench), Err(StoreError::Corrupt { .. })));
     std::fs::write(bench.file(), &file).unwrap();
-    assert_eq!(started(&bench).unwrap(), growing.model.state());
+    assert_eq!(start_node(&bench).unwrap(), growing.model.state());
 }
 
 #[test]

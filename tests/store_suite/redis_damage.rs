@@ -1,6 +1,6 @@
 //! Damages the files of a stopped Redis: cuts its log at any place, flips bits, zeroes sectors, and restores older
-//! copies of one file or of all. Redis itself drops an incomplete end of its log, so a store may go back. Then it must
-//! have exactly the state after an earlier write, which its peers detect (R13). `REDIS_DAMAGES` sets the number of
+//! copies of one file or of all. Redis itself drops an incomplete end of its log, so a store may lose writes. Then it
+//! must have exactly the state after an earlier write, which its peers detect (R13). `REDIS_DAMAGES` sets the number of
 //! damages, and `REDIS_SEED` replays one.
 
 use std::collections::BTreeMap;
@@ -43,6 +43,7 @@ enum Damage {
     OlderLog,
 }
 
+/// Results of a start after damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fate {
     /// Redis refuses to start.
@@ -53,45 +54,45 @@ enum Fate {
     NamedByWrite,
     /// The store has the state after this write.
     As(usize),
-    /// The store is empty. Peers recognize the lost store by its incarnation.
+    /// The store is empty. Peers recognize the lost store by its incarnation, the identity of a store.
     New,
 }
 
 /// A store in a Redis, with the server's files and the recoverable state after each write.
-struct Life {
+struct History {
     bench: RedisBench,
     copies: Vec<Files>,
     states: Vec<State>,
 }
 
-impl Life {
+impl History {
     fn new() -> Self {
         let bench = RedisBench::new();
-        let mut life = Self { bench, copies: Vec::new(), states: Vec::new() };
+        let mut history = Self { bench, copies: Vec::new(), states: Vec::new() };
         let mut model = Model::new();
-        let (mut store, mut journal) = life.start();
+        let (mut store, mut journal) = history.start();
         // The node makes a restarted server rewrite its log. Redis cannot do two rewrites at once.
-        life.wait_for_first_rewrite();
-        life.note(&model);
+        history.wait_for_first_rewrite();
+        history.take_snapshot(&model);
         for (number, records) in script().into_iter().enumerate() {
             store.write(&journal.write(records.clone())).unwrap();
             records.iter().for_each(|record| model.apply(record));
-            life.note(&model);
+            history.take_snapshot(&model);
             match number {
                 REWRITTEN_AFTER => {
-                    life.bench.server.cli(&["BGREWRITEAOF"]);
-                    life.wait_for_new_log();
+                    history.bench.server.cli(&["BGREWRITEAOF"]);
+                    history.wait_for_new_log();
                 }
                 KILLED_AFTER => {
-                    life.bench.server.kill();
-                    life.bench.server.restart();
-                    (store, journal) = life.start();
-                    life.wait_for_new_log();
+                    history.bench.server.kill();
+                    history.bench.server.restart();
+                    (store, journal) = history.start();
+                    history.wait_for_new_log();
                 }
                 _ => {}
             }
         }
-        life
+        history
     }
 
     fn start(&self) -> (impl Store + use<>, Journal) {
@@ -100,7 +101,7 @@ impl Life {
         (store, journal)
     }
 
-    fn note(&mut self, model: &Model) {
+    fn take_snapshot(&mut self, model: &Model) {
         self.states.push(model.state());
         self.copies.push(read(&self.bench.server.log_directory()));
     }
@@ -117,13 +118,13 @@ impl Life {
 
     fn wait_for_new_log(&self) {
         let before: Vec<_> = self.copies[self.copies.len() - 1].keys().collect();
-        let begun_anew = || {
+        let is_rewritten = || {
             let entries = std::fs::read_dir(self.bench.server.log_directory()).unwrap();
             let names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
             // Only the manifest keeps its name. The old files are deleted last.
             names.len() == 3 && names.iter().filter(|name| before.contains(name)).count() == 1
         };
-        while !begun_anew() {
+        while !is_rewritten() {
             std::thread::yield_now();
         }
     }
@@ -146,11 +147,11 @@ impl Life {
     }
 
     /// Returns the last write that is complete if the file is cut to `length`.
-    fn whole_at(&self, length: usize) -> usize {
+    fn last_complete_write(&self, length: usize) -> usize {
         let (name, _) = self.tail();
-        let holds = |files: &Files| files.get(&name).is_some_and(|bytes| bytes.len() <= length);
+        let fits = |files: &Files| files.get(&name).is_some_and(|bytes| bytes.len() <= length);
         // The writes in the base file do not depend on the end of the log.
-        self.copies.iter().rposition(holds).unwrap_or(0).max(KILLED_AFTER + 1)
+        self.copies.iter().rposition(fits).unwrap_or(0).max(KILLED_AFTER + 1)
     }
 
     /// Damages the files at random. Returns the kind of damage, the damaged files, and the expected state if there is
@@ -168,7 +169,7 @@ impl Life {
                     at = files[&tail][..at].windows(3).rposition(|bytes| bytes == b"\r\n*").map_or(0, |end| end + 2);
                 }
                 files.get_mut(&tail).unwrap().truncate(at);
-                (Damage::Cut, files, Some(self.whole_at(at)))
+                (Damage::Cut, files, Some(self.last_complete_write(at)))
             }
             3..7 => {
                 // The appended file is larger than the others, and has no checksum.
@@ -238,28 +239,28 @@ fn number_from(name: &str) -> Option<u64> {
 }
 
 #[test]
-fn r13_whatever_happens_to_the_files_of_a_redis_is_named_or_is_a_state_that_was() {
+fn r13_damage_of_the_files_of_a_redis_is_reported_or_gives_an_earlier_state() {
     let (seed, damages) = match number_from("REDIS_SEED") {
         Some(seed) => (seed, 1),
         None => (0, number_from("REDIS_DAMAGES").unwrap_or(60)),
     };
-    let life = Life::new();
-    assert_eq!(life.fate(&life.copies[life.last()]), Fate::As(life.last()), "without damage");
+    let history = History::new();
+    assert_eq!(history.fate(&history.copies[history.last()]), Fate::As(history.last()), "without damage");
     let mut tally: BTreeMap<(Damage, &str), u64> = BTreeMap::new();
     for seed in seed..seed + damages {
-        let (damage, files, expected) = life.damage(&mut Entropy::from_seed(seed));
+        let (damage, files, expected) = history.damage(&mut Entropy::from_seed(seed));
         println!("REDIS_SEED={seed}: {damage:?}");
-        let fate = life.fate(&files);
+        let fate = history.fate(&files);
         if let Some(number) = expected {
-            assert_eq!(fate, Fate::As(life.number_of(&life.states[number])), "REDIS_SEED={seed}: {damage:?}");
+            assert_eq!(fate, Fate::As(history.number_of(&history.states[number])), "REDIS_SEED={seed}: {damage:?}");
         }
         let shown = match fate {
             Fate::NotStarted => "Redis does not start",
             Fate::Named => "named by the start",
             Fate::NamedByWrite => "named by the next write",
-            Fate::As(number) if number == life.last() => "as written",
+            Fate::As(number) if number == history.last() => "as written",
             // The result is the same as after a kill during the last write.
-            Fate::As(number) if number + 1 == life.last() && damage == Damage::Cut => "as acknowledged",
+            Fate::As(number) if number + 1 == history.last() && damage == Damage::Cut => "as acknowledged",
             Fate::As(_) => "went back",
             Fate::New => "empty",
         };
@@ -267,20 +268,20 @@ fn r13_whatever_happens_to_the_files_of_a_redis_is_named_or_is_a_state_that_was(
     }
     tally.iter().for_each(|((damage, fate), count)| println!("{damage:?}: {count} {fate}"));
     if damages >= 50 {
-        let met = |wanted| tally.keys().any(|(_, fate)| *fate == wanted);
+        let has_occurred = |wanted| tally.keys().any(|(_, fate)| *fate == wanted);
         let all = ["Redis does not start", "named by the start", "as written", "went back"];
-        all.iter().for_each(|fate| assert!(met(*fate), "no damage was met of which this is the fate: {fate}"));
+        all.iter().for_each(|fate| assert!(has_occurred(*fate), "no damage was met of which this is the fate: {fate}"));
     }
 }
 
 #[test]
-fn a_write_that_was_cut_in_the_middle_is_not_half_done_at_a_later_start() {
-    let life = Life { bench: RedisBench::new(), copies: Vec::new(), states: Vec::new() };
-    let server = &life.bench.server;
+fn a_truncated_write_is_not_partly_applied_at_a_later_start() {
+    let history = History { bench: RedisBench::new(), copies: Vec::new(), states: Vec::new() };
+    let server = &history.bench.server;
     let approved = |journal: &mut Journal, seq, id| {
         journal.write(vec![Record::Log { first: Seq(seq), operations: vec![transfer(id, "A", "B")] }])
     };
-    let (mut store, mut journal) = life.start();
+    let (mut store, mut journal) = history.start();
     store.write(&approved(&mut journal, 1, 1)).unwrap();
     let before = read(&server.log_directory());
     store.write(&approved(&mut journal, 2, 2)).unwrap();
@@ -297,11 +298,11 @@ fn a_write_that_was_cut_in_the_middle_is_not_half_done_at_a_later_start() {
         cut.get_mut(tail).unwrap().truncate(end + 3);
         put(&server.log_directory(), &cut);
         server.restart();
-        let (mut store, mut journal) = life.start();
+        let (mut store, mut journal) = history.start();
         store.write(&approved(&mut journal, 2, 3)).unwrap();
         server.kill();
         server.restart();
-        let found = recover(&mut life.bench.redis(), &options()).unwrap();
+        let found = recover(&mut history.bench.redis(), &options()).unwrap();
         assert_eq!(State::of(&found).log, [transfer(1, "A", "B"), transfer(3, "A", "B")], "cut at {end}");
     }
 }

@@ -11,7 +11,7 @@ use crate::redis_server::RedisServer;
 use crate::script::*;
 
 /// Runs `call` while every sync fails. The server must end, and is restarted on a working disk.
-fn unsynced<T: std::fmt::Debug>(
+fn call_with_failing_sync<T: std::fmt::Debug>(
     disk: &FaultyDisk,
     server: &RedisServer,
     store: &mut RedisStore,
@@ -28,29 +28,29 @@ fn unsynced<T: std::fmt::Debug>(
 }
 
 #[test]
-fn r3_a_write_that_is_found_done_after_a_sync_that_failed_counts_once_it_is_synced() {
+fn r3_a_write_that_reappears_after_a_failed_sync_counts_only_once_it_is_synced() {
     let disk = FaultyDisk::new();
     let server = RedisServer::start_in(&disk.environment());
     let mut store = open(&server.address_unix());
     let mut journal = recover(&mut store, &options()).unwrap().journal;
     let write = journal.write(vec![Record::Log { first: Seq(1), operations: vec![transfer(1, "A", "B")] }]);
-    unsynced(&disk, &server, &mut store, |store| store.write(&write));
+    call_with_failing_sync(&disk, &server, &mut store, |store| store.write(&write));
     assert!(server.log().contains("Can't persist AOF for fsync error"), "{}", server.log());
     let found = open(&server.address_unix()).read(Stream::Log, 1, 1, 0).unwrap();
     assert_eq!(found.len(), 1, "the server found it again");
-    unsynced(&disk, &server, &mut store, |store| store.write(&write));
+    call_with_failing_sync(&disk, &server, &mut store, |store| store.write(&write));
     store.write(&write).unwrap();
     store.write(&journal.write(vec![Record::Admitted])).unwrap();
 }
 
 #[test]
-fn r3_an_epoch_that_is_found_taken_after_a_sync_that_failed_counts_once_it_is_synced() {
+fn r3_an_epoch_that_reappears_after_a_failed_sync_counts_only_once_it_is_synced() {
     let disk = FaultyDisk::new();
     let server = RedisServer::start_in(&disk.environment());
     let mut store = open(&server.address_unix());
     let first = recover(&mut store, &options()).unwrap().epoch;
-    unsynced(&disk, &server, &mut store, |store| store.take_epoch(5));
-    unsynced(&disk, &server, &mut store, |store| store.take_epoch(5));
+    call_with_failing_sync(&disk, &server, &mut store, |store| store.take_epoch(5));
+    call_with_failing_sync(&disk, &server, &mut store, |store| store.take_epoch(5));
     let second = store.take_epoch(5).unwrap();
     assert_eq!((second.number, second.token), (first.number + 1, 5));
 }

@@ -72,7 +72,7 @@ fn the_keys_show_the_chain_and_the_log_to_anybody_with_redis_cli() {
 #[test]
 fn nodes_of_any_name_share_a_database() {
     let bench = RedisBench::new();
-    let (mut a, mut of_a) = at_end_of_script(&bench);
+    let (mut a, mut journal_of_a) = at_end_of_script(&bench);
     let before = dump(&mut a);
     let address = bench.server.address_tcp();
     let open = |name: &str| {
@@ -83,13 +83,13 @@ fn nodes_of_any_name_share_a_database() {
     open("B");
     open("C");
     assert_eq!(dump(&mut a), before);
-    a.write(&of_a.write(log(10))).unwrap();
+    a.write(&journal_of_a.write(log(10))).unwrap();
     let nodes = paxos_banking::store::RedisStore::nodes(&address.parse().unwrap()).unwrap();
     assert_eq!(nodes, ["A", "B", "C"].map(node));
 }
 
 #[test]
-fn ids_beyond_what_lua_can_count_are_kept_apart() {
+fn ids_beyond_the_precision_of_lua_are_distinguished() {
     let bench = RedisBench::new();
     let (mut store, mut journal) = at_end_of_script(&bench);
     let mut write = journal.write(log(10));
@@ -115,14 +115,14 @@ fn ids_beyond_what_lua_can_count_are_kept_apart() {
 #[test]
 fn r13_the_older_of_two_processes_is_fenced_and_changes_nothing() {
     let bench = RedisBench::new();
-    let (mut old, mut of_old) = at_end_of_script(&bench);
+    let (mut old, mut old_journal) = at_end_of_script(&bench);
     let mut new = bench.redis();
-    let mut of_new = recover(&mut new, &options()).unwrap().journal;
-    new.write(&of_new.write(log(10))).unwrap();
+    let mut new_journal = recover(&mut new, &options()).unwrap().journal;
+    new.write(&new_journal.write(log(10))).unwrap();
     let before = image(&bench);
-    assert_eq!(old.write(&of_old.write(log(10))), Err(StoreError::Fenced));
+    assert_eq!(old.write(&old_journal.write(log(10))), Err(StoreError::Fenced));
     assert_eq!(image(&bench), before);
-    new.write(&of_new.write(log(11))).unwrap();
+    new.write(&new_journal.write(log(11))).unwrap();
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn r13_a_server_that_is_emptied_under_a_running_process_is_not_filled_again() {
 }
 
 #[test]
-fn r13_a_full_server_writes_nothing_by_half_and_goes_on_when_there_is_room() {
+fn r13_a_full_server_makes_no_partial_write_and_continues_when_there_is_room() {
     let bench = RedisBench::new();
     let mut store = bench.redis();
     let recovered = recover(&mut store, &options()).unwrap();
@@ -271,7 +271,7 @@ fn r13_a_command_that_the_user_may_not_run_fails_before_anything_is_changed() {
 }
 
 #[test]
-fn scripts_that_were_flushed_are_given_again() {
+fn flushed_scripts_are_loaded_again() {
     let bench = RedisBench::new();
     let (mut store, mut journal) = at_end_of_script(&bench);
     bench.server.cli(&["SCRIPT", "FLUSH"]);

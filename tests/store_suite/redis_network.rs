@@ -33,7 +33,7 @@ impl Drop for Release {
 }
 
 #[test]
-fn r13_a_server_that_is_killed_at_any_moment_loses_nothing_acknowledged_and_repeats_nothing() {
+fn r13_a_server_killed_at_any_moment_loses_no_acknowledged_write_and_repeats_none() {
     let bench = RedisBench::new();
     let mut store = bench.redis();
     let (mut journal, mut model) = (journal(&mut store), Model::new());
@@ -41,13 +41,13 @@ fn r13_a_server_that_is_killed_at_any_moment_loses_nothing_acknowledged_and_repe
     let (mut unanswered, mut done) = (0, 0);
     for round in 0..40 {
         // The server is killed after this number of writes, and a random delay of some microseconds.
-        let (peaceful, delay) = (dice.roll(4), dice.roll(6_000));
+        let (writes_before_kill, delay) = (dice.roll(4), dice.roll(6_000));
         let begun = Arc::new(AtomicU64::new(0));
         std::thread::scope(|scope| {
             let (server, killer) = (&bench.server, begun.clone());
             let _release = Release(begun.clone());
             let killed = scope.spawn(move || {
-                while killer.load(Ordering::Acquire) <= peaceful {
+                while killer.load(Ordering::Acquire) <= writes_before_kill {
                     std::hint::spin_loop();
                 }
                 (0..delay * 50).for_each(|_| std::hint::spin_loop());
@@ -69,7 +69,7 @@ fn r13_a_server_that_is_killed_at_any_moment_loses_nothing_acknowledged_and_repe
                     Err(StoreError::NotWritten(_)) => {}
                     Err(other) => panic!("round {round}: {other}"),
                 }
-                done += usize::from(finish(&bench.server, killed, &mut store, &write));
+                done += usize::from(restart_and_retry(&bench.server, killed, &mut store, &write));
                 break;
             }
         });
@@ -83,7 +83,7 @@ fn r13_a_server_that_is_killed_at_any_moment_loses_nothing_acknowledged_and_repe
 }
 
 /// Restarts the server, and repeats the interrupted write. Returns true if the server had already done it.
-fn finish(
+fn restart_and_retry(
     server: &RedisServer,
     killed: std::thread::ScopedJoinHandle<'_, ()>,
     store: &mut dyn Store,
@@ -148,7 +148,7 @@ fn r13_a_write_that_a_stalled_connection_delivers_late_changes_nothing() {
 }
 
 #[test]
-fn r13_an_epoch_that_a_stalled_connection_delivers_late_takes_the_store_from_nobody() {
+fn r13_a_delayed_request_for_an_epoch_takes_the_next_free_one() {
     let bench = RedisBench::new();
     let proxy = Proxy::start(bench.server.port());
     let (mut stalled, mut store) = (open(&proxy.address()), bench.redis());
@@ -166,7 +166,7 @@ fn r13_an_epoch_that_a_stalled_connection_delivers_late_takes_the_store_from_nob
 }
 
 #[test]
-fn r13_an_epoch_whose_answer_was_lost_is_known_again_by_its_token() {
+fn r13_an_epoch_whose_answer_was_lost_is_recognized_by_its_token() {
     let bench = RedisBench::new();
     let proxy = Proxy::start(bench.server.port());
     let mut store = open(&proxy.address());
@@ -179,7 +179,7 @@ fn r13_an_epoch_whose_answer_was_lost_is_known_again_by_its_token() {
 }
 
 #[test]
-fn r13_a_server_that_stands_still_leaves_a_write_unknown_and_does_it_once_when_it_goes_on() {
+fn r13_a_write_to_a_paused_server_is_unknown_and_is_done_once_after_the_pause() {
     let bench = RedisBench::new();
     let mut store = bench.redis();
     let mut journal = journal(&mut store);

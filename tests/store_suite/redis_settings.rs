@@ -30,7 +30,7 @@ fn expect_unsafe(result: Result<RedisStore, StoreError>, expected: &str) -> Stri
 }
 
 #[tokio::test]
-async fn each_unsafe_setting_is_refused_by_name_with_what_to_do() {
+async fn each_unsafe_setting_is_refused_by_name_with_advice() {
     let bench = RedisBench::new();
     let address = bench.server.address_unix();
     for (setting, unsafe_value, needed) in [
@@ -43,14 +43,14 @@ async fn each_unsafe_setting_is_refused_by_name_with_what_to_do() {
     ] {
         bench.server.cli(&["CONFIG", "SET", setting, unsafe_value]);
         let message = expect_unsafe(open(&address), setting);
-        let told = [
+        let advice = [
             address.clone(),
             format!("{setting} is {unsafe_value}, and must be {needed}"),
             "redis.conf".to_owned(),
             format!("`redis-cli -s {} CONFIG SET {setting} {needed}`", bench.server.socket()),
             format!("`redis-cli -s {} CONFIG REWRITE`", bench.server.socket()),
         ];
-        told.iter().for_each(|part| assert!(message.contains(part), "{part} is missing in: {message}"));
+        advice.iter().for_each(|part| assert!(message.contains(part), "{part} is missing in: {message}"));
         let accepting = RedisAddress { accept_unsafe: true, ..address.parse().unwrap() };
         assert!(recover(&mut RedisStore::open(accepting, node("A")).unwrap(), &options()).is_ok());
         bench.server.cli(&["CONFIG", "SET", setting, needed]);
@@ -60,7 +60,7 @@ async fn each_unsafe_setting_is_refused_by_name_with_what_to_do() {
 }
 
 #[tokio::test]
-async fn a_server_that_only_begins_its_log_of_changes_is_waited_for() {
+async fn a_node_waits_for_a_server_that_is_still_creating_its_log() {
     let server = RedisServer::start_with(&["--appendonly", "no"]);
     expect_unsafe(open(&server.address_unix()), "appendonly");
     server.cli(&["SET", "something", "else"]);
@@ -108,7 +108,7 @@ fn a_setting_that_became_unsafe_is_found_when_the_store_connects_again() {
 }
 
 #[test]
-fn r13_a_setting_that_became_unsafe_on_a_connection_that_lives_is_found_by_the_next_look() {
+fn r13_a_setting_that_becomes_unsafe_on_an_open_connection_is_found_by_the_next_check() {
     let bench = RedisBench::new();
     let mut store = bench.redis();
     let Recovered { epoch, mut journal, .. } = recover(&mut store, &options()).unwrap();
@@ -120,8 +120,8 @@ fn r13_a_setting_that_became_unsafe_on_a_connection_that_lives_is_found_by_the_n
     ] {
         store.check_epoch(epoch).unwrap();
         bench.server.cli(&["CONFIG", "SET", setting, unsafe_value]);
-        let look = store.check_epoch(epoch);
-        assert_eq!(unsafe_names(look), [setting]);
+        let checked = store.check_epoch(epoch);
+        assert_eq!(unsafe_names(checked), [setting]);
         // Writes are also refused until the setting is corrected.
         let write = journal.write(Vec::new());
         assert!(matches!(store.write(&write), Err(StoreError::Unsafe { .. })));
@@ -137,28 +137,28 @@ fn r13_a_setting_that_became_unsafe_on_a_connection_that_lives_is_found_by_the_n
     accepting.check_epoch(epoch).unwrap();
     bench.server.cli(&["CONFIG", "SET", "appendfsync", "always"]);
     bench.server.cli(&["REPLICAOF", "127.0.0.1", "1"]);
-    let look = accepting.check_epoch(epoch);
-    assert_eq!(unsafe_names(look), ["role"]);
+    let checked = accepting.check_epoch(epoch);
+    assert_eq!(unsafe_names(checked), ["role"]);
 }
 
-fn unsafe_names(look: Result<(), StoreError>) -> Vec<String> {
-    match look {
+fn unsafe_names(checked: Result<(), StoreError>) -> Vec<String> {
+    match checked {
         Err(StoreError::Unsafe { settings, .. }) => settings.into_iter().map(|setting| setting.name).collect(),
         other => panic!("{other:?}"),
     }
 }
 
 #[test]
-fn all_settings_that_are_unsafe_are_named_at_once_with_the_server_to_mend() {
+fn all_unsafe_settings_are_reported_at_once_with_commands_to_fix_them() {
     let bench = RedisBench::new();
     bench.server.cli(&["CONFIG", "SET", "appendfsync", "no"]);
     bench.server.cli(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]);
     let message = expect_unsafe(open(&bench.server.address_tcp()), "appendfsync");
     let cli = format!("redis-cli -p {}", bench.server.port());
     let set = |number, setting: &str| format!("({number}) `{cli} CONFIG SET {setting}`, ");
-    let told = [set(1, "appendfsync always"), set(2, "maxmemory-policy noeviction"), format!("(3) `{cli} CONFIG")];
-    let told = told.concat();
-    assert!(message.contains(&told), "{told} is missing in: {message}");
+    let advice = [set(1, "appendfsync always"), set(2, "maxmemory-policy noeviction"), format!("(3) `{cli} CONFIG")];
+    let advice = advice.concat();
+    assert!(message.contains(&advice), "{advice} is missing in: {message}");
     let faults = RedisStore::faults(&bench.server.address_tcp().parse().unwrap()).unwrap();
     assert_eq!(faults.len(), 2, "each of them is one thing to mend");
 }
@@ -174,7 +174,7 @@ fn a_server_whose_memory_is_full_is_known_before_a_write_fails() {
 }
 
 #[test]
-fn a_server_that_does_not_tell_its_settings_is_refused() {
+fn a_server_whose_settings_cannot_be_read_is_refused() {
     let server = RedisServer::start_with(&["--rename-command", "CONFIG", ""]);
     let message = expect_unsafe(open(&server.address_unix()), "appendonly");
     assert!(message.contains("unreadable (ERR unknown command"), "{message}");
@@ -187,7 +187,7 @@ fn a_server_that_does_not_tell_its_settings_is_refused() {
 }
 
 #[test]
-fn a_replica_and_a_cluster_are_refused_whatever_is_accepted() {
+fn a_replica_and_a_cluster_are_refused_even_if_unsafe_stores_are_accepted() {
     let bench = RedisBench::new();
     let mut store = bench.redis();
     let mut journal = recover(&mut store, &options()).unwrap().journal;
@@ -206,7 +206,7 @@ fn a_replica_and_a_cluster_are_refused_whatever_is_accepted() {
 }
 
 #[test]
-fn a_password_and_a_database_that_is_not_there_are_refused() {
+fn a_missing_password_and_an_unknown_database_are_refused() {
     let bench = RedisBench::new();
     bench.server.cli(&["CONFIG", "SET", "requirepass", "secret"]);
     let error = open(&bench.server.address_unix()).err().unwrap();
@@ -226,7 +226,7 @@ fn a_password_and_a_database_that_is_not_there_are_refused() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_is_waited_for_and_not_longer() {
+async fn a_node_waits_for_an_unreachable_server_until_its_timeout() {
     let server = RedisServer::start();
     server.kill();
     for address in [server.address_tcp(), server.address_unix()] {
@@ -246,7 +246,7 @@ async fn a_server_that_is_not_there_is_waited_for_and_not_longer() {
 }
 
 #[tokio::test]
-async fn what_does_not_pass_is_not_waited_for() {
+async fn a_permanent_error_is_not_retried() {
     let bench = RedisBench::new();
     bench.server.cli(&["CONFIG", "SET", "appendonly", "no"]);
     let store: StoreAddress = bench.server.address_tcp().parse().unwrap();
@@ -259,7 +259,7 @@ async fn what_does_not_pass_is_not_waited_for() {
 }
 
 #[test]
-fn looking_whether_a_store_is_ones_own_changes_nothing() {
+fn checking_the_owner_of_a_store_changes_nothing() {
     let bench = RedisBench::new();
     let store: StoreAddress = bench.server.address_tcp().parse().unwrap();
     store.check(node("A"), genesis().id()).unwrap();
@@ -294,7 +294,7 @@ fn addresses_are_read_and_written() {
         assert_eq!(address.to_string(), shown);
         assert_eq!(shown.parse::<StoreAddress>().unwrap(), address);
     }
-    for (text, why) in [
+    for (text, reason) in [
         ("redis://me:secret@127.0.0.1", "user and password do not belong in the address"),
         ("redis://:secret@127.0.0.1:1/0", "user and password do not belong in the address"),
         ("redis://", "the host is missing"),
@@ -314,7 +314,7 @@ fn addresses_are_read_and_written() {
         ("redb:", "unknown kind of store"),
     ] {
         let message = text.parse::<StoreAddress>().unwrap_err().to_string();
-        assert!(message.contains(why) && message.contains("give redb:DIR"), "{text}: {message}");
+        assert!(message.contains(reason) && message.contains("give redb:DIR"), "{text}: {message}");
         assert!(!message.contains("secret"), "{message}");
     }
 }

@@ -1,4 +1,4 @@
-//! The records of a node's life, and a simple model of the state that they lead to.
+//! A fixed script of writes with all kinds of records, and a simple model of the state that records lead to.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -118,6 +118,7 @@ pub struct Model {
     settled: Vec<(Seq, Height)>,
     admitted: bool,
     peers: BTreeMap<NodeId, Peer>,
+    /// The id up to which requests are forgotten, by account.
     horizons: BTreeMap<Option<AccountId>, TransferId>,
 }
 
@@ -139,6 +140,7 @@ impl Model {
         }
     }
 
+    /// Returns the number of A's settled entries.
     pub fn watermark(&self) -> usize {
         usize::try_from(self.bank.watermark(node("A")).0).unwrap()
     }
@@ -199,11 +201,11 @@ impl Model {
     pub fn block(&self, own: usize, of_b: &[Operation]) -> Arc<Block> {
         let plain = block(&self.bank, &[("A", &self.unsettled()[..own]), ("B", of_b)]);
         let watermark = self.watermark();
-        let said = |run: &Run| match run.origin == node("A") {
+        let extras_of = |run: &Run| match run.origin == node("A") {
             true => self.extras.of(Seq(1), watermark..watermark + own),
             false => Extras::default(),
         };
-        let (runs, extras) = (plain.runs().to_vec(), plain.runs().iter().map(said).collect());
+        let (runs, extras) = (plain.runs().to_vec(), plain.runs().iter().map(extras_of).collect());
         Arc::new(Block::with_extras(plain.height(), plain.parent(), plain.state(), runs, extras).unwrap())
     }
 
@@ -243,12 +245,12 @@ impl Model {
 }
 
 /// Builds a script record by record. Each record can depend on earlier ones.
-struct Author {
+struct ScriptBuilder {
     model: Model,
     steps: Vec<Vec<Record>>,
 }
 
-impl Author {
+impl ScriptBuilder {
     fn write(&mut self, records: Vec<Record>) {
         records.iter().for_each(|record| self.model.apply(record));
         self.steps.push(records);
@@ -265,49 +267,49 @@ impl Author {
     }
 }
 
-/// Returns the writes of a life with all kinds of records. At its end no stream is empty, the log has several records,
+/// Returns a sequence of writes with all kinds of records. After it no stream is empty, the log has several records,
 /// the chain several blocks, and there is a vote.
 pub fn script() -> Vec<Vec<Record>> {
-    let mut author = Author { model: Model::new(), steps: Vec::new() };
+    let mut builder = ScriptBuilder { model: Model::new(), steps: Vec::new() };
     let open = Operation { id: 3.into(), action: Action::Open { account: account("alice@A") } };
     let peer =
         |name: &str, incarnation| Record::Peer { node: node(name), incarnation: Incarnation(incarnation), newest: 5 };
-    author.write(vec![peer("B", 11), peer("C", 12)]);
-    author.write(vec![Record::Admitted]);
-    author.write(vec![author.log(&[transfer(1, "A", "B"), transfer(2, "A", "C"), open])]);
-    author.write(vec![Record::Promise(ballot(1, "B"))]);
-    let straddled = author.block(2, 100);
-    author.write(vec![Record::Accepted(Slot { ballot: ballot(1, "B"), block: straddled.clone() })]);
-    author.write(vec![Record::Block(straddled)]);
+    builder.write(vec![peer("B", 11), peer("C", 12)]);
+    builder.write(vec![Record::Admitted]);
+    builder.write(vec![builder.log(&[transfer(1, "A", "B"), transfer(2, "A", "C"), open])]);
+    builder.write(vec![Record::Promise(ballot(1, "B"))]);
+    let straddled = builder.block(2, 100);
+    builder.write(vec![Record::Accepted(Slot { ballot: ballot(1, "B"), block: straddled.clone() })]);
+    builder.write(vec![Record::Block(straddled)]);
     // Leave all blocks out of the checkpoints, so that a start reads each record.
-    author.write(vec![author.model.checkpoint(Seq(0), 100)]);
-    author.write(vec![
-        author.log(&[transfer(4, "A", "B")]),
+    builder.write(vec![builder.model.checkpoint(Seq(0), 100)]);
+    builder.write(vec![
+        builder.log(&[transfer(4, "A", "B")]),
         Record::Refused { number: 1, refusals: vec![refusal(20, "A"), refusal(21, "ghost@A")] },
     ]);
-    let second = author.block(2, 101);
-    author.write(vec![Record::Accepted(Slot { ballot: ballot(3, "C"), block: second.clone() })]);
-    author.write(vec![Record::Block(second), author.log(&[transfer(5, "A", "alice@A")])]);
-    author.write(vec![author.model.checkpoint(Seq(0), 100)]);
-    author.write(vec![
+    let second = builder.block(2, 101);
+    builder.write(vec![Record::Accepted(Slot { ballot: ballot(3, "C"), block: second.clone() })]);
+    builder.write(vec![Record::Block(second), builder.log(&[transfer(5, "A", "alice@A")])]);
+    builder.write(vec![builder.model.checkpoint(Seq(0), 100)]);
+    builder.write(vec![
         Record::Refused { number: 2, refusals: vec![refusal(22, "A")] },
         Record::Horizon { owner: None, id: 21.into() },
         Record::Horizon { owner: Some(account("A")), id: 1.into() },
         Record::RefusedTrim { first_live: 2 },
     ]);
-    let third = author.block(1, 102);
-    author.write(vec![Record::Block(third)]);
-    author
+    let third = builder.block(1, 102);
+    builder.write(vec![Record::Block(third)]);
+    builder
         .write(vec![Record::Promise(ballot(2, "A")), Record::Refused { number: 3, refusals: vec![refusal(23, "A")] }]);
-    author.write(vec![author.log(&[transfer(6, "A", "B"), transfer(7, "alice@A", "B")])]);
-    author.write(vec![author.log(&[transfer(8, "A", "B")])]);
-    let fourth = author.block(3, 103);
-    author.write(vec![
+    builder.write(vec![builder.log(&[transfer(6, "A", "B"), transfer(7, "alice@A", "B")])]);
+    builder.write(vec![builder.log(&[transfer(8, "A", "B")])]);
+    let fourth = builder.block(3, 103);
+    builder.write(vec![
         Record::Accepted(Slot { ballot: ballot(5, "A"), block: fourth }),
         Record::Horizon { owner: Some(account("alice@A")), id: 2.into() },
-        author.log(&[transfer(9, "A", "C")]),
+        builder.log(&[transfer(9, "A", "C")]),
     ]);
-    author.steps
+    builder.steps
 }
 
 /// Runs the script in one process.

@@ -19,7 +19,7 @@ fn log(first: u64, ids: std::ops::RangeInclusive<u128>) -> Record {
 }
 
 /// Creates a store with three unsettled entries, and with a vote for a block that contains two of them.
-fn voted(bench: &dyn Bench) -> (Box<dyn Store>, Journal, Record) {
+fn store_with_vote(bench: &dyn Bench) -> (Box<dyn Store>, Journal, Record) {
     let mut store = bench.open().unwrap();
     let recovered = recover(&mut *store, &options()).unwrap();
     let mut journal = recovered.journal;
@@ -51,7 +51,7 @@ fn a_new_store_is_created_once_with_its_incarnation() {
 #[test]
 fn r8_one_write_appends_the_block_trims_the_log_and_clears_the_vote() {
     on_every_store(|bench| {
-        let (mut store, mut journal, block) = voted(bench);
+        let (mut store, mut journal, block) = store_with_vote(bench);
         assert_eq!(keys(&mut *store), ["chain/0", "epoch", "head", "identity", "log/2", "log/3", "slot"]);
         store.write(&journal.write(vec![block])).unwrap();
         assert_eq!(keys(&mut *store), ["chain/0", "chain/1", "epoch", "head", "identity", "log/3"]);
@@ -59,15 +59,15 @@ fn r8_one_write_appends_the_block_trims_the_log_and_clears_the_vote() {
 }
 
 #[test]
-fn r8_a_write_that_does_not_fit_at_one_place_changes_nothing_at_any() {
+fn r8_a_write_with_a_conflict_in_one_stream_changes_nothing() {
     on_every_store(|bench| {
-        let (mut store, mut journal, block) = voted(bench);
+        let (mut store, mut journal, block) = store_with_vote(bench);
         let write = journal.write(vec![block, log(4, 4..=4)]);
         let before = dump(&mut *store);
-        let mut unfit = write.clone();
-        unfit.appends.last_mut().unwrap().after = Some(2);
+        let mut conflicting = write.clone();
+        conflicting.appends.last_mut().unwrap().after = Some(2);
         let conflict = StoreError::Conflict { key: "log/3".to_owned(), number: write.number };
-        assert_eq!(store.write(&unfit), Err(conflict));
+        assert_eq!(store.write(&conflicting), Err(conflict));
         assert_eq!(dump(&mut *store), before);
         store.write(&write).unwrap();
     });
@@ -125,31 +125,31 @@ fn r13_a_repeated_write_is_done_once() {
 #[test]
 fn r13_a_repeated_write_with_another_content_is_a_conflict_and_changes_nothing() {
     on_every_store(|bench| {
-        let (mut store, mut journal, block) = voted(bench);
+        let (mut store, mut journal, block) = store_with_vote(bench);
         let peer = Record::Peer { node: node("B"), incarnation: Incarnation(1), newest: 5 };
         let write = journal.write(vec![block, log(4, 4..=4), peer]);
         store.write(&write).unwrap();
         let before = dump(&mut *store);
-        let mut refuse = |key: &str, change: fn(&mut Write)| {
+        let mut assert_conflict = |key: &str, change: fn(&mut Write)| {
             let mut other = write.clone();
             change(&mut other);
             let conflict = StoreError::Conflict { key: key.to_owned(), number: write.number };
             assert_eq!(store.write(&other), Err(conflict));
             assert_eq!(dump(&mut *store), before);
         };
-        refuse("chain/1", |write| write.appends[0].bytes.push(0));
-        refuse("log/4", |write| write.appends[1].bytes[30] ^= 1);
-        refuse("peer/B", |write| *write.fields.get_mut("peer/B").unwrap() = None);
-        refuse("slot", |write| *write.fields.get_mut("slot").unwrap() = Some(vec![1]));
-        refuse("head", |write| *write.fields.get_mut("head").unwrap() = Some(vec![1]));
-        refuse("log/3", |write| write.trims[0].1 = 4);
+        assert_conflict("chain/1", |write| write.appends[0].bytes.push(0));
+        assert_conflict("log/4", |write| write.appends[1].bytes[30] ^= 1);
+        assert_conflict("peer/B", |write| *write.fields.get_mut("peer/B").unwrap() = None);
+        assert_conflict("slot", |write| *write.fields.get_mut("slot").unwrap() = Some(vec![1]));
+        assert_conflict("head", |write| *write.fields.get_mut("head").unwrap() = Some(vec![1]));
+        assert_conflict("log/3", |write| write.trims[0].1 = 4);
     });
 }
 
 #[test]
 fn r13_an_older_write_that_lands_late_changes_nothing_and_trims_nothing() {
     on_every_store(|bench| {
-        let (mut store, mut journal, block) = voted(bench);
+        let (mut store, mut journal, block) = store_with_vote(bench);
         let late = journal.write(vec![block]);
         store.write(&late).unwrap();
         let last = journal.write(vec![log(4, 4..=5)]);
@@ -182,9 +182,9 @@ fn r13_the_process_that_lost_the_store_writes_nothing_more() {
 }
 
 #[test]
-fn r3_a_promise_never_falls() {
+fn r3_a_promise_never_decreases() {
     on_every_store(|bench| {
-        let (mut store, mut journal, block) = voted(bench);
+        let (mut store, mut journal, block) = store_with_vote(bench);
         store.write(&journal.write(vec![Record::Promise(ballot(9, "B"))])).unwrap();
         store.write(&journal.write(vec![Record::Promise(ballot(4, "C")), block])).unwrap();
         let recovered = recover(&mut *store, &options()).unwrap();
@@ -196,9 +196,9 @@ fn r3_a_promise_never_falls() {
 }
 
 #[test]
-fn r8_a_vote_goes_with_the_block_of_its_height_and_stays_for_a_later_one() {
+fn r8_a_block_clears_the_vote_for_its_height_but_not_a_later_vote() {
     on_every_store(|bench| {
-        let (mut store, mut journal, first) = voted(bench);
+        let (mut store, mut journal, first) = store_with_vote(bench);
         let Record::Block(first) = first else { unreachable!() };
         let mut bank = Model::new().bank;
         bank.advance(bank.check(&first).unwrap());
@@ -216,7 +216,7 @@ fn r8_a_vote_goes_with_the_block_of_its_height_and_stays_for_a_later_one() {
 }
 
 #[test]
-fn r10_what_a_smaller_memory_forgets_at_start_is_durable_before_anybody_hears_of_it() {
+fn r10_ids_that_a_start_with_a_smaller_memory_forgets_stay_forgotten() {
     on_every_store(|bench| {
         let mut store = bench.open().unwrap();
         let recovered = recover(&mut *store, &options()).unwrap();
@@ -255,7 +255,7 @@ fn another_bank_or_another_nodes_store_is_refused_and_left_alone() {
 }
 
 #[test]
-fn blocks_are_read_in_bounded_parts_that_follow_on_each_other() {
+fn blocks_are_read_in_consecutive_batches_of_bounded_size() {
     on_every_store(|bench| {
         let mut store = bench.open().unwrap();
         run_script(&mut *store);
@@ -290,7 +290,7 @@ fn a_read_gives_at_least_one_record_and_none_after_its_bound_was_passed() {
 }
 
 #[test]
-fn r13_an_unknown_write_is_settled_by_repeating_it_whether_it_happened_or_not() {
+fn r13_retrying_a_write_with_an_unknown_outcome_applies_it_once() {
     for fault in [Fault::NotWritten, Fault::UnknownDone, Fault::UnknownLost] {
         let disk = Disk::new();
         let mut store = disk.open();
@@ -307,7 +307,7 @@ fn r13_an_unknown_write_is_settled_by_repeating_it_whether_it_happened_or_not() 
 }
 
 #[test]
-fn a_crash_takes_what_was_not_flushed_and_nothing_else() {
+fn a_crash_loses_only_unsynced_writes() {
     for keep_unsynced in [false, true] {
         let disk = Disk::new();
         let mut store = disk.open();

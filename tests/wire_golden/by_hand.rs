@@ -182,12 +182,12 @@ impl Client {
         Value::of(&content)
     }
 
-    /// Sends a request with a single response, and returns the response's field `told`.
-    pub fn ask(&mut self, tag: u64, ask: Value, told: &str) -> Value {
+    /// Sends a request with a single response, and returns the content of the response, which must be of this `kind`.
+    pub fn ask(&mut self, tag: u64, ask: Value, kind: &str) -> Value {
         self.send(tag, ask);
         let reply = self.reply();
         assert_eq!(reply.field("tag").number(), tag);
-        reply.field("told").field(told).clone()
+        reply.field("told").field(kind).clone()
     }
 
     /// Returns true if the node has closed the connection.

@@ -1,4 +1,4 @@
-//! Examples of messages between clients and nodes.
+//! Examples of messages between clients and nodes. `Ask` is the type of requests, and `Told` the type of responses.
 
 use std::sync::Arc;
 
@@ -84,7 +84,7 @@ fn approval(height: Option<u64>) -> Approval {
     Approval { origin: node("A"), seq: Seq(1), height: height.map(Height) }
 }
 
-fn funds() -> Reason {
+fn insufficient_funds() -> Reason {
     Reason::InsufficientFunds { height: Height(1), spendable: Amount::new(40), not_heard: [node("C")].into() }
 }
 
@@ -110,7 +110,7 @@ fn status() -> Status {
         clock_ms: Some(1_735_689_600_000),
         writes: Some(7),
         levels: Some(Levels::new(LEVEL_FIRST, [(node("A"), 2), (node("B"), 2), (node("C"), 1)].into())),
-        peers: [(node("C"), away())].into(),
+        peers: [(node("C"), peer_with_new_store())].into(),
         heirs: [(node("D"), node("A"))].into(),
         voteless: None,
         access: None,
@@ -118,14 +118,14 @@ fn status() -> Status {
 }
 
 /// Creates the status of a peer that has lost its store, and was restarted with a new one.
-fn away() -> PeerStatus {
+fn peer_with_new_store() -> PeerStatus {
     let mut peer = PeerStatus::default();
     (peer.away_ms, peer.store, peer.newcomer) = (Some(90_000), Some(Incarnation(300)), Some(Incarnation(u64::MAX)));
     peer
 }
 
 fn member() -> MemberStatus {
-    let mut member = MemberStatus::new(node("C"), Height(3), away());
+    let mut member = MemberStatus::new(node("C"), Height(3), peer_with_new_store());
     member.lost_after = Some(Seq(17));
     member
 }
@@ -168,8 +168,10 @@ fn referred() -> Referred {
 fn replies() -> Vec<Example> {
     let reply = |name, told| Example::frame(name, Reply { tag: 7, told });
     let trace = |verdict| Trace { id: id('V'), from: account("A"), to: account("B"), amount: Amount::new(60), verdict };
-    let outcomes =
-        vec![Outcome::new(0, Answer::Approved(approval(Some(1)))), Outcome::new(1, Answer::Refused(funds()))];
+    let outcomes = vec![
+        Outcome::new(0, Answer::Approved(approval(Some(1)))),
+        Outcome::new(1, Answer::Refused(insufficient_funds())),
+    ];
     let welcome = Welcome {
         version: CLIENT_PROTOCOL_VERSION,
         newest: CLIENT_PROTOCOL_NEWEST,
@@ -261,7 +263,7 @@ fn outcomes() -> Vec<Example> {
         Pending: "outcome.pending" => Answer::Pending,
     });
     examples.push(outcome("outcome.settled", Answer::Approved(approval(Some(1)))));
-    let too_late = Outcome::with_cause(300, Answer::Refused(funds()), Some(&Cause::TooLate));
+    let too_late = Outcome::with_cause(300, Answer::Refused(insufficient_funds()), Some(&Cause::TooLate));
     examples.push(Example::value("outcome.too_late", too_late));
     let again = Outcome::with_cause(300, Answer::Approved(approval(Some(1))), Some(&Cause::PaidBefore(id('Z'))));
     examples.push(Example::value("outcome.paid_before", again));
@@ -270,7 +272,7 @@ fn outcomes() -> Vec<Example> {
 
 fn reasons() -> Vec<Example> {
     every_variant!(Example::value, Reason {
-        InsufficientFunds: "reason.insufficient_funds" => funds(),
+        InsufficientFunds: "reason.insufficient_funds" => insufficient_funds(),
         UnknownAccount: "reason.unknown_account" => Reason::UnknownAccount {
             height: Height(1), account: account("x@A"),
         },

@@ -54,20 +54,20 @@ pub fn limits() -> Vec<[String; 5]> {
         let is_row = |line: &&str| ["| what |", "| constant |", "|---"].iter().all(|head| !line.starts_with(head));
         page.lines().filter(|line| line.starts_with('|')).filter(is_row).map(cells).collect()
     };
-    let (inner, met): (Vec<_>, Vec<_>) = rows(BOUNDS).into_iter().partition(|row| row.len() == 6);
-    let inner = inner.into_iter().map(|row| <[String; 6]>::try_from(row).unwrap());
-    let inner = inner.map(|[what, limit, constant, file, _, test]| [what, limit, constant, file, test]);
+    let (internal, user_facing): (Vec<_>, Vec<_>) = rows(BOUNDS).into_iter().partition(|row| row.len() == 6);
+    let internal = internal.into_iter().map(|row| <[String; 6]>::try_from(row).unwrap());
+    let internal = internal.map(|[what, limit, constant, file, _, test]| [what, limit, constant, file, test]);
     let limits = rows(LIMITS);
-    assert_eq!(limits.len(), met.len(), "each of limits.md is in bounds.md, too");
-    let met = limits.into_iter().zip(met).map(|(limit, place)| {
+    assert_eq!(limits.len(), user_facing.len(), "each of limits.md is in bounds.md, too");
+    let user_facing = limits.into_iter().zip(user_facing).map(|(limit, location)| {
         let ([what, limit, _, constant], [same, file, test]) = (
             <[String; 4]>::try_from(limit).unwrap_or_else(|row| panic!("four columns: {row:?}")),
-            <[String; 3]>::try_from(place).unwrap_or_else(|row| panic!("three columns: {row:?}")),
+            <[String; 3]>::try_from(location).unwrap_or_else(|row| panic!("three columns: {row:?}")),
         );
         assert_eq!(constant, same, "in the same order");
         [what, limit, constant, file, test]
     });
-    inner.chain(met).collect()
+    internal.chain(user_facing).collect()
 }
 
 /// Formats bytes like those in the examples.

@@ -6,8 +6,8 @@ use paxos_banking::types::Incarnation;
 use crate::by_hand::Hashed;
 use crate::example::Example;
 use crate::values::{
-    add, added, bank_1, block_1, block_2, described, genesis, held_by_a, holding, id, in_euros, named, raise, raised,
-    remove, removed, replace, replaced, supply, unit,
+    add, bank_1, bank_after_add, bank_after_raise, bank_after_remove, bank_after_replace, bank_with_hold,
+    bank_with_unit, block_1, block_2, described, genesis, holding, id, in_euros, raise, remove, replace, supply, unit,
 };
 
 pub fn examples() -> Vec<Example> {
@@ -19,19 +19,19 @@ pub fn examples() -> Vec<Example> {
         ("hash.state_1", state_1(), *bank_1().state().as_bytes()),
         ("hash.block_2", second_block(), *block_2.hash().as_bytes()),
         ("hash.raise", raising_block(2), *raise().hash().as_bytes()),
-        ("hash.raised", raised_state(2), *raised().state().as_bytes()),
+        ("hash.raised", raised_state(2), *bank_after_raise().state().as_bytes()),
         ("hash.replace", replacing_block(), *replace().hash().as_bytes()),
-        ("hash.replaced", replaced_state(), *replaced().state().as_bytes()),
+        ("hash.replaced", replaced_state(), *bank_after_replace().state().as_bytes()),
         ("hash.add", adding_block(), *add().hash().as_bytes()),
-        ("hash.added", added_state(), *added().state().as_bytes()),
+        ("hash.added", added_state(), *bank_after_add().state().as_bytes()),
         ("hash.remove", removing_block(), *remove().hash().as_bytes()),
-        ("hash.removed", removed_state(), *removed().state().as_bytes()),
+        ("hash.removed", removed_state(), *bank_after_remove().state().as_bytes()),
         ("hash.described", described_block(), *described().hash().as_bytes()),
         ("hash.unit", naming_block(), *unit().hash().as_bytes()),
-        ("hash.named", named_state(), *named().state().as_bytes()),
+        ("hash.named", named_state(), *bank_with_unit().state().as_bytes()),
         ("hash.euros", euros(), *in_euros().id().as_bytes()),
         ("hash.hold", holding_block(), *holding().hash().as_bytes()),
-        ("hash.held", held_state(), *held_by_a().state().as_bytes()),
+        ("hash.held", held_state(), *bank_with_hold().state().as_bytes()),
         ("hash.supply", supplying_block(), *supply().hash().as_bytes()),
     ];
     let mut examples = Vec::new();

@@ -42,7 +42,7 @@ fn hello() -> Hello {
         promised: Some(ballot()),
         accepted: Some((ballot(), Height(1))),
         clocks: [].into(),
-        lacks: vec![lack()],
+        lacks: vec![funds_request()],
     };
     Hello {
         version: PROTOCOL_VERSION,
@@ -72,8 +72,8 @@ fn nack() -> Nack {
     Nack { ballot: ballot(), asked: Height(2), kind, promised, height: Height(1), state: bank_1().state() }
 }
 
-/// Creates C's request for more money of an account of A.
-fn lack() -> Lack {
+/// Creates C's request to refill its share of an account of A. A share is the part that another node can spend.
+fn funds_request() -> Lack {
     let account = |text: &str| text.parse().unwrap();
     let (has, lacks) = (Amount::new(3), Amount::new(17));
     Lack { to: account("alice..A@C"), from: account("alice@A"), has, lacks, id: id('Z') }

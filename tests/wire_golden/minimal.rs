@@ -78,7 +78,7 @@ fn hash_of(block: &Value) -> [u8; 32] {
 }
 
 #[test]
-fn a_client_made_of_the_document_alone_moves_money_and_verifies_the_chain() {
+fn a_client_written_from_the_document_alone_moves_money_and_verifies_the_chain() {
     let nodes = bank::start();
     let (mut client, welcome) = hello(&nodes[0]);
     assert_eq!((welcome.field("node").text(), welcome.field("cluster").bytes()), ("A", &cluster()[..]));
@@ -98,9 +98,9 @@ fn a_client_made_of_the_document_alone_moves_money_and_verifies_the_chain() {
     assert_eq!(*refused[3].field("code"), text("insufficient_funds"));
     assert_eq!(refused[3].field("spendable").number(), 80);
 
-    let told = balance(&mut client, "A");
-    assert_eq!((told.field("spendable").number(), told.field("settled").number()), (80, 80));
-    assert_eq!((told.field("height").number(), told.field("not_heard").items().len()), (height, 0));
+    let response = balance(&mut client, "A");
+    assert_eq!((response.field("spendable").number(), response.field("settled").number()), (80, 80));
+    assert_eq!((response.field("height").number(), response.field("not_heard").items().len()), (height, 0));
 
     let range = map([("from", Value::Number(1)), ("to", Value::Number(height))]);
     let chain = client.ask(5, map([("chain", range)]), "chain");
@@ -114,7 +114,7 @@ fn a_client_made_of_the_document_alone_moves_money_and_verifies_the_chain() {
 }
 
 #[test]
-fn what_the_document_calls_a_mistake_is_answered_as_it_says() {
+fn invalid_calls_are_answered_as_the_document_says() {
     let nodes = bank::start();
     let failed = |reply: &Value| {
         let failure = reply.field("told").field("failed");
@@ -127,15 +127,15 @@ fn what_the_document_calls_a_mistake_is_answered_as_it_says() {
     assert_eq!(failed(&client.reply()), (0, "bad_call".to_owned()));
     assert!(client.is_closed());
     // A request before hello closes the connection.
-    let mut rude = Client::connect(address);
-    rude.send(9, text("status"));
-    assert_eq!(failed(&rude.reply()), (9, "bad_call".to_owned()));
-    assert!(rude.is_closed());
+    let mut ungreeted = Client::connect(address);
+    ungreeted.send(9, text("status"));
+    assert_eq!(failed(&ungreeted.reply()), (9, "bad_call".to_owned()));
+    assert!(ungreeted.is_closed());
     // An unknown version closes the connection.
-    let mut later = Client::connect(address);
-    later.send(9, map([("hello", map([("version", Value::Number(99))]))]));
-    assert_eq!(failed(&later.reply()), (9, "version".to_owned()));
-    assert!(later.is_closed());
+    let mut newer = Client::connect(address);
+    newer.send(9, map([("hello", map([("version", Value::Number(99))]))]));
+    assert_eq!(failed(&newer.reply()), (9, "version".to_owned()));
+    assert!(newer.is_closed());
     // A request for another node's account does not close the connection.
     let (mut client, _) = hello(&nodes[0]);
     until_ready(&mut client);

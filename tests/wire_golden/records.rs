@@ -14,8 +14,8 @@ use paxos_banking::types::{Amount, Hash, Height, Incarnation, Seq, TransferId};
 
 use crate::example::{Example, every_variant};
 use crate::values::{
-    account, add, ballot, block_1, block_2, described, epoch, extras, genesis, held_by_a, holding, id, in_euros, node,
-    raise, remove, replace, supply, transfer, unit,
+    account, add, ballot, bank_with_hold, block_1, block_2, described, epoch, extras, genesis, holding, id, in_euros,
+    node, raise, remove, replace, supply, transfer, unit,
 };
 
 pub fn examples() -> Vec<Example> {
@@ -57,7 +57,7 @@ pub fn examples() -> Vec<Example> {
     examples.push(Example::stored("record.log.described", "log/1", Kind::Log, batch, encode));
     let encode = |genesis: &Genesis| record::genesis("chain/0", genesis);
     examples.push(Example::stored("record.genesis.unit", "chain/0", Kind::Genesis, in_euros(), encode));
-    let bank = held_by_a();
+    let bank = bank_with_hold();
     let parts = Checkpoint::parts(&bank, &Memory::new(100), &SettledAt::default(), (Seq(0), Height(0)), 100);
     let encode = |part: &Checkpoint| record::checkpoint("state/1", part);
     let part = Checkpoint::joined(parts).unwrap();

@@ -93,7 +93,7 @@ pub fn raise() -> Block {
 
 /// Returns block 2 of the second bank, which gives C a new store.
 pub fn replace() -> Block {
-    let bank = raised();
+    let bank = bank_after_raise();
     let known = [(node("A"), Incarnation(5)), (node("C"), Incarnation(7))].into();
     let replacement = Replacement::new(node("C"), Incarnation(300), id('Z'), known);
     Block::of_change(Height(2), bank.tip(), bank.state(), Change::Replace(replacement)).unwrap()
@@ -101,42 +101,42 @@ pub fn replace() -> Block {
 
 /// Returns block 3 of the second bank, which adds D.
 pub fn add() -> Block {
-    let (bank, known) = (replaced(), [(node("A"), Incarnation(5))].into());
+    let (bank, known) = (bank_after_replace(), [(node("A"), Incarnation(5))].into());
     let addition = Addition::new(node("D"), Incarnation(9), known);
     Block::of_change(Height(3), bank.tip(), bank.state(), Change::Add(addition)).unwrap()
 }
 
 /// Returns the second bank after block 3.
-pub fn added() -> Bank {
-    let mut bank = replaced();
+pub fn bank_after_add() -> Bank {
+    let mut bank = bank_after_replace();
     bank.advance(bank.check(&add()).unwrap());
     bank
 }
 
 /// Returns block 4 of the second bank, which removes C. B takes over its customers.
 pub fn remove() -> Block {
-    let bank = added();
+    let bank = bank_after_add();
     let removal = Removal::new(node("C"), node("B"), id('Z'), [(node("B"), Incarnation(6))].into());
     Block::of_change(Height(4), bank.tip(), bank.state(), Change::Remove(removal)).unwrap()
 }
 
 /// Returns the second bank after block 4.
-pub fn removed() -> Bank {
-    let mut bank = added();
+pub fn bank_after_remove() -> Bank {
+    let mut bank = bank_after_add();
     bank.advance(bank.check(&remove()).unwrap());
     bank
 }
 
 /// Returns the second bank after block 1.
-pub fn raised() -> Bank {
+pub fn bank_after_raise() -> Bank {
     let mut bank = Bank::new(&genesis());
     bank.advance(bank.check(&raise()).unwrap());
     bank
 }
 
 /// Returns the second bank after block 2.
-pub fn replaced() -> Bank {
-    let mut bank = raised();
+pub fn bank_after_replace() -> Bank {
+    let mut bank = bank_after_raise();
     bank.advance(bank.check(&replace()).unwrap());
     bank
 }
@@ -156,7 +156,7 @@ pub fn holding() -> Block {
 }
 
 /// Returns the third bank after block 1.
-pub fn held_by_a() -> Bank {
+pub fn bank_with_hold() -> Bank {
     let mut bank = Bank::new(&in_euros());
     bank.advance(bank.check(&holding()).unwrap());
     bank
@@ -164,13 +164,13 @@ pub fn held_by_a() -> Bank {
 
 /// Returns block 2 of the third bank, which creates money on the account of A.
 pub fn supply() -> Block {
-    let bank = held_by_a();
+    let bank = bank_with_hold();
     let supply = Supply::new(id('Z'), account("A"), [bank.total(), Amount::new(1_000)]);
     Block::of_change(Height(2), bank.tip(), bank.state(), Change::Supply(supply)).unwrap()
 }
 
 /// Returns a fourth bank after block 1, which raises the format level to 3.
-fn raised_further() -> Bank {
+fn bank_at_level_3() -> Bank {
     let (genesis, mut bank) = (genesis(), Bank::new(&genesis()));
     let raise = Block::of_change(Height(1), genesis.id(), genesis.state_hash(), Change::Level(3)).unwrap();
     bank.advance(bank.check(&raise).unwrap());
@@ -179,20 +179,20 @@ fn raised_further() -> Bank {
 
 /// Returns block 2 of the fourth bank, which sets its unit to the euro.
 pub fn unit() -> Block {
-    let bank = raised_further();
+    let bank = bank_at_level_3();
     Block::of_change(Height(2), bank.tip(), bank.state(), Change::Unit("EUR:2".parse().unwrap())).unwrap()
 }
 
 /// Returns the fourth bank after block 2.
-pub fn named() -> Bank {
-    let mut bank = raised_further();
+pub fn bank_with_unit() -> Bank {
+    let mut bank = bank_at_level_3();
     bank.advance(bank.check(&unit()).unwrap());
     bank
 }
 
 /// Returns another block 2 of the second bank, whose payment has a time and details.
 pub fn described() -> Block {
-    let bank = raised();
+    let bank = bank_after_raise();
     let run = Run { origin: node("A"), first: Seq(1), operations: vec![transfer('V', "A", "B", 60)] };
     let block = Block::with_extras(Height(2), bank.tip(), bank.state(), vec![run], vec![extras()]).unwrap();
     bank.check(&block).unwrap();

@@ -71,12 +71,12 @@ pub fn ballot() -> impl Strategy<Value = Ballot> {
     (number(), node()).prop_map(|(round, node)| Ballot { round, node })
 }
 
-/// Generates an incarnation.
+/// Generates an incarnation: the identity of a node's store.
 pub fn incarnation() -> impl Strategy<Value = Incarnation> {
     number().prop_map(Incarnation)
 }
 
-/// Generates an epoch.
+/// Generates an epoch: the identity of a node's process.
 pub fn epoch() -> impl Strategy<Value = Epoch> {
     (number(), number()).prop_map(|(number, token)| Epoch { number, token })
 }
@@ -88,8 +88,9 @@ pub fn wait() -> impl Strategy<Value = Wait> {
 
 /// Generates an operation.
 pub fn operation() -> impl Strategy<Value = Operation> {
-    let some = (1..=u64::MAX).prop_map(Amount::new);
-    let transfer = (account(), account(), some).prop_map(|(from, to, amount)| Action::Transfer { from, to, amount });
+    let positive = (1..=u64::MAX).prop_map(Amount::new);
+    let transfer =
+        (account(), account(), positive).prop_map(|(from, to, amount)| Action::Transfer { from, to, amount });
     let open = account().prop_map(|account| Action::Open { account });
     let states = prop::sample::select(vec![AccountState::Open, AccountState::Frozen, AccountState::Closed]);
     let set = (account(), states).prop_map(|(account, state)| Action::Set { account, state });
@@ -103,7 +104,7 @@ pub fn operations(count: impl Into<prop::collection::SizeRange>) -> impl Strateg
     vec(operation(), count)
 }
 
-/// Generates the runs of a block, sorted by origin.
+/// Generates the runs of a block, sorted by origin. A run is a sequence of consecutive entries of one home.
 pub fn runs() -> impl Strategy<Value = Vec<Run>> {
     // Leave room for the numbers of all entries.
     btree_map(node(), (0..=u64::MAX - 4, operations(1..4)), 1..4).prop_map(|runs| {
@@ -115,12 +116,13 @@ pub fn runs() -> impl Strategy<Value = Vec<Run>> {
 /// Generates a block that need not fit any chain.
 pub fn block() -> impl Strategy<Value = Arc<Block>> {
     let content = prop_oneof![
-        4 => (runs(), option::of(said())),
+        4 => (runs(), option::of(metadata())),
         1 => Just((Vec::new(), None)),
     ];
-    (1..=u64::MAX, hash(), hash(), content).prop_map(|(height, parent, state, (runs, said))| {
-        let (height, of) = (Height(height), |run: &Run| extras(said.as_ref(), run.first, run.operations.len()));
-        let extras = runs.iter().map(of).collect();
+    (1..=u64::MAX, hash(), hash(), content).prop_map(|(height, parent, state, (runs, metadata))| {
+        let (height, extras_of) =
+            (Height(height), |run: &Run| extras(metadata.as_ref(), run.first, run.operations.len()));
+        let extras = runs.iter().map(extras_of).collect();
         let block = match runs.is_empty() {
             true if height.0 % 3 == 0 => Block::of_change(height, parent, state, Change::Add(addition())),
             true if height.0 % 3 == 1 => Block::of_change(height, parent, state, Change::Replace(replacement())),
@@ -143,8 +145,8 @@ fn addition() -> Addition {
     Addition::new(d, Incarnation(u64::MAX), [(a, Incarnation(1))].into())
 }
 
-/// Generates approval times of entries, and the details of one.
-fn said() -> impl Strategy<Value = (Vec<u64>, Details)> {
+/// Generates approval times of entries, and the details of one entry.
+fn metadata() -> impl Strategy<Value = (Vec<u64>, Details)> {
     let text = || "[ -~äß]{0,40}";
     let details = (text(), text(), option::of(id()), option::of(number()), option::of(id()));
     let details = details.prop_map(|(reference, note, refund_of, until_ms, from_hold)| {
@@ -156,11 +158,11 @@ fn said() -> impl Strategy<Value = (Vec<u64>, Details)> {
 }
 
 /// Creates the metadata of `count` entries from these times and details.
-fn extras(said: Option<&(Vec<u64>, Details)>, first: Seq, count: usize) -> Extras {
+fn extras(metadata: Option<&(Vec<u64>, Details)>, first: Seq, count: usize) -> Extras {
     let mut extras = Extras::default();
-    let Some((times, details)) = said else { return extras };
-    for (place, time) in times.iter().cycle().take(count).enumerate() {
-        extras.push(place, 1, *time);
+    let Some((times, details)) = metadata else { return extras };
+    for (position, time) in times.iter().cycle().take(count).enumerate() {
+        extras.push(position, 1, *time);
     }
     if first < Seq(u64::MAX) && count > 0 {
         extras.put(first, details.clone());
@@ -175,9 +177,9 @@ pub fn slot() -> impl Strategy<Value = Slot> {
 
 /// Generates the log that a PROMISE contains.
 pub fn offer() -> impl Strategy<Value = LogOffer> {
-    let said = option::of(said());
-    (seq(), operations(0..4), any::<bool>(), said).prop_map(|(first, operations, truncated, said)| {
-        let extras = extras(said.as_ref(), first, operations.len());
+    let metadata = option::of(metadata());
+    (seq(), operations(0..4), any::<bool>(), metadata).prop_map(|(first, operations, truncated, metadata)| {
+        let extras = extras(metadata.as_ref(), first, operations.len());
         LogOffer { first, operations, truncated, extras }
     })
 }
@@ -231,8 +233,8 @@ pub fn genesis() -> impl Strategy<Value = Genesis> {
 
 /// Generates a refusal.
 pub fn refusal() -> impl Strategy<Value = Refusal> {
-    let why = (reason(), option::of(cause()));
-    (operation(), option::of(id()), why).prop_map(|(Operation { id, action }, from_hold, (reason, cause))| {
+    let explanation = (reason(), option::of(cause()));
+    (operation(), option::of(id()), explanation).prop_map(|(Operation { id, action }, from_hold, (reason, cause))| {
         let grounds = match action {
             Action::Transfer { .. } | Action::Hold { .. } => Grounds { reason, cause },
             // Homes refuse these operations for a few reasons only.
@@ -246,8 +248,8 @@ pub fn refusal() -> impl Strategy<Value = Refusal> {
 
 /// Generates a stored batch of log entries.
 pub fn log_batch() -> impl Strategy<Value = LogBatch> {
-    (seq(), operations(1..5), option::of(said())).prop_map(|(first, operations, said)| {
-        let extras = extras(said.as_ref(), first, operations.len());
+    (seq(), operations(1..5), option::of(metadata())).prop_map(|(first, operations, metadata)| {
+        let extras = extras(metadata.as_ref(), first, operations.len());
         LogBatch { first, operations, extras }
     })
 }
@@ -272,12 +274,12 @@ pub fn peer() -> impl Strategy<Value = Peer> {
     (incarnation(), any::<u32>()).prop_map(|(incarnation, newest)| Peer { incarnation, newest })
 }
 
-/// Generates a stored horizon.
+/// Generates a stored horizon: the id up to which a home has forgotten requests.
 pub fn horizon() -> impl Strategy<Value = Horizon> {
     id().prop_map(|id| Horizon { id })
 }
 
-/// Generates a stored head.
+/// Generates a stored head: the record that describes a store's last write.
 pub fn head() -> impl Strategy<Value = Head> {
     let vote = (ballot(), height(), hash()).prop_map(|(ballot, height, hash)| Accepted { ballot, height, hash });
     let chain = (number(), height(), hash(), seq(), seq());

@@ -36,72 +36,72 @@ fn parts() -> impl Strategy<Value = Parts> {
 
 /// Replacements for parts of a block.
 #[derive(Clone, Debug)]
-struct Other {
+struct Replacements {
     number: u64,
     hash: Hash,
     node: NodeId,
     account: AccountId,
     operation: Operation,
     run: Index,
-    place: Index,
+    position: Index,
 }
 
-fn other() -> impl Strategy<Value = Other> {
-    let places = (any::<Index>(), any::<Index>());
-    (values::number(), values::hash(), values::node(), values::account(), values::operation(), places).prop_map(
-        |(number, hash, node, account, operation, (run, place))| Other {
+fn replacements() -> impl Strategy<Value = Replacements> {
+    let positions = (any::<Index>(), any::<Index>());
+    (values::number(), values::hash(), values::node(), values::account(), values::operation(), positions).prop_map(
+        |(number, hash, node, account, operation, (run, position))| Replacements {
             number,
             hash,
             node,
             account,
             operation,
             run,
-            place,
+            position,
         },
     )
 }
 
 /// Returns variants of a block, each with a single change.
-fn changes(parts: &Parts, other: &Other) -> Vec<Parts> {
+fn changes(parts: &Parts, replacements: &Replacements) -> Vec<Parts> {
     let mut changed = vec![
-        Parts { height: Height(other.number), ..parts.clone() },
-        Parts { parent: other.hash, ..parts.clone() },
-        Parts { state: other.hash, ..parts.clone() },
+        Parts { height: Height(replacements.number), ..parts.clone() },
+        Parts { parent: replacements.hash, ..parts.clone() },
+        Parts { state: replacements.hash, ..parts.clone() },
         Parts { parent: parts.state, state: parts.parent, ..parts.clone() },
     ];
-    let run = other.run.index(parts.runs.len());
+    let run = replacements.run.index(parts.runs.len());
     let mut in_run = |change: &dyn Fn(&mut Run)| {
         let mut parts = parts.clone();
         change(&mut parts.runs[run]);
         changed.push(parts);
     };
-    let place = other.place.index(parts.runs[run].operations.len());
-    in_run(&|run| run.origin = other.node);
-    in_run(&|run| run.first = Seq(other.number));
-    in_run(&|run| run.operations.push(other.operation));
-    in_run(&|run| run.operations.insert(place, other.operation));
-    in_run(&|run| run.operations[place] = other.operation);
+    let position = replacements.position.index(parts.runs[run].operations.len());
+    in_run(&|run| run.origin = replacements.node);
+    in_run(&|run| run.first = Seq(replacements.number));
+    in_run(&|run| run.operations.push(replacements.operation));
+    in_run(&|run| run.operations.insert(position, replacements.operation));
+    in_run(&|run| run.operations[position] = replacements.operation);
     in_run(&|run| {
-        run.operations.remove(place);
+        run.operations.remove(position);
     });
     in_run(&|run| run.operations.rotate_left(1));
-    in_run(&|run| run.operations[place].id = TransferId::from(u128::from(other.number)));
-    in_run(&|run| match &mut run.operations[place].action {
-        Action::Transfer { from, .. } | Action::Hold { from, .. } => *from = other.account,
-        Action::Open { account } | Action::Set { account, .. } => *account = other.account,
+    in_run(&|run| run.operations[position].id = TransferId::from(u128::from(replacements.number)));
+    in_run(&|run| match &mut run.operations[position].action {
+        Action::Transfer { from, .. } | Action::Hold { from, .. } => *from = replacements.account,
+        Action::Open { account } | Action::Set { account, .. } => *account = replacements.account,
     });
-    in_run(&|run| match &mut run.operations[place].action {
-        Action::Transfer { to, .. } | Action::Hold { to, .. } => *to = other.account,
+    in_run(&|run| match &mut run.operations[position].action {
+        Action::Transfer { to, .. } | Action::Hold { to, .. } => *to = replacements.account,
         Action::Open { account } | Action::Set { account, .. } => {
-            let (from, to, amount) = (*account, *account, Amount::new(other.number));
-            run.operations[place].action = Action::Transfer { from, to, amount };
+            let (from, to, amount) = (*account, *account, Amount::new(replacements.number));
+            run.operations[position].action = Action::Transfer { from, to, amount };
         }
     });
-    in_run(&|run| match &mut run.operations[place].action {
-        Action::Transfer { amount, .. } | Action::Hold { amount, .. } => *amount = Amount::new(other.number),
+    in_run(&|run| match &mut run.operations[position].action {
+        Action::Transfer { amount, .. } | Action::Hold { amount, .. } => *amount = Amount::new(replacements.number),
         _ => {}
     });
-    in_run(&|run| match &mut run.operations[place].action {
+    in_run(&|run| match &mut run.operations[position].action {
         Action::Transfer { from, to, .. } | Action::Hold { from, to, .. } => std::mem::swap(from, to),
         _ => {}
     });
@@ -146,11 +146,11 @@ fn chain() -> impl Strategy<Value = (Genesis, Vec<Arc<Block>>)> {
 
 proptest! {
     #[test]
-    fn a_change_of_anything_in_a_block_changes_its_hash(parts in parts(), other in other()) {
+    fn a_change_of_anything_in_a_block_changes_its_hash(parts in parts(), replacements in replacements()) {
         let block = parts.block().unwrap();
         prop_assert_eq!(block.hash(), parts.block().unwrap().hash());
         let mut differed = 0;
-        for changed in changes(&parts, &other) {
+        for changed in changes(&parts, &replacements) {
             // Some changes give no valid block, or replace a part by an equal one.
             let Some(changed_block) = changed.block() else { continue };
             prop_assert_eq!(changed_block.hash() == block.hash(), changed == parts, "{:?}", changed);
@@ -160,7 +160,7 @@ proptest! {
     }
 
     #[test]
-    fn a_chain_computed_again_comes_to_its_tip((genesis, chain) in chain()) {
+    fn replaying_a_chain_reaches_its_tip((genesis, chain) in chain()) {
         let mut replay = Replay::new(&genesis);
         for block in &chain {
             prop_assert_eq!(block.parent(), replay.tip());
@@ -171,14 +171,14 @@ proptest! {
     }
 
     #[test]
-    fn a_block_that_is_altered_is_refused_or_cuts_off_all_that_follow(
-        (genesis, chain) in chain(), at in any::<Index>(), other in other(),
+    fn an_altered_block_is_refused_or_invalidates_the_next_one(
+        (genesis, chain) in chain(), at in any::<Index>(), replacements in replacements(),
     ) {
         let at = at.index(chain.len() - 1);
         let block = &chain[at];
         let (height, parent, state, runs) = (block.height(), block.parent(), block.state(), block.runs().to_vec());
         let parts = Parts { height, parent, state, runs };
-        for changed in changes(&parts, &other).into_iter().filter(|changed| *changed != parts) {
+        for changed in changes(&parts, &replacements).into_iter().filter(|changed| *changed != parts) {
             let Some(altered) = changed.block() else { continue };
             let mut replay = Replay::new(&genesis);
             for block in &chain[..at] {
@@ -194,7 +194,7 @@ proptest! {
     }
 
     #[test]
-    fn no_block_can_be_left_out_doubled_or_put_before_another((genesis, chain) in chain(), at in any::<Index>()) {
+    fn no_block_can_be_skipped_repeated_or_reordered((genesis, chain) in chain(), at in any::<Index>()) {
         let at = at.index(chain.len() - 1);
         let mut replay = Replay::new(&genesis);
         for block in &chain[..at] {

@@ -1,5 +1,6 @@
-//! Tests reconciliation with random chains and peers. Peers lag, claim a wrong height, and send blocks with gaps, no
-//! blocks, or other ones. Answers are lost, delayed and repeated, and links fail.
+//! Tests reconciliation, in which a node fetches the blocks that it lacks, with random chains and peers. Peers lag,
+//! claim a wrong height, and send blocks with gaps, no blocks, or blocks that were not requested. Answers are lost,
+//! delayed and repeated, and links fail.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -23,10 +24,10 @@ enum Event {
     Answers {
         peer: usize,
         which: usize,
-        how: How,
+        behavior: Behavior,
     },
     /// An earlier answer arrives again.
-    Again {
+    Duplicate {
         which: usize,
     },
     Link {
@@ -39,37 +40,38 @@ enum Event {
     /// A peer gets another block, and its COMMIT or HELLO arrives or is lost.
     Grows {
         peer: usize,
-        tells: bool,
+        is_announced: bool,
     },
 }
 
 /// Ways to answer a request.
 #[derive(Clone, Debug)]
-enum How {
-    Well,
-    Not,
+enum Behavior {
+    Correct,
+    Silent,
     /// Claims a height that differs by this number.
     Lying(i8),
     /// Sends only these blocks.
     Gaps(Vec<Index>),
 }
 
-fn how() -> impl Strategy<Value = How> {
+fn behavior() -> impl Strategy<Value = Behavior> {
     prop_oneof![
-        6 => Just(How::Well),
-        2 => Just(How::Not),
-        1 => (-5..5i8).prop_map(How::Lying),
-        1 => vec(any::<Index>(), 0..4).prop_map(How::Gaps),
+        6 => Just(Behavior::Correct),
+        2 => Just(Behavior::Silent),
+        1 => (-5..5i8).prop_map(Behavior::Lying),
+        1 => vec(any::<Index>(), 0..4).prop_map(Behavior::Gaps),
     ]
 }
 
 fn event(peers: usize) -> impl Strategy<Value = Event> {
     prop_oneof![
-        8 => (0..peers, any::<usize>(), how()).prop_map(|(peer, which, how)| Event::Answers { peer, which, how }),
-        1 => any::<usize>().prop_map(|which| Event::Again { which }),
+        8 => (0..peers, any::<usize>(), behavior())
+            .prop_map(|(peer, which, behavior)| Event::Answers { peer, which, behavior }),
+        1 => any::<usize>().prop_map(|which| Event::Duplicate { which }),
         2 => (0..peers, any::<bool>()).prop_map(|(peer, up)| Event::Link { peer, up }),
         2 => prop::bool::weighted(0.2).prop_map(|give_up| Event::Timer { give_up }),
-        1 => (0..peers, any::<bool>()).prop_map(|(peer, tells)| Event::Grows { peer, tells }),
+        1 => (0..peers, any::<bool>()).prop_map(|(peer, is_announced)| Event::Grows { peer, is_announced }),
     ]
 }
 
@@ -92,7 +94,7 @@ fn chain(length: usize) -> (Genesis, Vec<Arc<Block>>) {
     (genesis, blocks)
 }
 
-/// A node that catches up, and its peers. All chains are beginnings of the same one.
+/// A node that catches up, and its peers. All their chains are prefixes of one chain.
 struct World {
     bank: Bank,
     reconcile: Reconcile,
@@ -104,11 +106,11 @@ struct World {
     heights: Vec<usize>,
     up: Vec<bool>,
     /// The pending requests at each peer.
-    asked: Vec<Vec<Message>>,
+    requests: Vec<Vec<Message>>,
     /// All answers so far, so that they can be repeated.
-    said: Vec<(usize, Message)>,
+    responses: Vec<(usize, Message)>,
     /// The greatest height that each peer has ever claimed. Blocks are never deleted, so the peer still has them.
-    named: BTreeMap<NodeId, Height>,
+    claimed: BTreeMap<NodeId, Height>,
     retry: bool,
 }
 
@@ -125,10 +127,22 @@ impl World {
         let reconcile = Reconcile::new(Incarnation(1), names.iter().copied(), 3, true, false, (height, tip));
         let learner = Learner::new(names.iter().copied(), 3, height, tip, None);
         let peers = names.len();
-        let (up, asked) = (vec![false; peers], vec![Vec::new(); peers]);
-        let (said, named) = (Vec::new(), BTreeMap::new());
-        let mut world =
-            Self { bank, reconcile, learner, chain, tips, names, heights, up, asked, said, named, retry: false };
+        let (up, requests) = (vec![false; peers], vec![Vec::new(); peers]);
+        let (responses, claimed) = (Vec::new(), BTreeMap::new());
+        let mut world = Self {
+            bank,
+            reconcile,
+            learner,
+            chain,
+            tips,
+            names,
+            heights,
+            up,
+            requests,
+            responses,
+            claimed,
+            retry: false,
+        };
         let effects = world.reconcile.start();
         world.run(effects);
         for peer in 0..peers {
@@ -140,7 +154,7 @@ impl World {
     fn link(&mut self, peer: usize, up: bool) {
         self.up[peer] = up;
         // Messages in transit are lost.
-        self.asked[peer].clear();
+        self.requests[peer].clear();
         let effects = self.reconcile.on_link(self.names[peer], up);
         self.run(effects);
     }
@@ -149,7 +163,7 @@ impl World {
         for effect in effects {
             let Effect::Act(action) = effect else { panic!("nothing to write, no reason to stop: {effect:?}") };
             match action {
-                ReconcileAction::Send(to, message) => self.ask(to, message),
+                ReconcileAction::Send(to, message) => self.send_request(to, message),
                 ReconcileAction::Deliver(blocks) => {
                     let actions = self.learner.on_fetched(blocks);
                     self.learn(actions);
@@ -166,18 +180,18 @@ impl World {
     }
 
     /// Checks the limits of a request, and adds it to the pending ones.
-    fn ask(&mut self, to: NodeId, message: Message) {
+    fn send_request(&mut self, to: NodeId, message: Message) {
         let peer = self.names.iter().position(|name| *name == to).unwrap();
         assert!(self.up[peer], "{to} is asked, and its link is down");
         match &message {
             Message::ReconcileRequest(_) => {}
             Message::BlocksRequest(BlocksRequest { from, to: last }) => {
                 assert_eq!(*from, self.bank.height().next(), "from the own height on");
-                assert!(from <= last && Some(last) <= self.named.get(&to), "{to} named {:?}", self.named.get(&to));
+                assert!(from <= last && Some(last) <= self.claimed.get(&to), "{to} named {:?}", self.claimed.get(&to));
             }
             other => panic!("{other:?}"),
         }
-        self.asked[peer].push(message);
+        self.requests[peer].push(message);
     }
 
     fn learn(&mut self, actions: Vec<LearnerAction>) {
@@ -195,28 +209,28 @@ impl World {
         }
     }
 
-    fn answer(&mut self, peer: usize, which: usize, how: &How) {
-        if self.asked[peer].is_empty() {
+    fn answer(&mut self, peer: usize, which: usize, behavior: &Behavior) {
+        if self.requests[peer].is_empty() {
             return;
         }
-        let index = which % self.asked[peer].len();
-        let message = self.asked[peer].remove(index);
+        let index = which % self.requests[peer].len();
+        let message = self.requests[peer].remove(index);
         let height = self.heights[peer];
-        let answer = match (message, how) {
-            (_, How::Not) => return,
-            (Message::ReconcileRequest(_), how) => {
-                let off = if let How::Lying(off) = how { isize::from(*off) } else { 0 };
-                let named = height.saturating_add_signed(off);
-                let tip = self.tips.get(named).copied().unwrap_or(Hash::ZERO);
-                Message::ReconcileAck(ReconcileAck { held: vec![(Height(0), Height(named as u64))], tip })
+        let answer = match (message, behavior) {
+            (_, Behavior::Silent) => return,
+            (Message::ReconcileRequest(_), behavior) => {
+                let offset = if let Behavior::Lying(offset) = behavior { isize::from(*offset) } else { 0 };
+                let claimed = height.saturating_add_signed(offset);
+                let tip = self.tips.get(claimed).copied().unwrap_or(Hash::ZERO);
+                Message::ReconcileAck(ReconcileAck { held: vec![(Height(0), Height(claimed as u64))], tip })
             }
-            (Message::BlocksRequest(request), how) => {
+            (Message::BlocksRequest(request), behavior) => {
                 // A frame has room for a few blocks. A peer without any of them does not answer.
                 let (from, to) = (usize::try_from(request.from.0).unwrap(), usize::try_from(request.to.0).unwrap());
                 let last = to.min(height).min(from + 2);
                 let blocks = if from <= last { &self.chain[from - 1..last] } else { &[] };
-                let blocks = match how {
-                    How::Gaps(picked) => picked.iter().map(|index| index.get(&self.chain).clone()).collect(),
+                let blocks = match behavior {
+                    Behavior::Gaps(picked) => picked.iter().map(|index| index.get(&self.chain).clone()).collect(),
                     _ if blocks.is_empty() => return,
                     _ => blocks.to_vec(),
                 };
@@ -224,16 +238,16 @@ impl World {
             }
             (other, _) => panic!("{other:?}"),
         };
-        self.said.push((peer, answer.clone()));
-        self.hear(peer, &answer);
+        self.responses.push((peer, answer.clone()));
+        self.deliver(peer, &answer);
     }
 
-    fn hear(&mut self, peer: usize, message: &Message) {
+    fn deliver(&mut self, peer: usize, message: &Message) {
         let from = self.names[peer];
         let effects = match message {
             Message::ReconcileAck(ack) => {
-                let named = self.named.entry(from).or_default();
-                *named = ack.height().unwrap().max(*named);
+                let claimed = self.claimed.entry(from).or_default();
+                *claimed = ack.height().unwrap().max(*claimed);
                 self.reconcile.on_ack(from, ack)
             }
             Message::BlocksResponse(response) => self.reconcile.on_blocks(from, response.clone()),
@@ -242,24 +256,24 @@ impl World {
         self.run(effects);
     }
 
-    fn happens(&mut self, event: &Event) {
+    fn handle(&mut self, event: &Event) {
         match event {
-            Event::Answers { peer, which, how } => self.answer(*peer, *which, how),
-            Event::Again { which } if !self.said.is_empty() => {
-                let (peer, message) = self.said[which % self.said.len()].clone();
-                self.hear(peer, &message);
+            Event::Answers { peer, which, behavior } => self.answer(*peer, *which, behavior),
+            Event::Duplicate { which } if !self.responses.is_empty() => {
+                let (peer, message) = self.responses[which % self.responses.len()].clone();
+                self.deliver(peer, &message);
             }
-            Event::Again { .. } => {}
+            Event::Duplicate { .. } => {}
             Event::Link { peer, up } => self.link(*peer, *up),
             Event::Timer { give_up: true } => {
                 let effects = self.reconcile.on_timer(ReconcileTimer::GiveUp);
                 self.run(effects);
             }
             Event::Timer { give_up: false } => self.time_out(),
-            Event::Grows { peer, tells } => {
+            Event::Grows { peer, is_announced } => {
                 let longest = self.heights.iter().max().copied().unwrap();
                 self.heights[*peer] = (self.heights[*peer] + 1).min(longest.max(30) + 1).min(self.chain.len());
-                if *tells {
+                if *is_announced {
                     let effects = self.reconcile.on_gap(Height(self.heights[*peer] as u64));
                     self.run(effects);
                 }
@@ -276,17 +290,17 @@ impl World {
 
     /// Repairs all links, and lets all peers answer correctly.
     fn heal(&mut self) {
-        self.said.clear();
+        self.responses.clear();
         for peer in 0..self.names.len() {
             self.link(peer, false);
             self.link(peer, true);
-            // A new link begins with a HELLO, which tells the height.
+            // A new link begins with a HELLO, which contains the height.
             let effects = self.reconcile.on_gap(Height(self.heights[peer] as u64));
             self.run(effects);
         }
         for _ in 0..60 {
-            while let Some(peer) = (0..self.names.len()).find(|peer| !self.asked[*peer].is_empty()) {
-                self.answer(peer, 0, &How::Well);
+            while let Some(peer) = (0..self.names.len()).find(|peer| !self.requests[*peer].is_empty()) {
+                self.answer(peer, 0, &Behavior::Correct);
             }
             self.time_out();
         }
@@ -294,16 +308,16 @@ impl World {
 }
 
 /// Generates the height of the node, the heights of its peers, and the events.
-fn story() -> impl Strategy<Value = (usize, Vec<usize>, Vec<Event>)> {
+fn scenario() -> impl Strategy<Value = (usize, Vec<usize>, Vec<Event>)> {
     (0..10usize, vec(0..30usize, 4), vec(event(4), 0..80))
 }
 
 proptest! {
     #[test]
-    fn it_ends_with_the_longest_chain_whatever_went_wrong_before((own, heights, events) in story()) {
+    fn a_node_ends_with_the_longest_chain_after_any_faults((own, heights, events) in scenario()) {
         let mut world = World::new(own, heights);
         for event in &events {
-            world.happens(event);
+            world.handle(event);
             prop_assert!(world.reconcile.standing() >= Standing::Zombie);
         }
         world.heal();
@@ -314,21 +328,23 @@ proptest! {
     }
 
     #[test]
-    fn without_faults_it_asks_each_peer_once_and_fetches_each_block_once(own in 0..10usize, heights in vec(0..30usize, 4)) {
+    fn without_faults_a_node_asks_each_peer_and_fetches_each_block_once(
+        own in 0..10usize, heights in vec(0..30usize, 4),
+    ) {
         let mut world = World::new(own, heights);
         let longest = world.heights.iter().copied().max().unwrap();
-        let (mut asked, mut fetched) = (0, Vec::new());
-        while let Some(peer) = (0..4).find(|peer| !world.asked[*peer].is_empty()) {
-            match &world.asked[peer][0] {
-                Message::ReconcileRequest(_) => asked += 1,
+        let (mut requests, mut fetched) = (0, Vec::new());
+        while let Some(peer) = (0..4).find(|peer| !world.requests[*peer].is_empty()) {
+            match &world.requests[peer][0] {
+                Message::ReconcileRequest(_) => requests += 1,
                 Message::BlocksRequest(request) => fetched.push(request.from),
                 other => panic!("{other:?}"),
             }
-            world.answer(peer, 0, &How::Well);
+            world.answer(peer, 0, &Behavior::Correct);
         }
         prop_assert_eq!(world.bank.height().0, longest.max(own) as u64);
         prop_assert_eq!(world.reconcile.standing(), Standing::Ready);
         prop_assert!(fetched.windows(2).all(|pair| pair[0] < pair[1]), "{:?}", fetched);
-        prop_assert!(asked >= 4);
+        prop_assert!(requests >= 4);
     }
 }

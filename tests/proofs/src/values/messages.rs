@@ -72,7 +72,7 @@ fn nack() -> impl Strategy<Value = Nack> {
     )
 }
 
-fn lack() -> impl Strategy<Value = Lack> {
+fn funds_request() -> impl Strategy<Value = Lack> {
     (account(), account(), amount(), amount(), id()).prop_map(|(to, from, has, lacks, id)| Lack {
         to,
         from,
@@ -91,7 +91,7 @@ fn hello() -> impl Strategy<Value = Hello> {
         option::of(ballot()),
         option::of((ballot(), height())),
         btree_map(node(), any::<u64>(), 0..3),
-        vec(lack(), 0..3),
+        vec(funds_request(), 0..3),
     );
     let known = known.prop_map(|(incarnation, epoch, height, seq, promised, accepted, clocks, lacks)| KnownOfYou {
         incarnation,
@@ -103,10 +103,10 @@ fn hello() -> impl Strategy<Value = Hello> {
         clocks,
         lacks,
     });
-    let who = (any::<u32>(), hash(), node(), node(), incarnation(), epoch());
-    let how = (any::<bool>(), height(), option::of(".{0,30}"), known);
-    (who, how).prop_map(|((version, cluster, node, to, incarnation, epoch), how)| {
-        let (votes, height, client_address, known) = how;
+    let identity = (any::<u32>(), hash(), node(), node(), incarnation(), epoch());
+    let state_of_node = (any::<bool>(), height(), option::of(".{0,30}"), known);
+    (identity, state_of_node).prop_map(|((version, cluster, node, to, incarnation, epoch), state_of_node)| {
+        let (votes, height, client_address, known) = state_of_node;
         let newest = version.saturating_add(epoch.number.try_into().unwrap_or(1));
         let members = known.height;
         Hello { version, newest, cluster, node, to, incarnation, epoch, votes, height, client_address, known, members }

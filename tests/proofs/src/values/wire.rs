@@ -109,8 +109,8 @@ fn found() -> impl Strategy<Value = Found> {
         reason().prop_map(Verdict::Refused),
         Just(Verdict::Pending),
     ];
-    let asked = (id(), account(), account(), amount());
-    (asked, verdict, option::of(cause())).prop_map(|((id, from, to, amount), verdict, cause)| {
+    let request = (id(), account(), account(), amount());
+    (request, verdict, option::of(cause())).prop_map(|((id, from, to, amount), verdict, cause)| {
         Found::from(Trace { id, from, to, amount, verdict }).because(cause)
     })
 }
@@ -149,12 +149,12 @@ fn balance() -> impl Strategy<Value = Balance> {
 fn status() -> impl Strategy<Value = Status> {
     let state = prop::sample::select(vec![State::Baby, State::Zombie, State::Ready, State::Stopped]);
     let text = || "[ -~]{0,30}";
-    let who = (node(), state, option::of(text()), height(), hash(), option::of(number()));
-    let how = (option::of(ballot()), nodes(), text(), number(), homes());
+    let basics = (node(), state, option::of(text()), height(), hash(), option::of(number()));
+    let connections = (option::of(ballot()), nodes(), text(), number(), homes());
     let program = (option::of(text()), option::of(number()), option::of(number()));
-    (who, how, program).prop_map(|(who, how, (program, clock_ms, writes))| {
-        let (node, state, reason, height, tip, log) = who;
-        let (ballot, peers_up, store, behind, homes) = how;
+    (basics, connections, program).prop_map(|(basics, connections, (program, clock_ms, writes))| {
+        let (node, state, reason, height, tip, log) = basics;
+        let (ballot, peers_up, store, behind, homes) = connections;
         Status {
             node,
             state,
