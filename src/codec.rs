@@ -28,7 +28,7 @@ pub enum DecodeError {
     #[error("it does not decode: {}", brief(&.0.to_string(), WHY_MAX))]
     Malformed(#[from] rmp_serde::decode::Error),
     /// There are bytes after the value.
-    #[error("bytes are left over behind its content")]
+    #[error("bytes are left over after its content")]
     LeftOver,
 }
 
@@ -84,17 +84,20 @@ mod tests {
     }
 
     #[test]
-    fn what_could_not_be_read_is_repeated_briefly_and_moves_no_cursor() {
+    fn errors_quote_invalid_input_briefly_and_escape_control_characters() {
         #[derive(Debug, serde::Deserialize)]
         enum Known {}
         let mut bytes = Vec::new();
         encode_into(&mut bytes, &format!("\u{1b}[2J\n{}", "x".repeat(4_000)));
-        let told = decode::<Known>(&bytes).unwrap_err().to_string();
-        assert!(told.contains("\\u{1b}[2J\\n") && !told.contains(char::is_control) && told.len() < 400, "{told}");
+        let message = decode::<Known>(&bytes).unwrap_err().to_string();
+        assert!(
+            message.contains("\\u{1b}[2J\\n") && !message.contains(char::is_control) && message.len() < 400,
+            "{message}"
+        );
     }
 
     #[test]
-    fn nesting_beyond_all_reason_is_an_error_in_every_build() {
+    fn excessive_nesting_is_an_error_in_every_build() {
         let mut bytes = vec![0x91; 100_000];
         bytes.push(0);
         assert!(decode::<serde_json::Value>(&bytes).is_err());

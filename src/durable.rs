@@ -19,7 +19,7 @@ pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Creates a file with this text, durably. Nothing stays of a file that cannot be written to its end.
+/// Creates a file with this text, durably. A file that cannot be written completely is removed.
 ///
 /// # Errors
 /// Among others, the file exists.
@@ -53,7 +53,7 @@ pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
     sync_name(directory)
 }
 
-/// Returns the directory in which a file stands.
+/// Returns the directory that contains a file.
 fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

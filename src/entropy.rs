@@ -5,8 +5,8 @@ use std::time::Duration;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 
-/// A stream of random numbers, repeatable by its seed. They identify stores and processes and spread retries. They are no
-/// secrets.
+/// A stream of random numbers, repeatable by its seed. They identify stores and processes and spread retries. They are
+/// not suitable for secrets.
 #[derive(Clone, Debug)]
 pub struct Entropy(Xoshiro256PlusPlus);
 

@@ -22,17 +22,16 @@ use crate::toml_file::{Place, TomlFileError, TomlText, number, whole_number};
 use crate::types::{AccountId, Amount, AmountError, NameError, NodeId, SumError, Unit};
 
 const NODES: &str = "a list of the names of all nodes, such as [\"A\", \"B\", \"C\"]";
-const ACCOUNTS: &str =
-    "a table of all accounts with what is on each, such as \"alice@A\" = 250 below a line [accounts]";
+const ACCOUNTS: &str = "a table of all accounts with their balances, such as \"alice@A\" = 250 below a line [accounts]";
 const UNIT: &str = "a name with its decimals, such as \"EUR:2\" or \"kWh:0\"";
 const SUM: &str =
     "a sum in the bank's unit with all its decimals, such as 12.50 for EUR:2: 50 could mean 50.00 or 0.50";
-const AMOUNT: &str = "a whole number of the smallest unit, such as 250 (a name with a dot in it stands in quotes)";
+const AMOUNT: &str = "a whole number of the smallest unit, such as 250 (a name with a dot needs quotes)";
 
 /// Why a genesis file is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GenesisFileError {
-    /// The file is unreadable, is no TOML, or has wrong keys or types.
+    /// The file is unreadable, is not TOML, or has wrong keys or types.
     #[error(transparent)]
     File(#[from] TomlFileError),
     /// A name is invalid.
@@ -65,9 +64,9 @@ pub enum GenesisFileError {
         /// The node or account.
         what: String,
     },
-    /// The home of an account is no node of the bank.
+    /// The home of an account is not a node of the bank.
     #[error(
-        "{place}: {key}: the account's home {home} is none of the nodes {nodes}; mend the account or the list of nodes"
+        "{place}: {key}: the account's home {home} is none of the nodes {nodes}; correct the account or the list of nodes"
     )]
     Stranger {
         /// The file and line.
@@ -80,7 +79,7 @@ pub enum GenesisFileError {
         nodes: String,
     },
     /// The file has no accounts.
-    #[error("{file}: [accounts] is empty; a bank begins with an account, and what money there is stands on it",
+    #[error("{file}: [accounts] is empty; a bank needs at least one account for its money",
             file = file.display())]
     NoAccount {
         /// The path of the file, as the user wrote it.
@@ -144,7 +143,7 @@ fn genesis(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
         let (key, remedy) = match &why {
             GenesisError::EvenNodes(_) => ("nodes", "add a node or take one away"),
             GenesisError::TooManyNodes(_) => ("nodes", "take some away"),
-            GenesisError::UnknownHome(_) => ("accounts", "mend the account or the list of nodes"),
+            GenesisError::UnknownHome(_) => ("accounts", "correct the account or the list of nodes"),
             GenesisError::TotalTooLarge => ("accounts", "give smaller amounts, in a larger unit if need be"),
         };
         GenesisFileError::Bank { file: file.path().to_owned(), key, why, remedy }
@@ -224,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_and_the_writing_of_lines_are_no_matter() {
+    fn the_order_and_the_notation_of_lines_do_not_matter() {
         let one =
             parse("nodes = [\"A\", \"B\", \"C\"]\n[accounts]\nA = 0\n\"alice@A\" = 250\n\"t@B\" = 1000\n").unwrap();
         let other = "accounts.\"t@B\" = 1_000 # a comment\naccounts.\"A@A\" = 0\naccounts.\"alice@A\" = \"250\"\n\
@@ -275,8 +274,11 @@ mod tests {
             (abc("A = 18446744073709551615\nB = 1"), "accounts: the opening balances add up to more than"),
         ];
         for (text, expected) in wrong {
-            let told = parse(&text).unwrap_err().to_string();
-            assert!(told.starts_with("genesis.toml") && told.contains(expected), "{expected:?} is not in {told:?}");
+            let message = parse(&text).unwrap_err().to_string();
+            assert!(
+                message.starts_with("genesis.toml") && message.contains(expected),
+                "{expected:?} is not in {message:?}"
+            );
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::genesis_file::beginning;
 use crate::ledger::{Genesis, GenesisError};
 use crate::table::{
     Amounts, Cell, CellContent, Column, ColumnCount, Header, Identifiers, Separator, cells, heading, is_empty,
-    parted_number, without_margins,
+    split_number, without_margins,
 };
 use crate::text::printable;
 use crate::text_file::{TextError, TextReader};
@@ -252,7 +252,7 @@ impl<'a> TableReader<'a> {
         Ok(())
     }
 
-    /// Fails if the first account stands above the header. It may be a title such as `Customers 2026`.
+    /// Fails if the first account is above the header. It may be a title such as `Customers 2026`.
     fn check_nothing_above_header(&self) -> Result<(), TableError> {
         let first = self.table.accounts.first().map(|(account, _)| self.line_by_account[account]);
         match first.zip(self.header_line) {
@@ -277,7 +277,7 @@ impl<'a> TableReader<'a> {
     fn finish(mut self) -> Result<GenesisTable, TableError> {
         let ambiguous = self.balances.end().map(|(line, error)| (line, error.to_string()));
         let sum = self.last_sum.map(|line| (line, SUM.to_owned()));
-        let empty = || (1, "no account follows; a row is such as alice@A,250".to_owned());
+        let empty = || (1, "the table has no accounts; write rows such as alice@A,250".to_owned());
         let mistake = ambiguous.or(sum).or(self.names.changed()).or(self.table.accounts.is_empty().then(empty));
         mistake.map_or(Ok(self.table), |(line, what)| Err(TableError { line, what }))
     }
@@ -318,7 +318,7 @@ fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>) -> Result<
         }
         (None, _) => Err("the account is missing; write its name, or delete the row".to_owned()),
         (Some(account), None) => {
-            Err(format!("the balance of {:?} is missing; write 0 if nothing is on it", account.text))
+            Err(format!("the balance of {:?} is missing; write 0 for an empty account", account.text))
         }
     }
 }
@@ -337,7 +337,7 @@ fn account(row: &Row<'_>, nodes: &BTreeSet<NodeId>, home: Option<NodeId>) -> Res
     };
     let written = without_apostrophe(&row.account.text);
     // In alice@1,1,000 the second cell is not a home, but a part of the balance.
-    let parted = row.home.as_ref().and_then(|home| parted_number(home, &row.balance, row.separator));
+    let parted = row.home.as_ref().and_then(|home| split_number(home, &row.balance, row.separator));
     let parted = parted.map(|(balance, instead)| {
         format!("the balance {balance:?} has a comma between its digits; write {instead}, if it means that")
     });

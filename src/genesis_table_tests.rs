@@ -30,7 +30,7 @@ fn customers_and_balances_become_a_genesis_file() {
 }
 
 #[test]
-fn what_could_mean_two_things_is_refused() {
+fn ambiguous_rows_are_refused() {
     for (table, expected) in [
         ("alice@A,250\nalice@A,30", "line 2: \"alice@A\" is the account alice@A, as line 1 is"),
         ("Müller@A,250\nMuller@A,30", "line 2: \"Muller@A\" is the account Muller@A, as line 1 is"),
@@ -42,7 +42,7 @@ fn what_could_mean_two_things_is_refused() {
         ("alice@A;1.000", "write 1000"),
         ("alice@A;250.00", "line 1: alice@A: \"250.00\" is not an amount"),
         ("account,balance\nalice@A,", "line 2: the balance of \"alice@A\" is missing"),
-        ("name,email,balance\nalice@A,a@b.c,1", "line 1: nothing is known of a column \"email\""),
+        ("name,email,balance\nalice@A,a@b.c,1", "line 1: unknown column \"email\""),
         ("account,name,balance\n17@A,alice,1", "line 1: 2 columns are account"),
         ("alice@A,2\nbob@A,3\nTotal@A,5", "line 3: is this the sum of the rows above"),
         ("alice@A,2\nbob@B,3\nTotal,5", "line 3: is this the sum of the rows above"),
@@ -67,16 +67,16 @@ fn what_could_mean_two_things_is_refused() {
         ("home,balance\nA,2", "line 1: \"home,balance\" is not an account with its balance"),
         ("???@A,2", "has no letter"),
     ] {
-        let told = read(table).err().unwrap_or_else(|| panic!("{table:?} was read"));
-        assert!(told.contains(expected), "{expected:?} is not in {told:?}");
+        let message = read(table).err().unwrap_or_else(|| panic!("{table:?} was read"));
+        assert!(message.contains(expected), "{expected:?} is not in {message:?}");
     }
 }
 
 #[test]
-fn a_sum_of_one_balance_and_nothing_is_one_too() {
+fn a_total_of_one_balance_and_a_zero_is_detected() {
     let table = "customer,balance\nalice,250\nbob,0\nGesamt,250";
-    let told = GenesisTable::read(table.as_bytes(), &nodes(), Some("A".parse().unwrap())).unwrap_err().to_string();
-    assert!(told.starts_with("line 4: is this the sum of the rows above"), "{told}");
+    let message = GenesisTable::read(table.as_bytes(), &nodes(), Some("A".parse().unwrap())).unwrap_err().to_string();
+    assert!(message.starts_with("line 4: is this the sum of the rows above"), "{message}");
 }
 
 #[test]

@@ -159,7 +159,7 @@ pub(crate) fn without_margins<'a, 'b>(mut cells: &'b [Cell<'a>]) -> &'b [Cell<'a
 
 /// Returns the number that was probably split into two cells, as it was written, and advice on how to write it. Between
 /// commas, 4,50 and 1,000 are two cells each.
-pub(crate) fn parted_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separator) -> Option<(String, String)> {
+pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separator) -> Option<(String, String)> {
     let length = second.text.find(|c: char| !c.is_ascii_digit()).unwrap_or(second.text.len());
     let (digits, rest) = second.text.split_at(length);
     // The number may have a currency, as in €12,50 and EUR 1,250.00.

@@ -7,7 +7,7 @@ use serde::{Deserialize as _, Deserializer};
 pub fn printable(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
-        match is_seen(c, shown.chars().next_back()) {
+        match is_visible(c, shown.chars().next_back()) {
             true => shown.push(c),
             false => shown.extend(c.escape_debug()),
         }
@@ -16,7 +16,7 @@ pub fn printable(text: &str) -> String {
 }
 
 /// Returns true if a character is visible as itself after `before`.
-fn is_seen(c: char, before: Option<char>) -> bool {
+fn is_visible(c: char, before: Option<char>) -> bool {
     match c {
         '"' | '\'' | '\\' | ' '..='~' => true,
         // Joiners shape Persian and Hindi letters, and emoji. Elsewhere they are invisible.
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_seen_as_itself_is_escaped_and_the_rest_is_not() {
+    fn only_invisible_and_control_characters_are_escaped() {
         let shown = [
             ("plain \"text\", it's C:\\", "plain \"text\", it's C:\\"),
             ("żółć → 1", "żółć → 1"),
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_without_end_is_cut() {
+    fn a_long_text_is_truncated() {
         assert_eq!(brief(&"\u{1b}".repeat(1_000), 10), "\\u{1b}\\u{1");
         assert_eq!(brief("short", 10), "short");
     }

@@ -19,7 +19,7 @@ const MARK: &[u8] = b"\xef\xbb\xbf";
 const CTRL_Z: u8 = 0x1a;
 
 /// Files that people mistake for texts: their first bytes, their kind, and advice.
-const NO_TEXTS: [(&[u8], &str, &str); 9] = [
+const OTHER_FORMATS: [(&[u8], &str, &str); 9] = [
     (b"PK\x03\x04", "a workbook, or another zip archive", "save it as CSV or text"),
     (b"\xd0\xcf\x11\xe0", "a workbook or document of an old format", "save it as CSV or text"),
     (b"%PDF", "a PDF", "get the data as CSV or text"),
@@ -149,7 +149,7 @@ impl<R: Read> TextReader<R> {
                 return Ok(Some((line..end, true, encoding)));
             }
             searched = self.buffer.len() - line;
-            if !self.read_on(encoding)? {
+            if !self.refill(encoding)? {
                 let rest = self.start..self.buffer.len();
                 self.start = rest.end;
                 return Ok((!rest.is_empty()).then_some((rest, false, encoding)));
@@ -164,7 +164,7 @@ impl<R: Read> TextReader<R> {
         while is_open && self.buffer.len() < FIRST_BYTES && memchr2(b'\n', b'\r', &self.buffer).is_none() {
             is_open = read_some(&mut self.input, &mut self.buffer)?;
         }
-        if let Some((_, what, remedy)) = NO_TEXTS.iter().find(|(first, ..)| self.buffer.starts_with(first)) {
+        if let Some((_, what, remedy)) = OTHER_FORMATS.iter().find(|(first, ..)| self.buffer.starts_with(first)) {
             return Err(TextFault::NoText { what, remedy });
         }
         // Without a mark, ASCII characters that alternate with zeros are UTF-16 as well.
@@ -182,7 +182,7 @@ impl<R: Read> TextReader<R> {
     }
 
     /// Removes returned lines from the buffer, and appends more bytes. Returns false at the end.
-    fn read_on(&mut self, encoding: Encoding) -> Result<bool, TextFault> {
+    fn refill(&mut self, encoding: Encoding) -> Result<bool, TextFault> {
         self.buffer.drain(..self.start);
         self.start = 0;
         let Encoding::Utf16 { big_endian } = encoding else { return read_some(&mut self.input, &mut self.buffer) };

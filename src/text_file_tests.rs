@@ -22,7 +22,7 @@ fn a_text_has_the_same_lines_however_it_is_saved() {
         utf16(&format!("\u{feff}{text}\r\n"), u16::to_le_bytes),
     ] {
         let mut lines = read(&saved).unwrap();
-        // What ends a text of DOS stands on a line of its own.
+        // The end-of-file byte of DOS is on a line of its own.
         lines.truncate(3);
         assert_eq!(lines, ["one \u{1f4b6}", "", "zwölf"], "{saved:?}");
     }
@@ -31,7 +31,7 @@ fn a_text_has_the_same_lines_however_it_is_saved() {
 }
 
 #[test]
-fn what_is_no_text_is_named() {
+fn errors_name_the_format_of_a_file_that_is_not_text() {
     for (bytes, expected) in [
         (&b"PK\x03\x04\x14\0"[..], "line 1: this is a workbook, or another zip archive; save it as CSV or text"),
         (b"\x1f\x8b\x08", "line 1: this is compressed with gzip; unpack it first, with gunzip"),
@@ -40,8 +40,8 @@ fn what_is_no_text_is_named() {
         (b"\xff\xfea\0\0\xd8b\0", "line 1: this is not UTF-16; save the file as UTF-8"),
         (&[b'x'; 1100], "line 1: it is longer than 1 KiB"),
     ] {
-        let told = read(bytes).unwrap_err();
-        assert!(told.starts_with(expected), "{expected:?} is not in {told:?}");
+        let message = read(bytes).unwrap_err();
+        assert!(message.starts_with(expected), "{expected:?} is not in {message:?}");
     }
 }
 
@@ -70,7 +70,7 @@ fn notes_in_windows_1252_are_read_and_those_in_other_code_pages_are_not_taken_fo
 }
 
 #[test]
-fn a_line_is_told_before_the_next_one_is_there() {
+fn a_line_is_returned_before_the_next_one_arrives() {
     struct Typed(Vec<&'static [u8]>);
     impl Read for Typed {
         fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {

@@ -30,7 +30,7 @@ impl fmt::Display for Place {
 /// Why a TOML file cannot be used. Messages never repeat a line of the file, because it could contain a secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TomlFileError {
-    /// The file is missing, unreadable or no text.
+    /// The file is missing, unreadable or not text.
     #[error("{file} cannot be read: {why}; give a text file that this user may read", file = file.display())]
     Unreadable {
         /// The path of the file, as the user wrote it.
@@ -38,7 +38,7 @@ pub enum TomlFileError {
         /// The error of the system.
         why: String,
     },
-    /// The text is no TOML.
+    /// The text is not TOML.
     #[error("{place}: this is not TOML: {what}; a line is KEY = VALUE, and strings and keys with an @ need quotes")]
     Syntax {
         /// The file and line.
@@ -138,8 +138,8 @@ impl<'a> TomlText<'a> {
 
     /// Rejects the first unknown key of a table.
     pub(crate) fn check_keys(&self, table: &DeTable<'_>, known: &[&str]) -> Result<(), TomlFileError> {
-        let strange = table.keys().filter(|key| !known.contains(&key.get_ref().as_ref()));
-        let Some(key) = strange.min_by_key(|key| key.span().start) else { return Ok(()) };
+        let unknown = table.keys().filter(|key| !known.contains(&key.get_ref().as_ref()));
+        let Some(key) = unknown.min_by_key(|key| key.span().start) else { return Ok(()) };
         let (place, name) = (self.place(key.span().start), key.get_ref().to_string());
         let hint = match nearest(&name, known) {
             Some(near) => format!("did you mean {near}?"),
@@ -210,12 +210,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_toml_is_named_by_its_line_and_not_repeated() {
-        let told = text("a = 1\nb = redis://someone:hunter2@host\n").parse().unwrap_err().to_string();
-        assert!(told.starts_with("bank.toml, line 2: this is not TOML"), "{told}");
-        assert!(!told.contains("hunter2"), "{told}");
-        let told = text("a = 1\na = 2\n").parse().unwrap_err().to_string();
-        assert!(told.contains("line 2") && told.contains("duplicate"), "{told}");
+    fn a_syntax_error_names_the_line_without_quoting_it() {
+        let message = text("a = 1\nb = redis://someone:hunter2@host\n").parse().unwrap_err().to_string();
+        assert!(message.starts_with("bank.toml, line 2: this is not TOML"), "{message}");
+        assert!(!message.contains("hunter2"), "{message}");
+        let message = text("a = 1\na = 2\n").parse().unwrap_err().to_string();
+        assert!(message.contains("line 2") && message.contains("duplicate"), "{message}");
     }
 
     #[test]
@@ -231,7 +231,7 @@ mod tests {
             ("peer_listen = 1", "bank.toml, line 1: there is no key \"peer_listen\"; did you mean peer-listen?"),
             ("\npeers = 1", "bank.toml, line 2: there is no key \"peers\"; did you mean peer?"),
             ("sotre = 1", "bank.toml, line 1: there is no key \"sotre\"; did you mean store?"),
-            ("colour = 1", "bank.toml, line 1: there is no key \"colour\"; known are peer-listen, peer, store"),
+            ("colour = 1", "bank.toml, line 1: there is no key \"colour\"; known keys are peer-listen, peer, store"),
         ] {
             assert_eq!(hint(line), Err(expected.to_owned()));
         }
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn a_file_that_cannot_be_read_is_named() {
-        let told = TomlText::read(Path::new("/nowhere/bank.toml")).err().unwrap().to_string();
-        assert!(told.starts_with("/nowhere/bank.toml cannot be read"), "{told}");
+        let message = TomlText::read(Path::new("/nowhere/bank.toml")).err().unwrap().to_string();
+        assert!(message.starts_with("/nowhere/bank.toml cannot be read"), "{message}");
     }
 }

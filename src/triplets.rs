@@ -8,7 +8,7 @@ use std::io::Read;
 use self::columns::{COLUMNS, TransferColumnKind};
 use crate::ledger::{Details, DetailsError};
 use crate::table::{
-    Amounts, Cell, Header, Identifiers, Separator, cells, heading, is_empty, note_without_mark, parted_number,
+    Amounts, Cell, Header, Identifiers, Separator, cells, heading, is_empty, note_without_mark, split_number,
     without_margins, without_mark,
 };
 use crate::text_file::{TextError, TextReader};
@@ -128,11 +128,11 @@ impl Triplet {
     pub(crate) fn paid_at(self, site: NodeId, details: &Details) -> Result<Self, String> {
         let reason = match details {
             Details { reference: Some(_), from_hold: Some(_), .. } => {
-                "another site than the account's own holds that money, and the sites would each pay a reference once; write it as a note"
+                "the hold is not at the account's own site, and each site could pay the reference once; write it as a note"
             }
             _ if self.from.purse() == self.to.purse() => "payer and payee are the same account",
             Details { reference: Some(_), .. } => {
-                "the sites would each pay a reference once; leave out the reference, or the site"
+                "each site could pay the same reference once; leave out the reference, or the site"
             }
             Details { refund_of: Some(_), .. } => {
                 "a refund comes out of the account that was paid, at its own node; leave out the site"
@@ -153,7 +153,7 @@ impl Line {
         match [from, to].into_iter().find(|account| !exists(*account)) {
             None => Ok(self.triplet),
             Some(account) => Err(TripletError {
-                line: place(self.number),
+                line: line_number(self.number),
                 fault: TripletFault::UnknownAccount { account, known: known.to_owned() },
             }),
         }
@@ -178,9 +178,9 @@ impl<R: Read> Reader<R> {
                 Ok(Some((triplet, details))) => {
                     self.count += 1;
                     // A wrongly decoded letter is harmless in a note. In a reference, it would name another invoice.
-                    let is_guessed = |said: &Details| said.reference.as_ref().is_some_and(|text| !text.is_ascii());
+                    let is_guessed = |parsed: &Details| parsed.reference.as_ref().is_some_and(|text| !text.is_ascii());
                     let details = match details {
-                        Ok(said) if is_guessed(&said) && line.text().is_err() => {
+                        Ok(parsed) if is_guessed(&parsed) && line.text().is_err() => {
                             Err(DetailsError::Control("reference"))
                         }
                         details => details,
@@ -199,13 +199,13 @@ impl<R: Read> Reader<R> {
                         Some(what) => TripletFault::Form(format!("{:?} is not a transfer; {what}", shown(row.trim()))),
                         None => fault,
                     };
-                    return Err(TripletError { line: place(number), fault });
+                    return Err(TripletError { line: line_number(number), fault });
                 }
             }
         }
         let ambiguous = self.table.amounts.end().map(|(line, error)| (line, error.to_string()));
         match ambiguous.or_else(|| self.table.references.changed()) {
-            Some((line, what)) => Err(TripletError { line: place(line), fault: TripletFault::Form(what) }),
+            Some((line, what)) => Err(TripletError { line: line_number(line), fault: TripletFault::Form(what) }),
             None => Ok(None),
         }
     }
@@ -226,11 +226,11 @@ impl<R: Read> Iterator for Reader<R> {
 
 impl From<TextError> for TripletError {
     fn from(TextError { line, fault }: TextError) -> Self {
-        Self { line: place(line), fault: TripletFault::Form(fault.to_string()) }
+        Self { line: line_number(line), fault: TripletFault::Form(fault.to_string()) }
     }
 }
 
-fn place(line: u64) -> usize {
+fn line_number(line: u64) -> usize {
     usize::try_from(line).unwrap_or(usize::MAX)
 }
 
@@ -270,13 +270,14 @@ fn read_row(line: u64, row: &str, table: &mut Table) -> Result<Option<Row>, Trip
     }
     let read_amount = &mut |text: &str| amounts.read(line, text);
     let read = match header {
-        Some(header) => below(header, line, row, references, read_amount),
-        None => plain(row, read_amount).map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default())))),
+        Some(header) => read_below_header(header, line, row, references, read_amount),
+        None => read_without_header(row, read_amount)
+            .map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default())))),
     };
     // A header cannot be a transfer, because it has no amount. A file that was joined from others has several headers.
     read.or_else(|fault| match Header::read(row, &COLUMNS) {
         Some(read) => {
-            *header = Some(read.map_err(|what| TripletFault::Form(what + about_holds(row)))?);
+            *header = Some(read.map_err(|what| TripletFault::Form(what + advice_on_holds(row)))?);
             amounts.next_table();
             Ok(None)
         }
@@ -292,7 +293,7 @@ fn is_title(row: &str) -> bool {
 }
 
 /// Reads a row of a file without a header: FROM, TO, AMOUNT.
-fn plain(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, TripletFault> {
+fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, TripletFault> {
     let margin = |c: char| c.is_whitespace() || matches!(c, ',' | ';');
     let content = row.split('#').next().unwrap_or_default().trim_matches(margin);
     if content.starts_with('(') {
@@ -309,7 +310,9 @@ fn plain(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, Trip
     match without_margins(&cells) {
         [] => Ok(None),
         // A single cell with a whole triplet. It is shorter than the row, which ends the recursion.
-        [Cell { text, .. }] if text.len() < row.trim().len() && !text.is_empty() => plain(text, read_amount),
+        [Cell { text, .. }] if text.len() < row.trim().len() && !text.is_empty() => {
+            read_without_header(text, read_amount)
+        }
         // A spreadsheet may have split a triplet with its brackets, and put each part in quotes.
         [from, to, amount] => match (from.text.strip_prefix('('), amount.text.strip_suffix(')')) {
             (Some(from), Some(amount)) => Triplet::read([from.trim(), &to.text, amount.trim()], read_amount).map(Some),
@@ -321,13 +324,13 @@ fn plain(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, Trip
 
 /// Returns advice for a header with a column such as `until`. If a user only deleted that column, money that should be
 /// held would be paid at once.
-fn about_holds(header: &str) -> &'static str {
+fn advice_on_holds(header: &str) -> &'static str {
     let is_held = header.to_lowercase().contains("until");
     if is_held { "; each line is paid at once, and money is held with paxbank hold" } else { "" }
 }
 
 /// Reads a row below a header.
-fn below(
+fn read_below_header(
     header: &Header<TransferColumnKind>,
     line: u64,
     row: &str,
@@ -351,14 +354,14 @@ fn below(
     let triplet = Triplet::read([from, to, needed(TransferColumnKind::Amount, "amount")?], read_amount)?;
     let refund_of = match text(TransferColumnKind::Refund) {
         "" => None,
-        id => Some(id.parse().map_err(|error| form(format!("the cell for names no payment: {error}")))?),
+        id => Some(id.parse().map_err(|error| form(format!("the cell in the column \"for\" is invalid: {error}")))?),
     };
     let reference = text(TransferColumnKind::Reference);
     references.add(line, reference).map_err(form)?;
     let details = Details::new(without_mark(reference), note_without_mark(text(TransferColumnKind::Note)), refund_of);
     match (text(TransferColumnKind::At), &details) {
         ("", _) | (_, Err(_)) => Ok(Some((triplet, details))),
-        (site, Ok(said)) => Ok(Some((triplet.paid_at(site.parse()?, said).map_err(form)?, details))),
+        (site, Ok(parsed)) => Ok(Some((triplet.paid_at(site.parse()?, parsed).map_err(form)?, details))),
     }
 }
 
@@ -400,7 +403,7 @@ fn no_transfer(row: &str, parts: &[&str]) -> TripletFault {
     };
     let cell = |text: &&str| Cell { text: (*text).to_owned().into(), is_quoted: false };
     if let ([_, _, first, second], None) = (parts, &split)
-        && let Some((written, instead)) = parted_number(&cell(first), &cell(second), Separator::of(&row))
+        && let Some((written, instead)) = split_number(&cell(first), &cell(second), Separator::of(&row))
     {
         return TripletFault::Form(format!(
             "{row:?} is not a transfer; is its amount {written:?}? write {instead}; if a note follows the amount, \

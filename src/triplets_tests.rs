@@ -105,7 +105,7 @@ fn an_amount_that_could_mean_two_things_is_refused_with_the_remedy() {
 #[test]
 fn no_column_and_no_cell_is_ignored_silently() {
     for (text, expected) in [
-        ("from,to,amount,currency\nA,B,4,USD", "line 1: nothing is known of a column \"currency\"; delete it"),
+        ("from,to,amount,currency\nA,B,4,USD", "line 1: unknown column \"currency\"; delete it"),
         ("from,to,amount,note\nA,B,€12,50", "€12,50"),
         ("from,to,amount,note\nA,B,EUR 1,250.00", "EUR 1,250.00"),
         ("from,to,amount,until\nA,B,4,2026-12-31", "each line is paid at once"),
@@ -125,7 +125,7 @@ fn no_column_and_no_cell_is_ignored_silently() {
 }
 
 #[test]
-fn what_a_row_says_may_have_a_hash_and_a_number() {
+fn references_and_notes_may_contain_a_hash_sign_and_numbers() {
     let said = |text: &str| {
         let said = |line: Result<Line, TripletError>| {
             let details = line.unwrap().details.unwrap();
@@ -157,8 +157,8 @@ fn what_a_row_says_may_have_a_hash_and_a_number() {
 #[test]
 fn a_reference_that_a_spreadsheet_spoilt_is_refused() {
     for reference in ["1.23457E+15", "1,23457E+15", "#N/A", "#REF!"] {
-        let told = error(&format!("from;to;amount;reference\nA;B;4;{reference}"));
-        assert!(told.starts_with("line 2: a spreadsheet ") && told.contains(reference), "{told}");
+        let message = error(&format!("from;to;amount;reference\nA;B;4;{reference}"));
+        assert!(message.starts_with("line 2: a spreadsheet ") && message.contains(reference), "{message}");
     }
 }
 
@@ -180,7 +180,7 @@ fn a_title_and_a_header_in_another_language_are_named() {
         ("De\tÀ\tMontant\tMotif\nA\tB\t4\tx", "name its columns from, to, amount"),
         ("出金,入金,金額\nA,B,4", "name its columns from, to, amount"),
         ("# to, from, amount\nB,A,4", "line 1: this header is a comment; delete the # before it"),
-        // What could be a payment is none that somebody should delete.
+        // The advice is never to delete a row that could be a payment.
         ("A,B,4.50\nfrom,to,amount\nA,B,4", "line 1: \"4.50\" is not an amount"),
     ] {
         assert!(error(text).contains(expected), "{expected:?} is not in {:?}", error(text));
@@ -214,7 +214,7 @@ fn the_columns_reference_note_and_for_say_why_a_transfer_is_made() {
 }
 
 #[test]
-fn a_line_that_is_no_text_does_harm_only_where_it_says_something() {
+fn invalid_utf_8_is_an_error_only_in_names_and_references() {
     let read = |bytes: &[u8]| Reader::new(bytes).collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string());
     let notes = read(b"from,to,amount,reference,note\nA,B,4,R-1,caf\xe9\nA,B,4,M\xfcller,\n").unwrap();
     assert_eq!(notes[0].details, Details::new("R-1", "café", None));

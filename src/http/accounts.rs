@@ -9,8 +9,8 @@ use super::answer::{NumberParam, Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{ManyKey, id_of};
-use super::payments::{decided, status_of};
-use super::waiting::{Asking, SettleParams, Within};
+use super::payments::{send_until_decided, status_of};
+use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::{ClientError, ReadLevel};
 use crate::json::{self, BalanceJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::ledger::{AccountState, Action, Opening, Wait};
@@ -33,24 +33,24 @@ pub(super) struct NewAccount {
 /// The request waits until a block has settled the opening, because all nodes know the account then.
 #[utoipa::path(
     tag = "accounts",
-    params(Asking, ManyKey),
+    params(TimeoutParams, ManyKey),
     request_body = NewAccount,
     responses(
-        (status = 200, description = "It is open.", body = OutcomeJson),
-        (status = 202, description = "It will be open once a block has settled it.", body = OutcomeJson),
-        (status = 409, description = "It is not opened; perhaps it is there.", body = OutcomeJson),
-        (status = 504, description = "Nobody could say in time. Send it again with the same `id`.", body = OutcomeJson),
+        (status = 200, description = "The account is open.", body = OutcomeJson),
+        (status = 202, description = "The account will be open once a block has settled the opening.", body = OutcomeJson),
+        (status = 409, description = "The opening is refused; the account may already exist.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
         Problems,
     )
 )]
 #[post("/accounts")]
 pub(super) async fn open_account(
     caller: HttpCaller,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
     request: HttpRequest,
     account: Body<NewAccount>,
 ) -> Result<HttpResponse, Problem> {
-    let (NewAccount { account, id }, within) = (account.0, asking.within_ms.0);
+    let (NewAccount { account, id }, within) = (account.0, timeout.within_ms.0);
     let id = id.or(id_of(&request)?);
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
@@ -64,7 +64,7 @@ pub(super) async fn open_account(
             Err(error) => Err(error),
         }
     };
-    let told = caller.carry_out(open).await??;
+    let opened = caller.run_to_completion(open).await??;
     let mut outcome = OutcomeJson { open: Some(account), ..told };
     if outcome.seq.is_some() && outcome.height.is_none() {
         outcome.reason =
@@ -93,10 +93,10 @@ pub(super) struct NewState {
     params(("account" = AccountId, Path, description = "The account."), SettleParams, ManyKey),
     request_body = NewState,
     responses(
-        (status = 200, description = "It is so.", body = OutcomeJson),
-        (status = 202, description = "It is so at its home, and elsewhere once a block has settled it.", body = OutcomeJson),
-        (status = 409, description = "It is not changed.", body = OutcomeJson),
-        (status = 504, description = "Nobody could say in time. Send it again with the same `id`.", body = OutcomeJson),
+        (status = 200, description = "The state is changed.", body = OutcomeJson),
+        (status = 202, description = "The state is changed at the home, and not settled yet.", body = OutcomeJson),
+        (status = 409, description = "The change is refused.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
         Problems,
     )
 )]
@@ -114,9 +114,9 @@ pub(super) async fn set_state(
     let set = move |client: Borrowed| async move {
         let given = (id.unwrap_or_else(|| client.new_id_for(account)), id.is_some());
         let send = |id, left| client.set_state(id, account, state, wait, left);
-        decided(&client, given, (action, None), (wait, within_ms.0), send).await
+        send_until_decided(&client, given, (action, None), (wait, within_ms.0), send).await
     };
-    let outcome = caller.carry_out(set).await??;
+    let outcome = caller.run_to_completion(set).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
@@ -137,7 +137,7 @@ enum Read {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Reading {
+pub(super) struct BalanceParams {
     /// How current the balance must be: `local` is the amount that the home can spend now, and `settled` the balance in
     /// the chain. `fresh` is like `local`, after the home has asked all nodes for unsettled payments.
     #[serde(default)]
@@ -152,23 +152,22 @@ pub(super) struct Reading {
 /// Returns the balance of an account.
 #[utoipa::path(
     tag = "accounts",
-    params(("account" = AccountId, Path, description = "The account."), Reading),
-    responses((status = 200, description = "What it has.", body = BalanceJson), Problems)
+    params(("account" = AccountId, Path, description = "The account."), BalanceParams),
+    responses((status = 200, description = "The balance.", body = BalanceJson), Problems)
 )]
 #[get("/accounts/{account}")]
 pub(super) async fn get_balance(
     caller: HttpCaller,
     account: web::Path<AccountId>,
-    reading: web::Query<Reading>,
+    params: web::Query<BalanceParams>,
 ) -> Result<web::Json<BalanceJson>, Problem> {
-    let read = match reading.read {
+    let read = match params.read {
         Read::Local => ReadLevel::Local,
         Read::Settled => ReadLevel::Settled,
         Read::Fresh => ReadLevel::Fresh,
     };
     let client = caller.client().await?;
-    let (heard, elsewhere) =
-        join(client.balance(*account, read, reading.within_ms.0), client.elsewhere(*account)).await;
+    let (heard, elsewhere) = join(client.balance(*account, read, params.within_ms.0), client.elsewhere(*account)).await;
     Ok(web::Json(BalanceJson::heard(&heard?, read, elsewhere)))
 }
 
@@ -228,7 +227,7 @@ pub(super) struct AccountStatement {
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), Period),
-    responses((status = 200, description = "A page of it.", body = AccountStatement), Problems)
+    responses((status = 200, description = "A page of the statement.", body = AccountStatement), Problems)
 )]
 #[get("/accounts/{account}/entries")]
 pub(super) async fn get_statement(

@@ -71,7 +71,7 @@ impl Problem {
     /// Returns the problem with a payment out of an account whose home cannot be reached.
     pub(super) fn no_home(account: AccountId, error: &ClientError) -> Self {
         let message =
-            format!("node {}, the home of {account}, is not reached; nothing is paid: {error}", account.home());
+            format!("node {}, the home of {account}, is unreachable; nothing is paid: {error}", account.home());
         Self::new(StatusCode::SERVICE_UNAVAILABLE, error.code(), message)
     }
 
@@ -81,13 +81,13 @@ impl Problem {
     }
 
     /// Returns true if the same request may succeed later.
-    pub(super) fn may_pass(&self) -> bool {
+    pub(super) fn is_temporary(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE
     }
 
     /// Returns the problem with a method that the path does not support. `allowed` lists the supported ones.
     pub(super) fn method(allowed: String) -> Self {
-        let message = format!("here are: {allowed}");
+        let message = format!("method not allowed; this path supports {allowed}");
         Self { allow: Some(allowed), ..Self::new(StatusCode::METHOD_NOT_ALLOWED, "method", message) }
     }
 }
@@ -122,7 +122,7 @@ pub(super) fn wrong_path(error: PathError, _: &HttpRequest) -> actix_web::Error 
 /// Returns the error for an invalid query string.
 pub(super) fn wrong_query(error: QueryPayloadError, _: &HttpRequest) -> actix_web::Error {
     match error {
-        QueryPayloadError::Deserialize(error) => Problem::usage(format!("behind the question mark: {error}")).into(),
+        QueryPayloadError::Deserialize(error) => Problem::usage(format!("invalid query string: {error}")).into(),
         error => Problem::usage(error.to_string()).into(),
     }
 }

@@ -13,7 +13,7 @@ use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_at, id_of};
-use super::payments::{Checked, NewPayment, asked, mean_one_sum, of_receipt, status_of};
+use super::payments::{Checked, NewPayment, asked, check_unambiguous, outcome_of_receipt, status_of};
 use super::waiting::WaitParams;
 use crate::client::{Client, ClientError, Payment};
 use crate::json::{OutcomeCode, OutcomeJson, ReasonJson};
@@ -53,10 +53,10 @@ pub(super) struct BatchOutcomes {
     params(WaitParams, ManyKey),
     request_body = NewPayments,
     responses(
-        (status = 200, description = "What became of each. With `together`, all are paid.", body = BatchOutcomes),
+        (status = 200, description = "The outcome of each payment. With `together`, all are paid.", body = BatchOutcomes),
         (status = 202, description = "With `together`: all are paid, and not settled yet.", body = BatchOutcomes),
         (status = 409, description = "With `together`: none is paid.", body = BatchOutcomes),
-        (status = 504, description = "With `together`: nobody could say in time. Send them again with the same key.", body = BatchOutcomes),
+        (status = 504, description = "With `together`: the outcome is unknown. Retry with the same key.", body = BatchOutcomes),
         Problems,
     )
 )]
@@ -71,30 +71,34 @@ pub(super) async fn make_transfers(
     let together = payments.0.together;
     let transfers: Vec<NewPayment> = payments.0.transfers.into_iter().map(|new| new.0).collect();
     let key = id_of(&request)?;
-    mean_one_sum(&caller, transfers.iter().map(|new| &new.amount)).await?;
+    check_unambiguous(&caller, transfers.iter().map(|new| &new.amount)).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.is_some() || new.from_hold.is_some()
     };
-    let most = match together {
+    let limit = match together {
         true => TOGETHER_MAX,
         false if transfers.iter().any(is_described) => DESCRIBED_MAX,
         false => TRANSFERS_MAX,
     };
-    if transfers.is_empty() || transfers.len() > most {
-        return Err(Problem::usage(format!("{} payments in one request; it takes 1 to {most}", transfers.len())));
+    if transfers.is_empty() || transfers.len() > limit {
+        return Err(Problem::usage(format!(
+            "{} payments in one request; the allowed number is 1 to {limit}",
+            transfers.len()
+        )));
     }
-    if let Some(place) = transfers.iter().position(NewPayment::is_too_long) {
-        let most = format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
-        return Err(Problem::usage(format!("transfers[{place}]: {most}; nothing is paid")));
+    if let Some(index) = transfers.iter().position(NewPayment::is_too_long) {
+        let limit =
+            format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
+        return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
     let terms = (wait.into(), within_ms.left(&request));
     if together {
-        let outcomes = caller.carry_out(move |client| pay_together(client, transfers, key, terms)).await??;
+        let outcomes = caller.run_to_completion(move |client| pay_together(client, transfers, key, terms)).await??;
         // A group has a single result, so the first status that is not 200 describes all of its payments.
         let status = outcomes.iter().map(status_of).find(|status| *status != StatusCode::OK);
         return Ok(HttpResponse::build(status.unwrap_or(StatusCode::OK)).json(BatchOutcomes { outcomes }));
     }
-    let outcomes = caller.carry_out(move |client| pay_all(client, transfers, key, terms)).await??;
+    let outcomes = caller.run_to_completion(move |client| pay_all(client, transfers, key, terms)).await??;
     Ok(HttpResponse::Ok().json(BatchOutcomes { outcomes }))
 }
 
@@ -107,10 +111,11 @@ async fn check_all(
     client: &Client,
     within: Duration,
 ) -> Result<Vec<Checked>, ClientError> {
-    let keys = |place| key.map(|key| id_at(key, place));
-    let at_holds = transfers.into_iter().zip(0..).map(|(new, place)| new.at_its_hold(keys(place), client, within));
+    let keys = |index| key.map(|key| id_at(key, index));
+    let at_holds =
+        transfers.into_iter().zip(0..).map(|(new, index)| new.with_site_of_hold(keys(index), client, within));
     let found = join_all(at_holds).await;
-    found.into_iter().zip(0..).map(|(new, place)| Ok(new?.check(keys(place).map(Key::Id).as_ref(), client))).collect()
+    found.into_iter().zip(0..).map(|(new, index)| Ok(new?.check(keys(index).map(Key::Id).as_ref(), client))).collect()
 }
 
 async fn pay_together(
@@ -127,7 +132,7 @@ async fn pay_together(
     let has_one_home = payments.iter().all(|payment| Some(payment.from.home()) == home);
     if payments.len() < checked.len() || !has_one_home {
         let why = match has_one_home {
-            true => "another one that was to be made together with it cannot be sent",
+            true => "another payment of the same group cannot be sent",
             false => "payments that are made together come out of accounts of one node",
         };
         let not_sent = |(_, payment): (_, Payment)| {
@@ -137,8 +142,11 @@ async fn pay_together(
         };
         return Ok(checked.into_iter().map(|checked| checked.map_or_else(|refused| *refused, not_sent)).collect());
     }
-    let told = client.pay_together(&payments, wait, within).await?;
-    let outcomes = payments.iter().zip(told).map(|(payment, told)| of_receipt(payment.id, asked(payment), wait, told));
+    let results = client.pay_together(&payments, wait, within).await?;
+    let outcomes = payments
+        .iter()
+        .zip(results)
+        .map(|(payment, result)| outcome_of_receipt(payment.id, asked(payment), wait, result));
     Ok(outcomes.collect::<Result<_, _>>()?)
 }
 
@@ -152,8 +160,9 @@ async fn pay_all(
     let checked = check_all(transfers, key, &client, within).await?;
     let within = until.saturating_duration_since(Instant::now());
     let payments: Vec<_> = checked.iter().flatten().map(|(_, payment)| payment.clone()).collect();
-    let told = client.pay_all(&payments, wait, within).await;
-    let outcome = |(payment, told): (&Payment, _)| match of_receipt(payment.id, asked(payment), wait, told) {
+    let results = client.pay_all(&payments, wait, within).await;
+    let outcome = |(payment, result): (&Payment, _)| match outcome_of_receipt(payment.id, asked(payment), wait, result)
+    {
         Ok(outcome) => outcome,
         Err(error) => {
             let reason = ReasonJson::new(error.code(), Some(error.to_string()));
@@ -162,9 +171,9 @@ async fn pay_all(
             OutcomeJson::without_entry(*id, OutcomeCode::NotSent, reason).moving(*from, *to, *amount)
         }
     };
-    let mut told = payments.iter().zip(told).map(outcome);
+    let mut results = payments.iter().zip(results).map(outcome);
     let outcomes = checked.iter().filter_map(|checked| match checked {
-        Ok(_) => told.next(),
+        Ok(_) => results.next(),
         Err(refused) => Some((**refused).clone()),
     });
     Ok(outcomes.collect())

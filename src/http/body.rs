@@ -35,12 +35,12 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
     type Future = LocalBoxFuture<'static, Result<Self, Problem>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        let (readable, bytes) = (check_kind(request), Bytes::from_request(request, payload));
+        let (readable, bytes) = (check_content_type(request), Bytes::from_request(request, payload));
         async move {
             readable?;
             let late = || format!("the body did not come within {BODY_WITHIN:?}; nothing was done: send it again");
             let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, "timed_out", late());
-            let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| unread(&error))?;
+            let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
             let wrong = |error: serde_json::Error| Problem::usage(error.to_string());
             let Object(value) = match &bytes[..] {
                 [0xef, 0xbb, 0xbf, text @ ..] => serde_json::from_slice(text),
@@ -61,7 +61,7 @@ pub(super) fn config() -> PayloadConfig {
 }
 
 /// Checks that a body is plain JSON.
-fn check_kind(request: &HttpRequest) -> Result<(), Problem> {
+fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
     let wrong = |message: String| Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "usage", message));
     let kind = request.mime_type().ok().flatten();
     if !kind.is_some_and(|kind| kind.subtype() == "json" || kind.suffix().is_some_and(|suffix| suffix == "json")) {
@@ -78,17 +78,17 @@ fn check_kind(request: &HttpRequest) -> Result<(), Problem> {
 fn utf_16(text: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Problem> {
     let (units, rest) = text.as_chunks();
     let text = String::from_utf16(&units.iter().copied().map(unit).collect::<Vec<_>>()).ok();
-    text.filter(|_| rest.is_empty()).ok_or_else(|| Problem::usage("the body is no text; send it as UTF-8"))
+    text.filter(|_| rest.is_empty()).ok_or_else(|| Problem::usage("the body is not valid text; send it as UTF-8"))
 }
 
 /// Returns the problem with a body that could not be read.
-fn unread(error: &actix_web::Error) -> Problem {
+fn read_problem(error: &actix_web::Error) -> Problem {
     match error.as_error() {
         Some(PayloadError::Overflow) => {
             let message = format!("the body has more than {BODY_BYTES_MAX} bytes; send it in several requests");
             Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "usage", message)
         }
-        _ => Problem::usage(format!("the body did not come to its end: {error}")),
+        _ => Problem::usage(format!("the body is incomplete: {error}")),
     }
 }
 
@@ -132,9 +132,9 @@ mod tests {
     const MINUTE: Duration = Duration::from_secs(60);
 
     /// Returns the status of a request whose body takes that long to arrive, and then that long to be answered.
-    async fn sent(body: &[u8], coding: Option<&str>, [comes, works]: [Duration; 2]) -> u16 {
+    async fn status_for(body: &[u8], coding: Option<&str>, [arrival, work]: [Duration; 2]) -> u16 {
         let pay = move |Body(_): Body<serde_json::Value>| async move {
-            sleep(works).await;
+            sleep(work).await;
             HttpResponse::Ok().finish()
         };
         let app = App::new().app_data(web::Data::new(Guard::new(None))).app_data(config());
@@ -144,7 +144,7 @@ mod tests {
             coding.into_iter().fold(request, |request, coding| request.insert_header((CONTENT_ENCODING, coding)));
         let (mut request, body) = (request.to_request(), Bytes::copy_from_slice(body));
         let payload = once(async move {
-            sleep(comes).await;
+            sleep(arrival).await;
             Ok(body)
         });
         *request.payload() = Payload::Stream { payload: Box::pin(payload) };
@@ -155,25 +155,29 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_the_body_has_to_come_in_time() {
+    async fn the_timeout_applies_only_to_the_arrival_of_the_body() {
         for (minutes, status) in [([1, 2], 200), ([0, 3], 200), ([3, 0], 408)] {
-            assert_eq!(sent(b"{}", None, minutes.map(|count| count * MINUTE)).await, status, "{minutes:?} minutes");
+            assert_eq!(
+                status_for(b"{}", None, minutes.map(|count| count * MINUTE)).await,
+                status,
+                "{minutes:?} minutes"
+            );
         }
     }
 
     #[tokio::test]
-    async fn a_body_is_read_as_windows_writes_it_and_never_unpacked() {
+    async fn utf_16_bodies_are_accepted_and_compressed_ones_are_rejected() {
         let text = r#"{"note": "Grüße"}"#;
         let words =
             |unit: fn(u16) -> [u8; 2]| "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(unit).collect();
         let with_mark = format!("\u{feff}{text}").into_bytes();
         for body in [text.into(), with_mark, words(u16::to_le_bytes), words(u16::to_be_bytes)] {
-            assert_eq!(sent(&body, Some("identity"), [Duration::ZERO; 2]).await, 200, "{body:?}");
+            assert_eq!(status_for(&body, Some("identity"), [Duration::ZERO; 2]).await, 200, "{body:?}");
         }
         for (body, coding, status) in
             [(text, Some("gzip"), 415), (text, Some("br"), 415), ("[1]", None, 400), ("", None, 400)]
         {
-            assert_eq!(sent(body.as_bytes(), coding, [Duration::ZERO; 2]).await, status, "{coding:?} {body}");
+            assert_eq!(status_for(body.as_bytes(), coding, [Duration::ZERO; 2]).await, status, "{coding:?} {body}");
         }
     }
 }

@@ -8,7 +8,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
-use super::waiting::{Asking, Within};
+use super::waiting::{TimeoutParams, Within};
 use crate::json::{BlockJson, EntryJson};
 use crate::ledger;
 use crate::types::{Height, NodeId, Seq};
@@ -52,7 +52,7 @@ pub(super) struct ChainPage {
 pub(crate) const ENTRIES_MAX: usize = 4_096;
 
 /// Returns the first blocks, with at most [`ENTRIES_MAX`] entries in all. A larger first block is returned alone.
-pub(super) fn short(mut blocks: Vec<Arc<ledger::Block>>) -> Vec<Arc<ledger::Block>> {
+pub(super) fn limit_entries(mut blocks: Vec<Arc<ledger::Block>>) -> Vec<Arc<ledger::Block>> {
     let mut entries = 0;
     let count = blocks.iter().take_while(|block| {
         let before = entries;
@@ -68,14 +68,17 @@ pub(super) fn short(mut blocks: Vec<Arc<ledger::Block>>) -> Vec<Arc<ledger::Bloc
 #[utoipa::path(
     tag = "chain",
     params(Blocks),
-    responses((status = 200, description = "A page of them.", body = ChainPage), Problems)
+    responses((status = 200, description = "A page of blocks.", body = ChainPage), Problems)
 )]
 #[get("/blocks")]
-pub(super) async fn get_blocks(caller: HttpCaller, asked: web::Query<Blocks>) -> Result<web::Json<ChainPage>, Problem> {
-    let Blocks { from, within_ms } = asked.into_inner();
+pub(super) async fn get_blocks(
+    caller: HttpCaller,
+    params: web::Query<Blocks>,
+) -> Result<web::Json<ChainPage>, Problem> {
+    let Blocks { from, within_ms } = params.into_inner();
     let (client, from) = (caller.client().await?, Height(from.0));
     let mut pages = client.chain(None, from, None, within_ms.0);
-    let found = short(pages.next().await?.unwrap_or_default());
+    let found = limit_entries(pages.next().await?.unwrap_or_default());
     let height = pages.height().unwrap_or_default();
     let next = found.last().map(|last| last.height().next()).filter(|next| *next <= height);
     let mut blocks: Vec<BlockJson> = Vec::with_capacity(found.len() + 1);
@@ -89,16 +92,16 @@ pub(super) async fn get_blocks(caller: HttpCaller, asked: web::Query<Blocks>) ->
 /// Returns a block.
 #[utoipa::path(
     tag = "chain",
-    params(("height" = Height, Path, description = "Its place in the chain."), Asking),
+    params(("height" = Height, Path, description = "The height of the block."), TimeoutParams),
     responses((status = 200, description = "The block.", body = BlockJson), Problems)
 )]
 #[get("/blocks/{height}")]
 pub(super) async fn get_block(
     caller: HttpCaller,
     height: web::Path<NumberParam>,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<BlockJson>, Problem> {
-    let (client, height, within) = (caller.client().await?, Height(height.0), asking.within_ms.0);
+    let (client, height, within) = (caller.client().await?, Height(height.0), timeout.within_ms.0);
     if height == Height(0) {
         return Ok(web::Json(BlockJson::from(&client.genesis(None, within).await?.told)));
     }
@@ -119,7 +122,7 @@ pub(super) async fn get_block(
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Logged {
+pub(super) struct LogParams {
     /// Number of the first entry.
     #[serde(default = "first")]
     #[param(value_type = u64, default = 1)]
@@ -146,16 +149,17 @@ pub(super) struct LogPage {
 /// Lists the unsettled entries of a node: approved there, and not in a block yet.
 #[utoipa::path(
     tag = "chain",
-    params(("node" = NodeId, Path, description = "The node."), Logged),
-    responses((status = 200, description = "A page of it.", body = LogPage), Problems)
+    params(("node" = NodeId, Path, description = "The node."), LogParams),
+    responses((status = 200, description = "A page of the log.", body = LogPage), Problems)
 )]
 #[get("/nodes/{node}/log")]
 pub(super) async fn get_log(
     caller: HttpCaller,
     node: web::Path<NodeId>,
-    asked: web::Query<Logged>,
+    params: web::Query<LogParams>,
 ) -> Result<web::Json<LogPage>, Problem> {
-    let page = caller.client().await?.log(*node, asked.within_ms.0).from(Seq(asked.from.0)).next_with_extras().await?;
+    let page =
+        caller.client().await?.log(*node, params.within_ms.0).from(Seq(params.from.0)).next_with_extras().await?;
     let (entries, extras) = page.unwrap_or_default();
     let next = entries.last().map(|last| last.seq.next());
     let form = |(entry, time_ms): (&crate::ledger::Entry, _)| EntryJson::new(entry, time_ms, extras.details(entry.seq));

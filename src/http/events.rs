@@ -18,11 +18,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 use utoipa::IntoParams;
 
-use super::Served;
+use super::ServerState;
 use super::Watched;
 use super::answer::{Failed, NumberParam, Problem, Problems};
-use super::clients::{HttpCaller, soon};
-use super::feed::{BlockFeed, LOOK_EACH, LOOK_WITHIN, Numbered};
+use super::clients::{HttpCaller, wait_for_slot};
+use super::feed::{BlockFeed, Numbered, POLL_INTERVAL, READ_TIMEOUT};
 use super::place::Mark;
 use crate::json::StatementEntryJson;
 use crate::types::{AccountId, Height};
@@ -32,14 +32,14 @@ use crate::wire::client::{Ask, State, StatementQuery};
 pub(crate) const STREAMS_MAX: usize = 64;
 
 /// Time after which a stream without events repeats its position, so that no proxy closes the connection.
-const BEAT_EACH: Duration = Duration::from_secs(15);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Time within which connected nodes learn of each block that one of them has reported.
-const TOLD_WITHIN: Duration = Duration::from_secs(3);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The limit for open streams, and the data that they share.
 pub(super) struct Streams {
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     feed: BlockFeed,
     mark: Mark,
     monitor: Watched,
@@ -48,14 +48,14 @@ pub(super) struct Streams {
 impl Streams {
     pub(super) fn new(monitor: Watched) -> Self {
         let mark = Mark::of(monitor().cluster());
-        Self { places: Arc::new(Semaphore::new(STREAMS_MAX)), feed: BlockFeed::new(monitor.clone()), mark, monitor }
+        Self { slots: Arc::new(Semaphore::new(STREAMS_MAX)), feed: BlockFeed::new(monitor.clone()), mark, monitor }
     }
 
     /// Returns true if this node has all blocks that any node has reported, as far as it can know.
     async fn is_up_to_date(&self) -> bool {
         let Ok(status) = (self.monitor)().status().await else { return false };
-        let there = status.peers_up.iter().chain([&status.node]);
-        status.state == State::Ready && status.behind == 0 && status.are_a_majority(there)
+        let connected = status.peers_up.iter().chain([&status.node]);
+        status.state == State::Ready && status.behind == 0 && status.are_a_majority(connected)
     }
 }
 
@@ -96,7 +96,7 @@ struct LastEvent {
 }
 
 fn last_event(request: &HttpRequest, after: &After, mark: Mark) -> Result<Option<u64>, Problem> {
-    let kept = match request.headers().get(&LAST) {
+    let position = match request.headers().get(&LAST) {
         None => after.after.map(|after| after.0),
         Some(last) => {
             let number = last.to_str().ok().and_then(|text| text.parse().ok());
@@ -104,12 +104,12 @@ fn last_event(request: &HttpRequest, after: &After, mark: Mark) -> Result<Option
             Some(number.ok_or_else(|| Problem::usage("Last-Event-ID is the number of an event"))?)
         }
     };
-    kept.map(|kept| mark.number(kept).ok_or_else(|| of_another_bank(kept))).transpose()
+    position.map(|position| mark.number(position).ok_or_else(|| of_another_bank(position))).transpose()
 }
 
 fn of_another_bank(last: u64) -> Problem {
     let message = format!(
-        "this bank has no event {last}. If it was restored, its events are numbered anew: go on with ?after=0 for all of them"
+        "this bank has no event {last}. If it was restored, its events have new numbers: use ?after=0 to get all of them"
     );
     Problem::new(StatusCode::GONE, "other_bank", message)
 }
@@ -130,18 +130,18 @@ fn of_another_bank(last: u64) -> Problem {
 #[get("/events")]
 pub(super) async fn follow_blocks(
     caller: HttpCaller,
-    served: web::Data<Served>,
+    server_state: web::Data<ServerState>,
     request: HttpRequest,
     after: web::Query<After>,
 ) -> Result<HttpResponse, Problem> {
-    let source = Source::new(served, caller).await?;
-    let last = match last_event(&request, &after, source.served.streams.mark)? {
+    let source = Source::new(server_state, caller).await?;
+    let last = match last_event(&request, &after, source.server_state.streams.mark)? {
         Some(last) => last,
-        None => source.served.streams.feed.height().await?,
+        None => source.server_state.streams.feed.height().await?,
     };
     // A caller without the right to read the chain gets an error instead of a stream.
-    source.caller.check(&Of::Blocks.ask())?;
-    source.stream(last, Of::Blocks).await
+    source.caller.check(&Subject::Blocks.ask())?;
+    source.stream(last, Subject::Blocks).await
 }
 
 /// Streams the entries of one account as they are settled.
@@ -164,25 +164,25 @@ pub(super) async fn follow_blocks(
 #[get("/accounts/{account}/events")]
 pub(super) async fn follow_account(
     caller: HttpCaller,
-    served: web::Data<Served>,
+    server_state: web::Data<ServerState>,
     request: HttpRequest,
     account: web::Path<AccountId>,
     after: web::Query<After>,
 ) -> Result<HttpResponse, Problem> {
-    let source = Source::new(served, caller).await?;
+    let source = Source::new(server_state, caller).await?;
     let (newest, _) = source.newest_entry(*account).await?;
-    let last = last_event(&request, &after, source.served.streams.mark)?.unwrap_or(newest);
-    source.stream(last, Of::Account(*account)).await
+    let last = last_event(&request, &after, source.server_state.streams.mark)?.unwrap_or(newest);
+    source.stream(last, Subject::Account(*account)).await
 }
 
 /// The subject of a stream.
 #[derive(Clone, Copy)]
-enum Of {
+enum Subject {
     Blocks,
     Account(AccountId),
 }
 
-impl Of {
+impl Subject {
     /// Returns a question that the reader of the stream must be allowed to ask.
     fn ask(self) -> Ask {
         match self {
@@ -194,7 +194,7 @@ impl Of {
 
 /// Reads the events of one stream. Between two reads it has no client, because other requests may need it.
 struct Source {
-    served: web::Data<Served>,
+    server_state: web::Data<ServerState>,
     caller: HttpCaller,
     _place: OwnedSemaphorePermit,
 }
@@ -202,28 +202,29 @@ struct Source {
 /// An open stream.
 struct OpenStream {
     source: Source,
-    of: Of,
+    of: Subject,
     last: u64,
     /// True if this bank has the event `last`. False if that is not known yet.
     is_known: bool,
     /// Height up to which all entries of the account were read.
-    looked: u64,
+    scanned_height: u64,
     ready: VecDeque<Bytes>,
-    beat: Instant,
+    last_sent: Instant,
 }
 
 impl Source {
-    async fn new(served: web::Data<Served>, caller: HttpCaller) -> Result<Self, Problem> {
-        let place = soon(|| served.streams.places.clone().try_acquire_owned().ok()).await;
-        let place = place.ok_or_else(|| Problem::busy(format!("{STREAMS_MAX} streams are open, which is all")))?;
-        Ok(Self { served, caller, _place: place })
+    async fn new(server_state: web::Data<ServerState>, caller: HttpCaller) -> Result<Self, Problem> {
+        let place = wait_for_slot(|| server_state.streams.slots.clone().try_acquire_owned().ok()).await;
+        let place =
+            place.ok_or_else(|| Problem::busy(format!("the limit of {STREAMS_MAX} open streams is reached")))?;
+        Ok(Self { server_state, caller, _place: place })
     }
 
     /// Returns the number of an account's newest entry, and the height up to which the chain was searched.
     async fn newest_entry(&self, account: AccountId) -> Result<(u64, u64), Problem> {
         let client = self.caller.client().await?;
         let query = StatementQuery { count: 1, ..StatementQuery::new(account) };
-        let page = client.statement_page(&query, LOOK_WITHIN).await?.told;
+        let page = client.statement_page(&query, READ_TIMEOUT).await?.told;
         Ok((page.entries.first().map_or(0, |entry| entry.number), page.height.0))
     }
 
@@ -238,7 +239,7 @@ impl Source {
         }
         (query.before, query.count) = (Some(end + 1), end - last);
         let client = self.caller.client().await?;
-        let page = client.statement_page(&query, LOOK_WITHIN).await?.told;
+        let page = client.statement_page(&query, READ_TIMEOUT).await?.told;
         let form = |entry: &crate::client::StatementEntry| {
             (entry.number, event("entry", entry.number, &StatementEntryJson::from(entry)))
         };
@@ -246,7 +247,7 @@ impl Source {
         let is_whole = page.entries.iter().rev().map(|entry| entry.number).eq(last + 1..=end);
         match is_whole {
             true => Ok(Ok(page.entries.iter().rev().map(form).collect())),
-            false => Err(Problem::busy("another node tells less")),
+            false => Err(Problem::busy("the node returned an incomplete page")),
         }
     }
 
@@ -254,55 +255,62 @@ impl Source {
     /// has none.
     ///
     /// A node that was cut off may learn of an event later than the client that names it.
-    async fn knows(&self, last: u64, of: Of) -> Result<bool, Problem> {
-        let (streams, began) = (&self.served.streams, Instant::now());
+    async fn has_event(&self, last: u64, of: Subject) -> Result<bool, Problem> {
+        let (streams, began) = (&self.server_state.streams, Instant::now());
         loop {
             let newest = match of {
-                Of::Blocks => streams.feed.height().await?,
-                Of::Account(account) => self.newest_entry(account).await?.0,
+                Subject::Blocks => streams.feed.height().await?,
+                Subject::Account(account) => self.newest_entry(account).await?.0,
             };
             match last <= newest {
                 true => return Ok(true),
                 false if !streams.is_up_to_date().await => return Ok(false),
-                false if began.elapsed() >= TOLD_WITHIN => return Err(of_another_bank(last)),
-                false => sleep(LOOK_EACH).await,
+                false if began.elapsed() >= PROPAGATION_TIMEOUT => return Err(of_another_bank(last)),
+                false => sleep(POLL_INTERVAL).await,
             }
         }
     }
 
-    async fn stream(self, last: u64, of: Of) -> Result<HttpResponse, Problem> {
-        let is_known = self.knows(last, of).await?;
-        let mut walk =
-            OpenStream { source: self, of, last, is_known, looked: 0, ready: VecDeque::new(), beat: Instant::now() };
+    async fn stream(self, last: u64, of: Subject) -> Result<HttpResponse, Problem> {
+        let is_known = self.has_event(last, of).await?;
+        let mut open = OpenStream {
+            source: self,
+            of,
+            last,
+            is_known,
+            scanned_height: 0,
+            ready: VecDeque::new(),
+            last_sent: Instant::now(),
+        };
         // With its position, a client that disconnects before the first block or entry misses none.
-        walk.ready.push_back(walk.position());
+        open.ready.push_back(open.position());
         let mut response = HttpResponse::Ok();
         response.content_type("text/event-stream").insert_header((CACHE_CONTROL, "no-store"));
         // The next events are read only after the client has received the previous ones.
-        Ok(response.streaming(walk.events()))
+        Ok(response.streaming(open.events()))
     }
 }
 
 impl OpenStream {
-    /// Returns the event that tells where the stream stands. Its id has the mark of this bank only if the bank is known
+    /// Returns the event with the position of the stream. Its id has the mark of this bank only if the bank is known
     /// to have the last event.
     ///
     /// It has data, because common clients mishandle events without: some forget the id, others deliver an empty
     /// message.
     fn position(&self) -> Bytes {
-        let id = if self.is_known { self.source.served.streams.mark.before(self.last) } else { self.last };
+        let id = if self.is_known { self.source.server_state.streams.mark.position(self.last) } else { self.last };
         let field = match self.of {
-            Of::Blocks => "height",
-            Of::Account(_) => "number",
+            Subject::Blocks => "height",
+            Subject::Account(_) => "number",
         };
         event("position", id, &json!({ field: self.last }))
     }
 
     fn events(self) -> impl Stream<Item = Result<Bytes, Problem>> {
-        unfold(Some(self), |walk| async move {
-            let mut walk = walk?;
-            match walk.next().await {
-                Ok(bytes) => Some((Ok(bytes), Some(walk))),
+        unfold(Some(self), |open| async move {
+            let mut open = open?;
+            match open.next().await {
+                Ok(bytes) => Some((Ok(bytes), Some(open))),
                 // The client connects again, and gets the error as its response then.
                 Err(_) => None,
             }
@@ -314,17 +322,17 @@ impl OpenStream {
             // The stream ends when the caller loses the right to it, even if there are no events.
             self.source.caller.check(&self.of.ask())?;
             if let Some(event) = self.ready.pop_front() {
-                self.beat = Instant::now();
+                self.last_sent = Instant::now();
                 return Ok(event);
             }
-            let feed = &self.source.served.streams.feed;
+            let feed = &self.source.server_state.streams.feed;
             let found = match self.of {
-                Of::Blocks => feed.blocks(&self.source.caller, self.last).await,
-                Of::Account(account) => match feed.height().await {
-                    Ok(height) if height <= self.looked => Ok(Vec::new()),
+                Subject::Blocks => feed.blocks(&self.source.caller, self.last).await,
+                Subject::Account(account) => match feed.height().await {
+                    Ok(height) if height <= self.scanned_height => Ok(Vec::new()),
                     Ok(_) => self.source.entries(account, self.last).await.map(|found| {
                         found.unwrap_or_else(|height| {
-                            self.looked = height;
+                            self.scanned_height = height;
                             Vec::new()
                         })
                     }),
@@ -340,22 +348,22 @@ impl OpenStream {
                     }
                 }
                 // The node may be busy or restarting.
-                Err(problem) if problem.may_pass() => {}
+                Err(problem) if problem.is_temporary() => {}
                 Err(problem) => return Err(problem),
             }
             if self.ready.is_empty() {
                 if !self.is_known {
-                    match self.source.knows(self.last, self.of).await {
+                    match self.source.has_event(self.last, self.of).await {
                         Ok(is_known) => self.is_known = is_known,
-                        Err(problem) if problem.may_pass() => {}
+                        Err(problem) if problem.is_temporary() => {}
                         Err(problem) => return Err(problem),
                     }
                 }
-                if self.beat.elapsed() >= BEAT_EACH {
-                    self.beat = Instant::now();
+                if self.last_sent.elapsed() >= HEARTBEAT_INTERVAL {
+                    self.last_sent = Instant::now();
                     return Ok(self.position());
                 }
-                sleep(LOOK_EACH).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
     }

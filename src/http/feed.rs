@@ -10,17 +10,17 @@ use tokio::time::Instant;
 
 use super::Watched;
 use super::answer::Problem;
-use super::chain::short;
+use super::chain::limit_entries;
 use super::clients::HttpCaller;
 use super::events::event;
 use crate::json::BlockJson;
 use crate::types::Height;
 
 /// Interval between two reads of the chain's height.
-pub(super) const LOOK_EACH: Duration = Duration::from_millis(200);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Timeout of a read for a stream.
-pub(super) const LOOK_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Approximate size of the cached blocks, for streams that are slightly behind.
 pub(crate) const KEPT_BYTES: usize = 16 << 20;
@@ -46,7 +46,7 @@ impl RecentBlocks {
         self.blocks.back().map_or(0, |(height, _)| *height)
     }
 
-    fn behind(&self, last: u64) -> Option<Vec<Numbered>> {
+    fn after(&self, last: u64) -> Option<Vec<Numbered>> {
         let skipped = usize::try_from((last + 1).checked_sub(self.blocks.front()?.0)?).ok()?;
         let found: Vec<_> = self.blocks.iter().skip(skipped).cloned().collect();
         (!found.is_empty()).then_some(found)
@@ -69,10 +69,10 @@ impl BlockFeed {
         Self { monitor, tip: Mutex::default(), recent: Mutex::default() }
     }
 
-    /// Returns the height of the node's chain. It may be outdated by [`LOOK_EACH`].
+    /// Returns the height of the node's chain. It may be outdated by [`POLL_INTERVAL`].
     pub(super) async fn height(&self) -> Result<u64, Problem> {
         let mut tip = self.tip.lock().await;
-        if let Some((_, height)) = tip.filter(|(since, _)| since.elapsed() < LOOK_EACH) {
+        if let Some((_, height)) = tip.filter(|(since, _)| since.elapsed() < POLL_INTERVAL) {
             return Ok(height);
         }
         let status = (self.monitor)().status().await.map_err(|error| Problem::busy(error.to_string()))?;
@@ -88,7 +88,7 @@ impl BlockFeed {
             return Ok(Vec::new());
         }
         let mut recent = self.recent.lock().await;
-        if let Some(found) = recent.behind(last) {
+        if let Some(found) = recent.after(last) {
             return Ok(found);
         }
         if last < recent.last() {
@@ -103,8 +103,8 @@ impl BlockFeed {
 }
 
 async fn read(caller: &HttpCaller, last: u64) -> Result<Vec<Numbered>, Problem> {
-    let mut pages = caller.client().await?.chain(None, Height(last + 1), None, LOOK_WITHIN);
-    let blocks = short(pages.next().await?.unwrap_or_default());
+    let mut pages = caller.client().await?.chain(None, Height(last + 1), None, READ_TIMEOUT);
+    let blocks = limit_entries(pages.next().await?.unwrap_or_default());
     let numbered = |block: &std::sync::Arc<crate::ledger::Block>| {
         (block.height().0, event("block", block.height().0, &BlockJson::from(&**block)))
     };
@@ -122,15 +122,15 @@ mod tests {
         };
         let heights = |found: Option<Vec<Numbered>>| found.map(|found| found.iter().map(|block| block.0).collect());
         let mut recent = RecentBlocks::default();
-        assert_eq!((recent.last(), recent.behind(0)), (0, None));
+        assert_eq!((recent.last(), recent.after(0)), (0, None));
         recent.add(&blocks(5..8));
         assert_eq!(
-            [4, 6, 7, 3, 9].map(|last| heights(recent.behind(last))),
+            [4, 6, 7, 3, 9].map(|last| heights(recent.after(last))),
             [Some(vec![5, 6, 7]), Some(vec![7]), None, None, None]
         );
         recent.add(&blocks(8..10));
-        assert_eq!(heights(recent.behind(5)), Some(vec![6, 7, 8, 9]), "the first made room");
+        assert_eq!(heights(recent.after(5)), Some(vec![6, 7, 8, 9]), "the first made room");
         recent.add(&blocks(20..21));
-        assert_eq!((heights(recent.behind(8)), heights(recent.behind(19))), (None, Some(vec![20])));
+        assert_eq!((heights(recent.after(8)), heights(recent.after(19))), (None, Some(vec![20])));
     }
 }

@@ -32,7 +32,7 @@ impl Guard {
     }
 
     /// Returns true if this is a name of the server: one in its certificate, or without TLS a name of this machine.
-    fn is_called(&self, host: &str) -> bool {
+    fn has_name(&self, host: &str) -> bool {
         match &self.access {
             Some(access) => access.now().identity().is_at(host),
             None => {
@@ -46,14 +46,14 @@ impl Guard {
         // Names of hosts have no case.
         let authority = host.and_then(|host| host.to_str().ok()?.to_ascii_lowercase().parse::<Authority>().ok());
         let name = authority.as_ref().map(|at| at.host().trim_start_matches('[').trim_end_matches(']'));
-        if !name.is_some_and(|name| self.is_called(name)) {
-            return Err(Problem::forbidden("host", "the header Host names another server than this one"));
+        if !name.is_some_and(|name| self.has_name(name)) {
+            return Err(Problem::forbidden("host", "the header Host does not name this server"));
         }
         let scheme = if self.access.is_some() { "https" } else { "http" };
         let own = authority.map(|at| format!("{scheme}://{at}"));
         match origin {
             Some(origin) if !own.is_some_and(|own| own.as_bytes().eq_ignore_ascii_case(origin.as_bytes())) => {
-                Err(Problem::forbidden("origin", "pages of other sites may ask nothing here"))
+                Err(Problem::forbidden("origin", "cross-origin requests are not allowed"))
             }
             _ => Ok(()),
         }
@@ -68,24 +68,24 @@ struct AuditedRequest {
     what: String,
     /// `None` if the caller closed the connection before the response.
     status: Option<StatusCode>,
-    tells_of_accounts: bool,
+    has_account_data: bool,
 }
 
 /// Marks a response to an open page that contains data of accounts, not only the state of the nodes.
-pub(super) struct TellsOfAccounts;
+pub(super) struct HasAccountData;
 
 impl AuditedRequest {
     fn of(request: &ServiceRequest) -> Self {
         let shown = token(request.request()).map(|token| Fingerprint::of(token.as_bytes()).to_string());
         let what = format!("{} {}", request.method(), printable(request.path()));
-        Self { from: request.peer_addr(), shown, what, status: None, tells_of_accounts: false }
+        Self { from: request.peer_addr(), shown, what, status: None, has_account_data: false }
     }
 }
 
 impl Drop for AuditedRequest {
     fn drop(&mut self) {
         // An open page asks for the state of the nodes each second.
-        if self.what.starts_with("GET /page/") && self.status == Some(StatusCode::OK) && !self.tells_of_accounts {
+        if self.what.starts_with("GET /page/") && self.status == Some(StatusCode::OK) && !self.has_account_data {
             return;
         }
         let (from, status) = (self.from.map(|from| from.to_string()), self.status.map(|status| status.as_u16()));
@@ -99,12 +99,12 @@ pub(super) async fn check(
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<impl MessageBody>, Error> {
     let guard = request.app_data::<web::Data<Guard>>().expect("the server has it");
-    let mut asked = None;
+    let mut audited = None;
     // Monitors request these two by any address, and get only one word.
     if !matches!(request.path(), "/livez" | "/readyz") {
-        asked = guard.access.is_some().then(|| AuditedRequest::of(&request));
+        audited = guard.access.is_some().then(|| AuditedRequest::of(&request));
         if let Err(problem) = guard.check(request.headers().get(HOST), request.headers().get(ORIGIN)) {
-            asked.iter_mut().for_each(|asked| asked.status = Some(problem.status_code()));
+            audited.iter_mut().for_each(|audited| audited.status = Some(problem.status_code()));
             return Err(problem.into());
         }
     }
@@ -114,9 +114,9 @@ pub(super) async fn check(
         request.head_mut().method = Method::GET;
     }
     let mut response = next.call(request).await?;
-    if let Some(asked) = &mut asked {
-        asked.status = Some(response.status());
-        asked.tells_of_accounts = response.response().extensions().contains::<TellsOfAccounts>();
+    if let Some(audited) = &mut audited {
+        audited.status = Some(response.status());
+        audited.has_account_data = response.response().extensions().contains::<HasAccountData>();
     }
     // The page for people sets its own policy.
     if !response.headers().contains_key(CONTENT_SECURITY_POLICY) {

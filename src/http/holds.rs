@@ -11,8 +11,8 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_of};
-use super::payments::{NewPayment, mean_one_sum, send, status_of};
-use super::waiting::{Asking, SettleParams};
+use super::payments::{NewPayment, check_unambiguous, send, status_of};
+use super::waiting::{SettleParams, TimeoutParams};
 use crate::client::Payment;
 use crate::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::Wait;
@@ -55,10 +55,10 @@ pub(super) struct NewHold {
     params(SettleParams, ManyKey),
     request_body = NewHold,
     responses(
-        (status = 200, description = "It is held.", body = OutcomeJson),
-        (status = 202, description = "It is held, and not settled yet.", body = OutcomeJson),
-        (status = 409, description = "It is not held.", body = OutcomeJson),
-        (status = 504, description = "Nobody could say in time. Send it again with the same `id`.", body = OutcomeJson),
+        (status = 200, description = "The money is held.", body = OutcomeJson),
+        (status = 202, description = "The money is held, and not settled yet.", body = OutcomeJson),
+        (status = 409, description = "The hold is refused.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
         Problems,
     )
 )]
@@ -75,10 +75,10 @@ pub(super) async fn hold_money(
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "what is no time is over, or too far ahead"
+        reason = "an invalid time becomes one in the past, or too far ahead"
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
-    mean_one_sum(&caller, once(&amount)).await?;
+    check_unambiguous(&caller, once(&amount)).await?;
     let key = id_of(&request)?.map(Key::Id);
     let (reference, refund_of, from_hold) = Default::default();
     let payment = NewPayment { from, at, to, amount, id, reference, note, refund_of, from_hold };
@@ -93,7 +93,7 @@ pub(super) async fn hold_money(
         };
         // A hold with an id may be a retry, and its home repeats the first answer.
         if given.is_none() && until_ms <= wall_clock_ms() {
-            let why = "`until_ms` is over already; it counts milliseconds since 1970".to_owned();
+            let why = "`until_ms` is in the past; it counts milliseconds since 1970".to_owned();
             return Ok(OutcomeJson::without_entry(
                 payment.id,
                 OutcomeCode::NotSent,
@@ -103,7 +103,7 @@ pub(super) async fn hold_money(
         let left = until.saturating_duration_since(Instant::now());
         send(&client, (given, payment.held_until(until_ms)), wait.into(), left).await
     };
-    let outcome = caller.carry_out(hold).await??;
+    let outcome = caller.run_to_completion(hold).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
@@ -124,12 +124,12 @@ pub(super) struct HoldAccounts {
 /// first answer again.
 #[utoipa::path(
     tag = "holds",
-    params(("id" = TransferId, Path, description = "The id of the hold."), Asking, ManyKey),
+    params(("id" = TransferId, Path, description = "The id of the hold."), TimeoutParams, ManyKey),
     request_body = HoldAccounts,
     responses(
-        (status = 200, description = "It has ended.", body = OutcomeJson),
-        (status = 409, description = "There is no such hold, or no more.", body = OutcomeJson),
-        (status = 504, description = "Nobody could say in time. Send it again with the same key.", body = OutcomeJson),
+        (status = 200, description = "The hold has ended.", body = OutcomeJson),
+        (status = 409, description = "The hold does not exist, or has already ended.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same key.", body = OutcomeJson),
         Problems,
     )
 )]
@@ -138,17 +138,17 @@ pub(super) async fn release_hold(
     caller: HttpCaller,
     request: HttpRequest,
     hold: web::Path<TransferId>,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
     ends: Body<HoldAccounts>,
 ) -> Result<HttpResponse, Problem> {
-    let (HoldAccounts { from, to }, within) = (ends.0, asking.within_ms.0);
+    let (HoldAccounts { from, to }, within) = (ends.0, timeout.within_ms.0);
     let (hold, id) = (*hold, id_of(&request)?);
     let release = move |client: Borrowed| async move {
         let id_or_new = id.unwrap_or_else(|| client.new_id_for(from));
         let payment = Payment::new(id_or_new, from, to, Amount::ZERO).out_of(hold);
         send(&client, (id, payment), Wait::Local, within).await
     };
-    let outcome = caller.carry_out(release).await??;
+    let outcome = caller.run_to_completion(release).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
@@ -169,19 +169,19 @@ pub(super) struct AccountHolds {
 /// Holds of other nodes for this payee are listed after a block has settled them.
 #[utoipa::path(
     tag = "holds",
-    params(("account" = AccountId, Path, description = "The account."), Asking),
-    responses((status = 200, description = "Those that are open.", body = AccountHolds), Problems)
+    params(("account" = AccountId, Path, description = "The account."), TimeoutParams),
+    responses((status = 200, description = "The open holds.", body = AccountHolds), Problems)
 )]
 #[get("/accounts/{account}/holds")]
 pub(super) async fn get_holds(
     caller: HttpCaller,
     account: web::Path<AccountId>,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<AccountHolds>, Problem> {
-    let heard = caller.client().await?.holds(*account, asking.within_ms.0).await?;
+    let reply = caller.client().await?.holds(*account, timeout.within_ms.0).await?;
     Ok(web::Json(AccountHolds {
         account: *account,
-        holds: heard.told.iter().map(HoldJson::from).collect(),
-        node: heard.node,
+        holds: reply.told.iter().map(HoldJson::from).collect(),
+        node: reply.node,
     }))
 }

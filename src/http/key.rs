@@ -92,14 +92,14 @@ fn uuid_7(text: &str) -> Option<TransferId> {
     is_uuid.then(|| u128::from_str_radix(&parts.concat(), 16).ok().map(TransferId::from))?
 }
 
-/// Returns the id of the payment at this place of a list with such a key.
+/// Returns the id of the payment at this index of a list with such a key.
 ///
 /// The id has the time of the key. Its other bits are a hash, because a client may create its next key by counting up
 /// from this one.
-pub(super) fn id_at(key: TransferId, place: u64) -> TransferId {
+pub(super) fn id_at(key: TransferId, index: u64) -> TransferId {
     let mut hasher = Hasher::new("paxbank batch key 1");
     hasher.bytes(&key.to_bytes());
-    hasher.number(place);
+    hasher.number(index);
     let hash = hasher.finish();
     let random = u128::from_be_bytes(hash.as_bytes()[..16].try_into().expect("a hash is longer"));
     TransferId::from_parts(key.unix_ms(), random)
@@ -126,11 +126,11 @@ mod tests {
     }
 
     #[test]
-    fn the_ids_of_a_list_have_its_time_and_are_no_others_keys() {
+    fn batch_ids_have_the_time_of_the_key_and_do_not_collide_with_other_keys() {
         let key = uuid_7("017F22E2-79B0-7CC3-98C4-DC0C0C07398F").unwrap();
         let next = TransferId::from(u128::from(key) + 1);
         let ids: std::collections::BTreeSet<_> =
-            [key, next].into_iter().flat_map(|key| (0..1_000).map(move |place| id_at(key, place))).collect();
+            [key, next].into_iter().flat_map(|key| (0..1_000).map(move |index| id_at(key, index))).collect();
         assert_eq!(ids.len(), 2_000);
         assert!(ids.iter().all(|id| id.unix_ms() == key.unix_ms()) && !ids.contains(&key) && !ids.contains(&next));
     }

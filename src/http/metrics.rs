@@ -15,7 +15,7 @@ use prometheus_client::registry::Registry;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::Served;
+use super::ServerState;
 use super::Watched;
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
@@ -27,12 +27,15 @@ use crate::wire::client::{State, Status};
 /// Checks that the process responds.
 #[utoipa::path(
     tag = "monitoring",
-    responses((status = 200, description = "It does.", body = String), (status = 503, description = "It does not.", body = String))
+    responses(
+        (status = 200, description = "The process responds.", body = String),
+        (status = 503, description = "The process is stopping.", body = String),
+    )
 )]
 #[get("/livez")]
-pub(super) async fn get_livez(served: web::Data<Served>) -> HttpResponse {
+pub(super) async fn get_livez(server_state: web::Data<ServerState>) -> HttpResponse {
     // A restart does not help a node that has stopped for good: its status has the reason.
-    match (served.metrics.monitor)().status().await {
+    match (server_state.metrics.monitor)().status().await {
         Ok(_) => word(StatusCode::OK, "alive"),
         Err(_) => word(StatusCode::SERVICE_UNAVAILABLE, "stopping"),
     }
@@ -42,13 +45,13 @@ pub(super) async fn get_livez(served: web::Data<Served>) -> HttpResponse {
 #[utoipa::path(
     tag = "monitoring",
     responses(
-        (status = 200, description = "It does.", body = String),
-        (status = 503, description = "It does not: its state, `cannot_write` or `drained`.", body = String),
+        (status = 200, description = "The node is ready.", body = String),
+        (status = 503, description = "The node is not ready. The body is its state, `cannot_write` or `drained`.", body = String),
     )
 )]
 #[get("/readyz")]
-pub(super) async fn get_readyz(served: web::Data<Served>) -> HttpResponse {
-    let monitor = (served.metrics.monitor)();
+pub(super) async fn get_readyz(server_state: web::Data<ServerState>) -> HttpResponse {
+    let monitor = (server_state.metrics.monitor)();
     match monitor.status().await {
         Ok(Status { state: State::Ready, .. }) => match monitor.hindrance().await {
             None => word(StatusCode::OK, State::Ready.name()),
@@ -67,14 +70,17 @@ fn word(status: StatusCode, word: &str) -> HttpResponse {
 #[utoipa::path(
     tag = "monitoring",
     responses(
-        (status = 200, description = "As OpenMetrics has them.", body = String, content_type = "application/openmetrics-text"),
+        (status = 200, description = "The metrics in the OpenMetrics format.", body = String, content_type = "application/openmetrics-text"),
         Problems,
     )
 )]
 #[get("/metrics")]
-pub(super) async fn get_metrics(caller: HttpCaller, served: web::Data<Served>) -> Result<HttpResponse, Problem> {
-    let mut numbers = served.metrics.read().await.map_err(|error| Problem::busy(error.to_string()))?;
-    if !caller.reads_all() {
+pub(super) async fn get_metrics(
+    caller: HttpCaller,
+    server_state: web::Data<ServerState>,
+) -> Result<HttpResponse, Problem> {
+    let mut numbers = server_state.metrics.read().await.map_err(|error| Problem::busy(error.to_string()))?;
+    if !caller.can_read_all() {
         // If a single payment is unsettled, or one more than before, this is its amount.
         numbers = numbers.split_inclusive('\n').filter(|line| !line.contains(UNSETTLED_AMOUNT)).collect();
     }
@@ -86,11 +92,11 @@ pub(super) async fn get_metrics(caller: HttpCaller, served: web::Data<Served>) -
 const UNSETTLED_AMOUNT: &str = "unsettled_amount";
 
 /// The time for which metrics are cached: any number of monitors cause one request to the node.
-const FRESH_FOR: Duration = Duration::from_secs(1);
+const CACHE_TIME: Duration = Duration::from_secs(1);
 
 /// The timeout for metrics that need the store. They are left out if it does not answer, for example because its disk
-/// is full, which monitors have to hear.
-const WITHIN: Duration = Duration::from_secs(2);
+/// is full, which monitors must still be able to see.
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reads the metrics of a node, and caches them.
 pub(super) struct Metrics {
@@ -106,7 +112,7 @@ impl Metrics {
 
     async fn read(&self) -> Result<String, fmt::Error> {
         let mut last = self.last.lock().await;
-        if let Some((_, numbers)) = last.as_ref().filter(|(since, _)| since.elapsed() < FRESH_FOR) {
+        if let Some((_, numbers)) = last.as_ref().filter(|(since, _)| since.elapsed() < CACHE_TIME) {
             return Ok(numbers.clone());
         }
         let mut registry = Registry::with_prefix("paxbank");
@@ -135,7 +141,7 @@ impl Numbers {
     async fn read(monitor: &Monitor, disks: &[PathBuf]) -> Self {
         let free = |disk: &PathBuf| Some((disk.display().to_string(), free_bytes(disk)?));
         let (status, unsettled) =
-            join(timeout(WITHIN, monitor.whole_status()), timeout(WITHIN, monitor.unsettled())).await;
+            join(timeout(STORE_TIMEOUT, monitor.whole_status()), timeout(STORE_TIMEOUT, monitor.unsettled())).await;
         let status = match status {
             Ok(status) => status,
             Err(_) => monitor.status().await.ok(),
@@ -173,8 +179,8 @@ fn counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: O
     encoder.encode_counter::<NoLabelSet, _, u64>(&value, None)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a monitor draws lines")]
-fn real(number: impl Into<u128>) -> f64 {
+#[expect(clippy::cast_precision_loss, reason = "graphs do not need exact values")]
+fn to_f64(number: impl Into<u128>) -> f64 {
     number.into() as f64
 }
 
@@ -192,8 +198,7 @@ const WAITS: [&str; 2] = ["local", "settled"];
 impl Numbers {
     fn payments(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let counts = self.monitor.counts();
-        let help =
-            "Payments that this node decided as the home of the payer, by what was waited for and what they ended in";
+        let help = "Payments that this node decided as the home of the payer, by wait mode and outcome";
         let mut payments = encoder.encode_descriptor("payments", help, None, MetricType::Counter)?;
         for (wait, ends) in WAITS.iter().zip(counts.payments()) {
             for (outcome, count) in ENDS.iter().zip(ends) {
@@ -201,11 +206,11 @@ impl Numbers {
                 payments.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&count, None)?;
             }
         }
-        let help = "How long the calls of these took that had their answer";
+        let help = "Latency of the payment requests that were answered";
         let mut latencies = encoder.encode_descriptor("payment_seconds", help, None, MetricType::Histogram)?;
         for (wait, (within, longer, sum)) in WAITS.iter().zip(counts.latencies()) {
             let mut buckets: Vec<_> =
-                LATENCIES_MS.iter().zip(within).map(|(bound, count)| (real(*bound) / 1_000.0, count)).collect();
+                LATENCIES_MS.iter().zip(within).map(|(bound, count)| (to_f64(*bound) / 1_000.0, count)).collect();
             buckets.push((f64::MAX, longer));
             let count = buckets.iter().map(|(_, count)| count).sum();
             let labels = [("wait", *wait)];
@@ -213,7 +218,7 @@ impl Numbers {
         }
         let [rounds, lost] = counts.rounds();
         counter(encoder, "rounds", "Rounds of Paxos that this node began", Some(rounds))?;
-        counter(encoder, "ballots_lost", "Ballots of this node that a higher one overtook", Some(lost))
+        counter(encoder, "ballots_lost", "Ballots of this node that lost to a higher one", Some(lost))
     }
 
     fn bank(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
@@ -238,29 +243,29 @@ impl Numbers {
             let up = i64::from(status.peers_up.contains(peer));
             links.encode_family(&[("peer", peer.as_str())])?.encode_gauge(&up)?;
         }
-        let height = Some(real(status.height.0));
+        let height = Some(to_f64(status.height.0));
         gauge(encoder, "height", "The height of this node's chain", height)?;
-        gauge(encoder, "blocks_behind", "How many blocks it lacks, as far as it has heard", Some(real(status.behind)))?;
-        gauge(encoder, "unsettled_entries", "What this node has approved and no block holds", status.log.map(real))?;
-        gauge(encoder, UNSETTLED_AMOUNT, "What these payments add up to", self.unsettled.map(real))?;
-        counter(encoder, "store_writes", "Writes of the store in its life, each of them synced", status.writes)?;
+        gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;
+        gauge(encoder, "unsettled_entries", "Entries that are approved here and not settled", status.log.map(to_f64))?;
+        gauge(encoder, UNSETTLED_AMOUNT, "Total amount of the unsettled payments", self.unsettled.map(to_f64))?;
+        counter(encoder, "store_writes", "Synced writes since the store was created", status.writes)?;
         let ends = status.access.as_ref().and_then(|access| access.ends_s);
-        let help = "The last second in which this node's certificate is good, since 1970";
-        gauge(encoder, "certificate_end_seconds", help, ends.map(real))
+        let help = "Expiry time of this node's certificate, in seconds since 1970";
+        gauge(encoder, "certificate_end_seconds", help, ends.map(to_f64))
     }
 
     fn machine(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let (clients, places) = self.places.unzip();
-        gauge(encoder, "clients", "Clients that are connected", clients.map(|clients| real(clients as u64)))?;
-        gauge(encoder, "clients_max", "How many may be", places.map(|places| real(places as u64)))?;
-        gauge(encoder, "memory_bytes", "Memory that the process has", self.memory.map(real))?;
+        gauge(encoder, "clients", "Clients that are connected", clients.map(|clients| to_f64(clients as u64)))?;
+        gauge(encoder, "clients_max", "Maximum number of clients", places.map(|places| to_f64(places as u64)))?;
+        gauge(encoder, "memory_bytes", "Resident memory of the process", self.memory.map(to_f64))?;
         let (files, files_max) = self.files.unzip();
-        gauge(encoder, "open_files", "Files and sockets that the process has open", files.map(real))?;
-        gauge(encoder, "open_files_max", "How many it may", files_max.map(real))?;
-        let help = "Room that is left where this node keeps what must last";
+        gauge(encoder, "open_files", "Files and sockets that the process has open", files.map(to_f64))?;
+        gauge(encoder, "open_files_max", "Maximum number of open files", files_max.map(to_f64))?;
+        let help = "Free space in the directories with this node's durable data";
         let mut disks = encoder.encode_descriptor("disk_free_bytes", help, None, MetricType::Gauge)?;
         for (path, free) in &self.disks {
-            disks.encode_family(&[("path", path.as_str())])?.encode_gauge(&real(*free))?;
+            disks.encode_family(&[("path", path.as_str())])?.encode_gauge(&to_f64(*free))?;
         }
         Ok(())
     }

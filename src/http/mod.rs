@@ -57,7 +57,7 @@ const HEAD_WITHIN: Duration = Duration::from_secs(10);
 const QUIET_MAX: Duration = Duration::from_secs(75);
 
 /// Time limit for running requests when the node stops, in seconds.
-const FAREWELL_S: u64 = 2;
+const SHUTDOWN_TIMEOUT_S: u64 = 2;
 
 /// Returns the monitor of the node whose status counts now. In a demo, that node may be restarted.
 pub(crate) type Watched = Arc<dyn Fn() -> Monitor + Send + Sync>;
@@ -88,8 +88,11 @@ impl Http {
     pub(crate) fn start(listeners: Vec<std::net::TcpListener>, front: Front) -> io::Result<Self> {
         let address = listeners.first().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()?;
         let Front { clients_at, access, monitor, disks, demo } = front;
-        let served = web::Data::new(Served {
-            clients: Clients::new(clients_at.into_iter().map(|at| reached(at).to_string()).collect(), access.clone()),
+        let server_state = web::Data::new(ServerState {
+            clients: Clients::new(
+                clients_at.into_iter().map(|at| local_address(at).to_string()).collect(),
+                access.clone(),
+            ),
             streams: events::Streams::new(monitor.clone()),
             metrics: metrics::Metrics::new(monitor, disks),
             tour: tour::Tour::default(),
@@ -104,14 +107,14 @@ impl Http {
                 .into_app()
                 .configure(|config| page::routes(config, demo.is_some()))
                 .configure(|config| demo.iter().for_each(|orders| demo::routes(config, orders.clone())))
-                .app_data(served.clone())
+                .app_data(server_state.clone())
                 .app_data(guard.clone())
                 .app_data(api.clone())
                 .app_data(body::config())
                 .app_data(waiting::LoopWatch::start())
                 .app_data(web::PathConfig::default().error_handler(answer::wrong_path))
                 .app_data(web::QueryConfig::default().error_handler(answer::wrong_query))
-                .default_service(web::to(openapi::elsewhere))
+                .default_service(web::to(openapi::reject_unmatched))
                 .wrap(from_fn(guard::check))
         })
         // A single thread is enough, because it only reads and writes JSON.
@@ -119,8 +122,8 @@ impl Http {
         .max_connections(connections(files_max()))
         .client_request_timeout(HEAD_WITHIN)
         .keep_alive(QUIET_MAX)
-        .shutdown_timeout(FAREWELL_S)
-        // A client that closes its side of the connection does not wait for a response, and others need its place.
+        .shutdown_timeout(SHUTDOWN_TIMEOUT_S)
+        // A client that closes its side of the connection does not wait for a response, and others need its slot.
         .h1_allow_half_closed(false)
         .disable_signals();
         for listener in listeners {
@@ -140,9 +143,9 @@ impl Http {
         self.address
     }
 
-    /// Stops the server. If `in_order` is set, running requests have some time to finish.
-    pub(crate) async fn stop(self, in_order: bool) {
-        self.handle.stop(in_order).await;
+    /// Stops the server. If `is_graceful` is set, running requests have some time to finish.
+    pub(crate) async fn stop(self, is_graceful: bool) {
+        self.handle.stop(is_graceful).await;
     }
 }
 
@@ -154,7 +157,7 @@ fn connections(files: Option<u64>) -> usize {
 }
 
 /// State that all handlers share.
-struct Served {
+struct ServerState {
     clients: Arc<Clients>,
     streams: events::Streams,
     metrics: metrics::Metrics,
@@ -202,7 +205,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
 }
 
 /// Returns the address at which programs on this machine reach a listening socket.
-fn reached(at: SocketAddr) -> SocketAddr {
+fn local_address(at: SocketAddr) -> SocketAddr {
     let ip = match at.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(ip) if ip.is_unspecified() => Ipv6Addr::LOCALHOST.into(),

@@ -10,8 +10,8 @@ use utoipa::{IntoParams, IntoResponses, ToSchema};
 use super::answer::{Failed, Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
-use super::payments::mean_one_sum;
-use super::waiting::{Asking, Within};
+use super::payments::check_unambiguous;
+use super::waiting::{TimeoutParams, Within};
 use crate::client::{ClientError, NodeError};
 use crate::json::{Digits, MemberJson, SettledJson, StatusJson, Units};
 use crate::types::{AccountId, Amount, Height, NodeId};
@@ -38,7 +38,7 @@ pub(super) struct Nodes {
 }
 
 /// Returns the status of all nodes.
-#[utoipa::path(tag = "nodes", responses((status = 200, description = "How they are.", body = Nodes), Problems))]
+#[utoipa::path(tag = "nodes", responses((status = 200, description = "The status.", body = Nodes), Problems))]
 #[get("/status")]
 pub(super) async fn get_status(caller: HttpCaller) -> Result<web::Json<Nodes>, Problem> {
     let report = caller.client().await?.status().await?;
@@ -50,14 +50,17 @@ pub(super) async fn get_status(caller: HttpCaller) -> Result<web::Json<Nodes>, P
 /// Settles all unsettled entries now. If there are none, no block is created.
 #[utoipa::path(
     tag = "chain",
-    params(Asking),
-    responses((status = 200, description = "All is settled up to this height.", body = SettledJson), Problems)
+    params(TimeoutParams),
+    responses((status = 200, description = "Everything is settled up to this height.", body = SettledJson), Problems)
 )]
 #[post("/settlements")]
-pub(super) async fn settle(caller: HttpCaller, asking: web::Query<Asking>) -> Result<web::Json<SettledJson>, Problem> {
-    let heard = caller.client().await?.settle(None, asking.within_ms.0).await?;
-    let (height, not_heard) = heard.told;
-    Ok(web::Json(SettledJson { height, not_heard, node: heard.node }))
+pub(super) async fn settle(
+    caller: HttpCaller,
+    timeout: web::Query<TimeoutParams>,
+) -> Result<web::Json<SettledJson>, Problem> {
+    let reply = caller.client().await?.settle(None, timeout.within_ms.0).await?;
+    let (height, not_heard) = reply.told;
+    Ok(web::Json(SettledJson { height, not_heard, node: reply.node }))
 }
 
 /// Parameters of a raise of the format level.
@@ -89,14 +92,14 @@ pub(super) struct Raised {
 #[utoipa::path(
     tag = "nodes",
     params(Raise),
-    responses((status = 200, description = "The level is in force, or was.", body = Raised), NotPossible, Problems)
+    responses((status = 200, description = "The level is in force.", body = Raised), NotPossible, Problems)
 )]
 #[post("/upgrade")]
 pub(super) async fn upgrade(caller: HttpCaller, raise: web::Query<Raise>) -> Result<web::Json<Raised>, Problem> {
     let without = raise.without.into_iter().collect();
-    let heard = caller.client().await?.upgrade(&without, raise.within_ms.0).await.map_err(not_possible)?;
-    let (level, height) = heard.told;
-    Ok(web::Json(Raised { level, height, node: heard.node }))
+    let reply = caller.client().await?.upgrade(&without, raise.within_ms.0).await.map_err(not_possible)?;
+    let (level, height) = reply.told;
+    Ok(web::Json(Raised { level, height, node: reply.node }))
 }
 
 /// The total amount of money to reach.
@@ -128,21 +131,21 @@ pub(super) struct SupplyTotal {
 /// Creates money until the bank has this total. A retry changes nothing.
 #[utoipa::path(
     tag = "chain",
-    params(Asking),
+    params(TimeoutParams),
     request_body = NewSupply,
-    responses((status = 200, description = "There is so much.", body = SupplyTotal), NotPossible, Problems)
+    responses((status = 200, description = "The bank has this total.", body = SupplyTotal), NotPossible, Problems)
 )]
 #[post("/supply")]
 pub(super) async fn supply(
     caller: HttpCaller,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
     new: Body<NewSupply>,
 ) -> Result<web::Json<SupplyTotal>, Problem> {
-    let (NewSupply { total, account }, within) = (new.0, asking.within_ms.0);
-    mean_one_sum(&caller, once(&total)).await?;
+    let (NewSupply { total, account }, within) = (new.0, timeout.within_ms.0);
+    check_unambiguous(&caller, once(&total)).await?;
     let total = total.amount;
-    let heard = caller.client().await?.supply(account, total, within).await.map_err(not_possible)?;
-    Ok(web::Json(SupplyTotal { total, total_text: Digits(total), account, height: heard.told, node: heard.node }))
+    let reply = caller.client().await?.supply(account, total, within).await.map_err(not_possible)?;
+    Ok(web::Json(SupplyTotal { total, total_text: Digits(total), account, height: reply.told, node: reply.node }))
 }
 
 /// The nodes of the bank.
@@ -158,17 +161,17 @@ pub(super) struct MemberList {
 /// Lists the nodes of the bank, nodes that have left it, and nodes that want to join it.
 #[utoipa::path(
     tag = "nodes",
-    params(Asking),
-    responses((status = 200, description = "As one node sees them.", body = MemberList), Problems)
+    params(TimeoutParams),
+    responses((status = 200, description = "The members, as one node sees them.", body = MemberList), Problems)
 )]
 #[get("/members")]
 pub(super) async fn get_members(
     caller: HttpCaller,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<MemberList>, Problem> {
-    let heard = caller.client().await?.members(asking.within_ms.0).await?;
-    let members = heard.told.iter().map(|member| (member.node.to_string(), MemberJson::from(member))).collect();
-    Ok(web::Json(MemberList { members, node: heard.node }))
+    let reply = caller.client().await?.members(timeout.within_ms.0).await?;
+    let members = reply.told.iter().map(|member| (member.node.to_string(), MemberJson::from(member))).collect();
+    Ok(web::Json(MemberList { members, node: reply.node }))
 }
 
 /// The result of a change of the bank's nodes.
@@ -184,17 +187,17 @@ pub(super) struct MembersChanged {
 /// Adds a node that wants to join the bank.
 #[utoipa::path(
     tag = "nodes",
-    params(("node" = NodeId, Path, description = "The node."), Asking),
-    responses((status = 200, description = "It takes part.", body = MembersChanged), NotPossible, Problems)
+    params(("node" = NodeId, Path, description = "The node."), TimeoutParams),
+    responses((status = 200, description = "The node is a member.", body = MembersChanged), NotPossible, Problems)
 )]
 #[post("/members/{node}/add")]
 pub(super) async fn add_member(
     caller: HttpCaller,
     node: web::Path<NodeId>,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<MembersChanged>, Problem> {
-    let heard = caller.client().await?.add(*node, asking.within_ms.0).await.map_err(not_possible)?;
-    Ok(web::Json(MembersChanged { height: heard.told, node: heard.node }))
+    let reply = caller.client().await?.add(*node, timeout.within_ms.0).await.map_err(not_possible)?;
+    Ok(web::Json(MembersChanged { height: reply.told, node: reply.node }))
 }
 
 /// Readmits a node that has lost its store, with a new one.
@@ -202,20 +205,20 @@ pub(super) async fn add_member(
 /// Unsettled payments that the node had approved are lost. Its old store must be gone for good.
 #[utoipa::path(
     tag = "nodes",
-    params(("node" = NodeId, Path, description = "The node."), Asking),
-    responses((status = 200, description = "It is back.", body = MembersChanged), NotPossible, Problems)
+    params(("node" = NodeId, Path, description = "The node."), TimeoutParams),
+    responses((status = 200, description = "The node is readmitted.", body = MembersChanged), NotPossible, Problems)
 )]
 #[post("/members/{node}/replace")]
 pub(super) async fn replace_member(
     caller: HttpCaller,
     node: web::Path<NodeId>,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<MembersChanged>, Problem> {
-    let heard = caller.client().await?.replace(*node, asking.within_ms.0).await.map_err(not_possible)?;
-    Ok(web::Json(MembersChanged { height: heard.told, node: heard.node }))
+    let reply = caller.client().await?.replace(*node, timeout.within_ms.0).await.map_err(not_possible)?;
+    Ok(web::Json(MembersChanged { height: reply.told, node: reply.node }))
 }
 
-/// The heir of a node that leaves.
+/// The heir of a node that leaves: the node that takes over its accounts.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = Heir)]
@@ -230,17 +233,17 @@ pub(super) struct ChosenHeir {
 /// are lost.
 #[utoipa::path(
     tag = "nodes",
-    params(("node" = NodeId, Path, description = "The node."), Asking),
+    params(("node" = NodeId, Path, description = "The node."), TimeoutParams),
     request_body = ChosenHeir,
-    responses((status = 200, description = "It has left.", body = MembersChanged), NotPossible, Problems)
+    responses((status = 200, description = "The node has left.", body = MembersChanged), NotPossible, Problems)
 )]
 #[post("/members/{node}/remove")]
 pub(super) async fn remove_member(
     caller: HttpCaller,
     node: web::Path<NodeId>,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
     heir: Body<ChosenHeir>,
 ) -> Result<web::Json<MembersChanged>, Problem> {
-    let heard = caller.client().await?.remove(*node, heir.0.heir, asking.within_ms.0).await.map_err(not_possible)?;
-    Ok(web::Json(MembersChanged { height: heard.told, node: heard.node }))
+    let reply = caller.client().await?.remove(*node, heir.0.heir, timeout.within_ms.0).await.map_err(not_possible)?;
+    Ok(web::Json(MembersChanged { height: reply.told, node: reply.node }))
 }

@@ -1,4 +1,4 @@
-//! Data for the first page, read once for everybody who has it open: a hundred viewers cause no more requests to the
+//! Data for the start page, read once for everybody who has it open: a hundred viewers cause no more requests to the
 //! nodes than one.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +22,7 @@ use crate::types::{AccountId, Height, NodeId};
 use crate::wire::client::{SentMessage, State};
 
 /// Time for which the data is cached.
-const SAME_FOR: Duration = Duration::from_millis(500);
+const CACHE_TIME: Duration = Duration::from_millis(500);
 
 /// Timeout for each request to a node.
 const WITHIN: Duration = Duration::from_secs(1);
@@ -31,33 +31,33 @@ const WITHIN: Duration = Duration::from_secs(1);
 const BLOCKS: (usize, usize) = (8, 20);
 
 /// Maximum number of unsettled entries of each node.
-const LOGGED: usize = 6;
+const LOG_ENTRIES_MAX: usize = 6;
 
 /// Maximum age of messages of recovery, in milliseconds.
-const NEWS_MS: u64 = 10_000;
+const RECENT_MS: u64 = 10_000;
 
 /// The cached data: with accounts for callers that may read all of them, and without for others.
 #[derive(Default)]
 pub(super) struct Now {
-    whole: Mutex<Option<Look>>,
-    open: Mutex<Option<Look>>,
+    whole: Mutex<Option<CachedPage>>,
+    open: Mutex<Option<CachedPage>>,
 }
 
-struct Look {
+struct CachedPage {
     since: Instant,
-    told: web::Bytes,
+    body: web::Bytes,
     shown: BankSnapshot,
     /// Tokens of the callers that have received `shown`.
-    heard: BTreeSet<Fingerprint>,
+    recipients: BTreeSet<Fingerprint>,
 }
 
-impl Look {
+impl CachedPage {
     /// Returns the data for a caller, and true if the caller gets this data of accounts for the first time.
     ///
     /// That belongs in the audit log of this server, because the nodes only know the caller for whom the data was read.
-    fn tell(&mut self, caller: &HttpCaller, reads_all: bool) -> (web::Bytes, bool) {
-        let is_news = reads_all && caller.shown().is_some_and(|token| self.heard.insert(token));
-        (self.told.clone(), is_news)
+    fn response_for(&mut self, caller: &HttpCaller, can_read_all: bool) -> (web::Bytes, bool) {
+        let is_new = can_read_all && caller.fingerprint().is_some_and(|token| self.recipients.insert(token));
+        (self.body.clone(), is_new)
     }
 }
 
@@ -97,47 +97,50 @@ type NodeProgress = (NodeId, State, Height, Option<u64>);
 
 impl Now {
     pub(super) async fn get(&self, caller: &HttpCaller) -> Result<(web::Bytes, bool), Problem> {
-        let reads_all = caller.reads_all();
-        let mut last = if reads_all { &self.whole } else { &self.open }.lock().await;
-        if let Some(look) = last.as_mut().filter(|look| look.since.elapsed() < SAME_FOR) {
-            return Ok(look.tell(caller, reads_all));
+        let can_read_all = caller.can_read_all();
+        let mut last = if can_read_all { &self.whole } else { &self.open }.lock().await;
+        if let Some(cached) = last.as_mut().filter(|cached| cached.since.elapsed() < CACHE_TIME) {
+            return Ok(cached.response_for(caller, can_read_all));
         }
         let client = caller.client().await?;
         let report = client.status().await?;
         let up: Vec<_> = report.nodes.values().flatten().collect();
         let of: Vec<NodeProgress> = up.iter().map(|one| (one.node, one.state, one.height, one.log)).collect();
-        let (before, heard) = last.as_ref().map(|look| (look.shown.clone(), look.heard.clone())).unwrap_or_default();
-        let (shown, heard) = match before.of == of {
-            true => (before, heard),
-            false => (read(&client, of, before, reads_all).await, BTreeSet::new()),
+        let (before, recipients) =
+            last.as_ref().map(|cached| (cached.shown.clone(), cached.recipients.clone())).unwrap_or_default();
+        let (shown, recipients) = match before.of == of {
+            true => (before, recipients),
+            false => (read(&client, of, before, can_read_all).await, BTreeSet::new()),
         };
         let nodes = report.nodes.iter().map(|(node, status)| (*node, StatusJson::new(status.as_ref()))).collect();
-        let told = serde_json::to_vec(&PageData { nodes: &nodes, shown: &shown }).unwrap_or_default();
-        let told = web::Bytes::from(told);
-        Ok(last.insert(Look { since: Instant::now(), told, shown, heard }).tell(caller, reads_all))
+        let body = serde_json::to_vec(&PageData { nodes: &nodes, shown: &shown }).unwrap_or_default();
+        let body = web::Bytes::from(body);
+        Ok(last
+            .insert(CachedPage { since: Instant::now(), body, shown, recipients })
+            .response_for(caller, can_read_all))
     }
 }
 
 /// Reads the data of [`BankSnapshot`]. If a part does not arrive in time, the next call reads all of it again.
-async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, reads_all: bool) -> BankSnapshot {
+async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_read_all: bool) -> BankSnapshot {
     let tip = of.iter().map(|(_, _, height, _)| *height).max().unwrap_or_default();
-    let heard = join_all(of.iter().map(|(node, state, ..)| hear(client, (*node, *state), reads_all))).await;
+    let replies = join_all(of.iter().map(|(node, state, ..)| query_node(client, (*node, *state), can_read_all))).await;
     let mut complete = true;
     let mut shown = BankSnapshot { blocks: before.blocks, ..BankSnapshot::default() };
-    for ((node, ..), (messages, log, balance)) in of.iter().zip(heard) {
+    for ((node, ..), (messages, log, balance)) in of.iter().zip(replies) {
         complete &= messages.is_some() && log.is_some() && balance.is_some();
         let log = log.or_else(|| before.logs.get(node).cloned());
         shown.logs.insert(*node, log.unwrap_or_default());
         shown.balances.extend(balance.flatten().map(|balance| (*node, balance)));
         let now_ms = messages.iter().flatten().map(|sent| sent.at_ms).max().unwrap_or(0);
-        let is_news = |sent: &SentMessage| match sent.ballot.is_some() || sent.name == "COMMIT" {
+        let is_new = |sent: &SentMessage| match sent.ballot.is_some() || sent.name == "COMMIT" {
             true => sent.height >= Some(Height(tip.0.saturating_sub(1))),
-            false => sent.at_ms + NEWS_MS > now_ms,
+            false => sent.at_ms + RECENT_MS > now_ms,
         };
-        let news = messages.into_iter().flatten().filter(is_news);
+        let news = messages.into_iter().flatten().filter(is_new);
         shown.messages.extend(news.map(|sent| Arc::new(MessageSummary::new(*node, sent))));
     }
-    if reads_all {
+    if can_read_all {
         complete &= read_blocks(client, tip, &mut shown.blocks).await.is_some();
     }
     shown.of = if complete { of } else { Vec::new() };
@@ -146,19 +149,19 @@ async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, read
 
 /// Asks a node for the messages that it sent, its log, and the balance of its own account, if it has one. Each is
 /// `None` if it does not arrive in time.
-async fn hear(
+async fn query_node(
     client: &Client,
     (node, state): (NodeId, State),
-    reads_all: bool,
+    can_read_all: bool,
 ) -> (Option<Vec<SentMessage>>, Option<Vec<EntryJson>>, Option<Option<BalanceJson>>) {
     let sent = client.sent_by(node, 0, WITHIN);
-    if !reads_all {
+    if !can_read_all {
         return (sent.await.ok(), Some(Vec::new()), Some(None));
     }
     let log = async {
         let (entries, extras) = client.log(node, WITHIN).next_with_extras().await.ok()?.unwrap_or_default();
         let form = |entry: &ledger::Entry| EntryJson::new(entry, None, extras.details(entry.seq));
-        Some(entries.iter().take(LOGGED).map(form).collect())
+        Some(entries.iter().take(LOG_ENTRIES_MAX).map(form).collect())
     };
     let balance = async {
         let read = if state == State::Ready { ReadLevel::Local } else { ReadLevel::Settled };

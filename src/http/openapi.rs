@@ -23,8 +23,9 @@ pub(super) fn document() -> OpenApi {
         .title("paxbank")
         .version(env!("CARGO_PKG_VERSION"))
         .description(Some(
-            "A replicated bank. Any node takes any request, and asks the home of the account. An amount stands beside the same \
-             digits as a text, because JavaScript rounds numbers above 2^53; where one is sent, either will do.",
+            "A replicated bank. Any node accepts any request, and forwards it to the home of the account. Responses \
+             have each amount as a number and as a text, because JavaScript rounds numbers above 2^53. Requests may \
+             use either form.",
         ))
         .build();
     let schemas = &mut api.components.get_or_insert_default().schemas;
@@ -66,17 +67,22 @@ pub(super) async fn get_document(api: web::Data<OpenApi>) -> HttpResponse {
 }
 
 /// Rejects a request that no route matches.
-pub(super) async fn elsewhere(request: HttpRequest, api: web::Data<OpenApi>) -> Result<HttpResponse, Problem> {
+pub(super) async fn reject_unmatched(request: HttpRequest, api: web::Data<OpenApi>) -> Result<HttpResponse, Problem> {
     let path = request.path();
-    let there: Vec<&str> =
-        api.paths.paths.iter().filter(|(known, _)| is_at(known, path)).flat_map(|(_, item)| methods(item)).collect();
+    let there: Vec<&str> = api
+        .paths
+        .paths
+        .iter()
+        .filter(|(known, _)| matches_route(known, path))
+        .flat_map(|(_, item)| methods(item))
+        .collect();
     Err(match there.is_empty() {
-        true => Problem::not_found("path", "there is nothing here; /openapi.json tells what there is"),
+        true => Problem::not_found("path", "no such path; /openapi.json lists all paths"),
         false => Problem::method(there.join(", ")),
     })
 }
 
-fn is_at(known: &str, path: &str) -> bool {
+fn matches_route(known: &str, path: &str) -> bool {
     known.split('/').count() == path.split('/').count()
         && known
             .split('/')

@@ -4,10 +4,10 @@ use actix_web::http::header::CONTENT_SECURITY_POLICY;
 use actix_web::web::ServiceConfig;
 use actix_web::{HttpResponse, web};
 
-use super::Served;
+use super::ServerState;
 use super::answer::Problem;
 use super::clients::HttpCaller;
-use super::guard::TellsOfAccounts;
+use super::guard::HasAccountData;
 
 /// Name, media type and content of each file. The first one is served at `/`.
 const FILES: [(&str, &str, &str); 14] = [
@@ -52,15 +52,15 @@ pub(super) fn routes(config: &mut ServiceConfig, in_demo: bool) {
     config.route("/page/tour.json", web::get().to(tour)).route("/page/now.json", web::get().to(now));
 }
 
-async fn now(caller: HttpCaller, served: web::Data<Served>) -> Result<HttpResponse, Problem> {
-    let (told, is_news) = served.now.get(&caller).await?;
-    let mut response = HttpResponse::Ok().content_type("application/json").body(told);
-    if is_news {
-        response.extensions_mut().insert(TellsOfAccounts);
+async fn now(caller: HttpCaller, server_state: web::Data<ServerState>) -> Result<HttpResponse, Problem> {
+    let (body, is_new) = server_state.now.get(&caller).await?;
+    let mut response = HttpResponse::Ok().content_type("application/json").body(body);
+    if is_new {
+        response.extensions_mut().insert(HasAccountData);
     }
     Ok(response)
 }
 
-async fn tour(served: web::Data<Served>) -> Result<HttpResponse, Problem> {
-    Ok(HttpResponse::Ok().content_type("application/json").body(served.tour.get().await?))
+async fn tour(server_state: web::Data<ServerState>) -> Result<HttpResponse, Problem> {
+    Ok(HttpResponse::Ok().content_type("application/json").body(server_state.tour.get().await?))
 }

@@ -1,4 +1,6 @@
 //! Requests for payments. Each payment is made only once, however often it is sent.
+//!
+//! A site is a node that can pay out of an account: its home, or another node that has a share of its money.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -13,7 +15,7 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{DAY_MS, Key, OneKey};
-use super::waiting::{Asking, WaitParams, Within};
+use super::waiting::{TimeoutParams, WaitParams, Within};
 use crate::client::{self, Client, ClientError, Details, Payment, Receipt};
 use crate::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
@@ -70,7 +72,7 @@ impl NewPayment {
 
     /// Adds the site that keeps the hold. Payments with references and batches need it, because a single site decides
     /// them. `key` is the id of the payment, if the header names one.
-    pub(super) async fn at_its_hold(
+    pub(super) async fn with_site_of_hold(
         self,
         key: Option<TransferId>,
         client: &Client,
@@ -108,8 +110,8 @@ impl NewPayment {
             }
             Some(Key::Id(key)) => id = Some(*key),
             Some(Key::Reference(_)) if reference.is_some() => {
-                let why = "a payment with a reference is known by that, also without the header Idempotency-Key; to send \
-                           both, draw a ULID or a UUID of version 7 for the header";
+                let why = "the reference already identifies the payment, without the header Idempotency-Key; to send \
+                           both, generate a ULID or a UUID of version 7 for the header";
                 return Err(refused(id, "key", why.to_owned()));
             }
             Some(Key::Reference(_)) if at.is_some() => {
@@ -132,7 +134,7 @@ impl NewPayment {
 
 /// Rejects amounts with a decimal point if the bank's unit has decimals: `20.0` could mean 20.00, or 20 of the smallest
 /// part.
-pub(super) async fn mean_one_sum(
+pub(super) async fn check_unambiguous(
     caller: &HttpCaller,
     mut amounts: impl Iterator<Item = &json::Units>,
 ) -> Result<(), Problem> {
@@ -157,10 +159,10 @@ pub(super) async fn mean_one_sum(
     params(WaitParams, OneKey),
     request_body = NewPayment,
     responses(
-        (status = 200, description = "It is paid.", body = OutcomeJson),
-        (status = 202, description = "It is paid, and not settled yet.", body = OutcomeJson),
-        (status = 409, description = "It is not paid.", body = OutcomeJson),
-        (status = 504, description = "Nobody could say in time. Send it again with the same `id`.", body = OutcomeJson),
+        (status = 200, description = "The payment is made.", body = OutcomeJson),
+        (status = 202, description = "The payment is made, and not settled yet.", body = OutcomeJson),
+        (status = 409, description = "The payment is not made.", body = OutcomeJson),
+        (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
         Problems,
     )
 )]
@@ -173,18 +175,18 @@ pub(super) async fn make_transfer(
 ) -> Result<HttpResponse, Problem> {
     let (WaitParams { wait, within_ms }, key) = (waiting.into_inner(), Key::of(&request)?);
     let until = Instant::now() + within_ms.left(&request);
-    mean_one_sum(&caller, std::iter::once(&payment.0.amount)).await?;
+    check_unambiguous(&caller, std::iter::once(&payment.0.amount)).await?;
     let pay = move |client: Borrowed| async move {
         let mut payment = payment.0;
         if payment.reference.is_some() || matches!(key, Some(Key::Reference(_))) {
-            payment = payment.at_its_hold(None, &client, within_ms.0).await?;
+            payment = payment.with_site_of_hold(None, &client, within_ms.0).await?;
         }
         match payment.check(key.as_ref(), &client) {
             Ok(payment) => send(&client, payment, wait.into(), until.saturating_duration_since(Instant::now())).await,
             Err(refused) => Ok(*refused),
         }
     };
-    let outcome = caller.carry_out(pay).await??;
+    let outcome = caller.run_to_completion(pay).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
@@ -199,7 +201,7 @@ pub(super) async fn send(
         let payment = Payment { id, ..payment.clone() };
         async move { client.send(&payment, wait, left).await }
     };
-    decided(client, (payment.id, given.is_some()), asked(&payment), (wait, within), pay).await
+    send_until_decided(client, (payment.id, given.is_some()), asked(&payment), (wait, within), pay).await
 }
 
 /// An action to decide, and its details.
@@ -211,7 +213,7 @@ pub(super) fn asked(payment: &Payment) -> AskedAction<'_> {
 
 /// Sends a request until it is decided. Unless the caller gave the id, it is replaced if the home does not accept its
 /// time.
-pub(super) async fn decided<F: Future<Output = Result<Receipt, ClientError>>>(
+pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, ClientError>>>(
     client: &Client,
     (id, is_given): (TransferId, bool),
     asked: AskedAction<'_>,
@@ -226,18 +228,18 @@ pub(super) async fn decided<F: Future<Output = Result<Receipt, ClientError>>>(
             let reason = ReasonJson::new("clock", Some(error.to_string()));
             Ok(OutcomeJson::without_entry(id.get(), OutcomeCode::NotSent, reason).asked(&asked.0, asked.1))
         }
-        told => Ok(of_receipt(id.get(), asked, wait, told)?),
+        result => Ok(outcome_of_receipt(id.get(), asked, wait, result)?),
     }
 }
 
-pub(super) fn of_receipt(
+pub(super) fn outcome_of_receipt(
     id: TransferId,
     (action, details): AskedAction<'_>,
     wait: Wait,
-    told: Result<Receipt, ClientError>,
+    result: Result<Receipt, ClientError>,
 ) -> Result<OutcomeJson, ClientError> {
-    let payer = told.as_ref().ok().and_then(|receipt| receipt.payer);
-    let outcome = match told {
+    let payer = result.as_ref().ok().and_then(|receipt| receipt.payer);
+    let outcome = match result {
         Ok(receipt) => OutcomeJson::of(id, &receipt).waited_for(wait),
         Err(error @ ClientError::Conflict(_)) => {
             let has_reference = details.is_some_and(|details| details.reference.is_some());
@@ -253,8 +255,8 @@ pub(super) fn of_receipt(
 fn conflict(id: TransferId, from: AccountId, has_reference: bool) -> String {
     match has_reference {
         true => format!(
-            "the id {id}, or the reference, was used before by {from} for another payment; an Idempotency-Key that is no \
-             id counts as the reference"
+            "the id {id}, or the reference, was used before by {from} for another payment; an Idempotency-Key that is not \
+             an id counts as the reference"
         ),
         false => format!("the id {id} was used before by {from} for another payment; a new payment needs a new id"),
     }
@@ -292,16 +294,16 @@ pub(super) struct PayerQuery {
 /// Other accounts may have used the same id. With `from`, the answer is only about the payment of that account.
 #[utoipa::path(
     tag = "payments",
-    params(("id" = TransferId, Path, description = "Its id."), PayerQuery),
-    responses((status = 200, description = "What became of it.", body = OutcomeJson), Problems)
+    params(("id" = TransferId, Path, description = "The id of the request."), PayerQuery),
+    responses((status = 200, description = "The outcome.", body = OutcomeJson), Problems)
 )]
 #[get("/transfers/{id}")]
 pub(super) async fn get_transfer(
     caller: HttpCaller,
     id: web::Path<TransferId>,
-    whose: web::Query<PayerQuery>,
+    params: web::Query<PayerQuery>,
 ) -> Result<web::Json<OutcomeJson>, Problem> {
-    let PayerQuery { from, at, within_ms } = whose.into_inner();
+    let PayerQuery { from, at, within_ms } = params.into_inner();
     let payer = from.map_or(Ok(client::Payer::Any), |from| payer(from, at))?;
     let client = caller.client().await?;
     Ok(web::Json(OutcomeJson::look_up(&client, *id, payer, within_ms.0).await?))
@@ -326,11 +328,11 @@ pub(super) struct PayerBody {
 /// Cancels a payment: every site refuses it for good, unless it was approved. `refused` and `approved` are final.
 #[utoipa::path(
     tag = "payments",
-    params(("id" = TransferId, Path, description = "Its id."), Asking),
+    params(("id" = TransferId, Path, description = "The id of the request."), TimeoutParams),
     request_body = PayerBody,
     responses(
-        (status = 200, description = "What became of it: `refused`, or `approved` if it was too late.", body = OutcomeJson),
-        (status = 504, description = "A site did not answer in time, and may still pay. Ask again.", body = OutcomeJson),
+        (status = 200, description = "The outcome: `refused`, or `approved` if it was too late.", body = OutcomeJson),
+        (status = 504, description = "A site did not answer in time, and may still pay. Retry.", body = OutcomeJson),
         Problems,
     )
 )]
@@ -338,12 +340,13 @@ pub(super) struct PayerBody {
 pub(super) async fn cancel_transfer(
     caller: HttpCaller,
     id: web::Path<TransferId>,
-    asking: web::Query<Asking>,
+    timeout: web::Query<TimeoutParams>,
     payer: Body<PayerBody>,
 ) -> Result<HttpResponse, Problem> {
     let PayerBody { from, at } = payer.0;
-    let (id, payer, within) = (*id, self::payer(from, at)?, asking.within_ms.0);
-    let receipt = caller.carry_out(move |client| async move { client.cancel_of(id, payer, within).await }).await??;
+    let (id, payer, within) = (*id, self::payer(from, at)?, timeout.within_ms.0);
+    let receipt =
+        caller.run_to_completion(move |client| async move { client.cancel_of(id, payer, within).await }).await??;
     let outcome = OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt) };
     let is_known = outcome.outcome != OutcomeCode::Unknown;
     let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
@@ -354,7 +357,7 @@ pub(super) async fn cancel_transfer(
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Sought {
+pub(super) struct ReferenceQuery {
     /// The reference, as it was given with the payment.
     #[param(min_length = 1, max_length = 64)]
     reference: String,
@@ -370,18 +373,18 @@ pub(super) struct Sought {
 /// in `not_heard`; payments may be missing then.
 #[utoipa::path(
     tag = "payments",
-    params(Sought),
-    responses((status = 200, description = "Those that there are.", body = json::PaymentsJson), Problems)
+    params(ReferenceQuery),
+    responses((status = 200, description = "The payments that were found.", body = json::PaymentsJson), Problems)
 )]
 #[get("/transfers")]
 pub(super) async fn find_transfers(
     caller: HttpCaller,
-    sought: web::Query<Sought>,
+    query: web::Query<ReferenceQuery>,
 ) -> Result<web::Json<json::PaymentsJson>, Problem> {
     let client = caller.client().await?;
-    let reference = sought.reference.trim();
+    let reference = query.reference.trim();
     if reference.is_empty() || reference.len() > REFERENCE_BYTES_MAX {
         return Err(Problem::usage(format!("a reference has 1 to {REFERENCE_BYTES_MAX} bytes")));
     }
-    Ok(web::Json((&client.find_referred(reference, sought.within_ms.0).await?).into()))
+    Ok(web::Json((&client.find_referred(reference, query.within_ms.0).await?).into()))
 }

@@ -18,20 +18,21 @@ pub(super) struct Mark(u64);
 impl Mark {
     /// Returns the mark of the bank with this id.
     pub(super) fn of(cluster: Hash) -> Self {
-        let rest = cluster.as_bytes().iter().fold(0, |rest, byte| (rest << 8 | u64::from(*byte)) % MARKS);
-        Self(rest + 1)
+        let remainder =
+            cluster.as_bytes().iter().fold(0, |remainder, byte| (remainder << 8 | u64::from(*byte)) % MARKS);
+        Self(remainder + 1)
     }
 
     /// Returns the position of the event with this number.
-    pub(super) fn before(self, number: u64) -> u64 {
+    pub(super) fn position(self, number: u64) -> u64 {
         self.0 * NUMBERS + number
     }
 
     /// Returns the number of the event at this position, or `None` if the position is one of another bank. Positions
     /// without a mark are valid too, because many programs keep only the number.
-    pub(super) fn number(self, kept: u64) -> Option<u64> {
-        let mark = kept / NUMBERS;
-        (mark == 0 || mark == self.0).then_some(kept % NUMBERS)
+    pub(super) fn number(self, position: u64) -> Option<u64> {
+        let mark = position / NUMBERS;
+        (mark == 0 || mark == self.0).then_some(position % NUMBERS)
     }
 }
 
@@ -40,13 +41,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_is_read_by_its_own_bank_alone_and_no_program_rounds_it() {
+    fn a_position_is_valid_only_in_its_own_bank_and_fits_in_53_bits() {
         let [one, other] = [[7; 32], [8; 32]].map(|bytes| Mark::of(Hash::from_bytes(bytes)));
         for number in [0, 1, 4_711, NUMBERS - 1] {
-            let kept = one.before(number);
-            assert_eq!([one.number(kept), other.number(kept), one.number(number)], [Some(number), None, Some(number)]);
+            let position = one.position(number);
+            assert_eq!(
+                [one.number(position), other.number(position), one.number(number)],
+                [Some(number), None, Some(number)]
+            );
         }
-        assert!(Mark(MARKS).before(NUMBERS - 1) < 1 << 53);
+        assert!(Mark(MARKS).position(NUMBERS - 1) < 1 << 53);
         assert_eq!(one.number(i64::MAX.unsigned_abs()), None);
     }
 }

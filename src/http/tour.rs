@@ -43,7 +43,7 @@ enum TourEvent {
     Revive(&'static str),
 }
 
-const PLOT: [TourEvent; 12] = [
+const SCRIPT: [TourEvent; 12] = [
     TourEvent::Begin,
     TourEvent::Pay("A", "C", 20),
     TourEvent::Pay("A", "B", 60),
@@ -65,7 +65,7 @@ struct TourStep {
     #[serde(skip_serializing_if = "Option::is_none")]
     paid: Option<TourPayment>,
     /// Messages between the nodes, in their order.
-    messages: Vec<Passed>,
+    messages: Vec<RecordedMessage>,
     /// State of each node afterwards; `null` for a dead node.
     nodes: BTreeMap<NodeId, Option<TourNode>>,
     /// New blocks.
@@ -82,7 +82,7 @@ struct TourPayment {
 
 /// A message, and whether it arrived.
 #[derive(Serialize)]
-struct Passed {
+struct RecordedMessage {
     #[serde(flatten)]
     message: MessageSummary,
     lost: bool,
@@ -115,7 +115,7 @@ impl TourNode {
 /// Records the messages between the nodes.
 #[derive(Default)]
 struct Wire {
-    passed: Vec<Passed>,
+    recorded: Vec<RecordedMessage>,
     /// Node that loses the next ACCEPT message to it, and the notification of that loss.
     trap: Option<(NodeId, Rc<Notify>)>,
 }
@@ -124,12 +124,12 @@ impl Wire {
     fn pass(&mut self, Outgoing { from, to, message, .. }: &Outgoing) -> bool {
         let is_trapped = |trap: &mut (NodeId, Rc<Notify>)| trap.0 == *to && message.name() == "ACCEPT";
         let trap = self.trap.take_if(is_trapped);
-        if let Some((_, sprung)) = &trap {
-            sprung.notify_one();
+        if let Some((_, triggered)) = &trap {
+            triggered.notify_one();
         }
-        let number = self.passed.len() as u64 + 1;
+        let number = self.recorded.len() as u64 + 1;
         if let Some(sent) = SentMessage::new(number, wall_clock_ms(), *to, message) {
-            self.passed.push(Passed { message: MessageSummary::new(*from, sent), lost: trap.is_some() });
+            self.recorded.push(RecordedMessage { message: MessageSummary::new(*from, sent), lost: trap.is_some() });
         }
         trap.is_none()
     }
@@ -152,12 +152,12 @@ impl Stage {
         let mut timing = Timing { settle_age: None, ..Timing::default() };
         timing.proposer.grace = None;
         let (mut entropy, wire) = (Entropy::from_os(), Rc::<RefCell<Wire>>::default());
-        let ear = wire.clone();
-        let tap = Box::new(move |message: &Outgoing| ear.borrow_mut().pass(message));
+        let recorder = wire.clone();
+        let tap = Box::new(move |message: &Outgoing| recorder.borrow_mut().pass(message));
         let config = ClusterConfig { genesis: genesis.clone(), limits, timing, store: StoreAddress::Memory };
         let cluster = Cluster::start(config, entropy.split(), tap).await?;
         cluster.complete().await?;
-        wire.borrow_mut().passed.clear();
+        wire.borrow_mut().recorded.clear();
         Ok(Self { cluster, genesis, wire, entropy, height: Height(0) })
     }
 
@@ -187,7 +187,7 @@ impl Stage {
             TourEvent::Begin => vec![BlockJson::from(&self.genesis)],
             _ => self.blocks(before).await?,
         };
-        let messages = std::mem::take(&mut self.wire.borrow_mut().passed);
+        let messages = std::mem::take(&mut self.wire.borrow_mut().recorded);
         Ok(TourStep { paid, messages, nodes, blocks })
     }
 
@@ -202,10 +202,10 @@ impl Stage {
         let answer = match victim {
             None => answer.await?,
             Some(victim) => {
-                let (victim, sprung) = (victim.parse().expect("a node's name"), Rc::<Notify>::default());
-                self.wire.borrow_mut().trap = Some((victim, sprung.clone()));
+                let (victim, triggered) = (victim.parse().expect("a node's name"), Rc::<Notify>::default());
+                self.wire.borrow_mut().trap = Some((victim, triggered.clone()));
                 let answer = tokio::task::spawn_local(answer);
-                sprung.notified().await;
+                triggered.notified().await;
                 self.cluster.kill(victim).await;
                 answer.await.unwrap_or(Err(crate::node::NotRunning(from.home())))?
             }
@@ -243,7 +243,7 @@ async fn played() -> Result<web::Bytes, Problem> {
             let played = actix_rt::System::new().block_on(async {
                 let played = async {
                     let (mut stage, mut steps) = (Stage::set().await?, Vec::new());
-                    for event in PLOT {
+                    for event in SCRIPT {
                         steps.push(stage.play(event).await?);
                     }
                     Ok::<_, ClusterError>(steps)
@@ -268,7 +268,7 @@ mod tests {
     async fn the_example_is_played_by_real_nodes_and_ends_with_equal_chains() {
         let steps: serde_json::Value = serde_json::from_slice(&Tour::default().get().await.unwrap()).unwrap();
         let steps = steps.as_array().unwrap();
-        assert_eq!(steps.len(), PLOT.len());
+        assert_eq!(steps.len(), SCRIPT.len());
         let approved = steps.iter().filter(|step| step["paid"]["approved"] == true).count();
         assert_eq!(approved, 10, "each payment");
         let rounds: Vec<usize> = (1..steps.len()).filter(|at| !steps[*at]["blocks"][0].is_null()).collect();

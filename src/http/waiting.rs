@@ -37,7 +37,7 @@ impl From<Until> for Wait {
 #[serde(try_from = "u64")]
 pub(super) struct Within(pub(super) Duration);
 
-/// Minimum timeout in milliseconds. Distant nodes need as long.
+/// Minimum timeout in milliseconds. Distant nodes need that much time.
 const WITHIN_MS_MIN: u64 = 500;
 
 /// Maximum timeout in milliseconds. Proxies give up at about that time.
@@ -161,7 +161,7 @@ fn settled() -> Until {
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Asking {
+pub(super) struct TimeoutParams {
     /// Timeout in milliseconds.
     #[serde(default)]
     #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]

@@ -22,7 +22,7 @@ const UNIT_WITHIN: Duration = Duration::from_secs(1);
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Behind {
+pub(super) struct MessagesParams {
     /// Number of the last message that the client knows. The response has later ones.
     #[serde(default)]
     #[param(value_type = u64, default = 0)]
@@ -88,16 +88,16 @@ pub(super) struct Messages {
 /// Lists the last messages that a node sent to others.
 #[utoipa::path(
     tag = "nodes",
-    params(("node" = NodeId, Path, description = "The node."), Behind),
-    responses((status = 200, description = "The last of them.", body = Messages), Problems)
+    params(("node" = NodeId, Path, description = "The node."), MessagesParams),
+    responses((status = 200, description = "The latest messages.", body = Messages), Problems)
 )]
 #[get("/nodes/{node}/messages")]
 pub(super) async fn get_messages(
     caller: HttpCaller,
     node: web::Path<NodeId>,
-    asked: web::Query<Behind>,
+    params: web::Query<MessagesParams>,
 ) -> Result<web::Json<Messages>, Problem> {
-    let sent = caller.client().await?.sent_by(*node, asked.after.0, asked.within_ms.0).await?;
+    let sent = caller.client().await?.sent_by(*node, params.after.0, params.within_ms.0).await?;
     Ok(web::Json(Messages { messages: sent.into_iter().map(|sent| MessageSummary::new(*node, sent)).collect() }))
 }
 
@@ -138,7 +138,7 @@ pub(super) struct CallerRights {
 }
 
 /// Returns the rights of the caller.
-#[utoipa::path(tag = "nodes", responses((status = 200, description = "Its rights.", body = CallerRights), Problems))]
+#[utoipa::path(tag = "nodes", responses((status = 200, description = "The rights.", body = CallerRights), Problems))]
 #[get("/rights")]
 pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRights>, Problem> {
     let (client, grants) = caller.grants()?.unzip();

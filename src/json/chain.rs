@@ -51,7 +51,7 @@ impl EntryJson {
     }
 }
 
-/// A node's store that counts from some block on.
+/// The store that a node uses from this block on.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
 pub(crate) struct NewStore {

@@ -51,7 +51,7 @@ pub(crate) struct BlockLine {
     /// New format level of the chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     level: Option<u8>,
-    /// Node that goes on with a new store.
+    /// Node that continues with a new store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     replace: Option<ReplaceLine>,
     /// Node that joins the bank.
@@ -195,7 +195,7 @@ impl GenesisLine {
     /// Converts the line to a genesis. Fails if its hash differs from the id in the line.
     pub(crate) fn genesis(self) -> Result<Genesis, String> {
         if [GROWING, GROWING_WITH_UNIT].contains(&self.format) == self.height.is_some() {
-            return Err("it does not say how many blocks follow, or says so where it cannot know".to_owned());
+            return Err("the number of blocks is missing, or is given in a file that grows".to_owned());
         }
         let genesis = Genesis::new(self.nodes, self.opening).map_err(|error| error.to_string())?.in_unit(self.unit);
         if genesis.id() != self.cluster {
@@ -270,7 +270,7 @@ impl TryFrom<String> for StoreId {
     fn try_from(text: String) -> Result<Self, String> {
         u64::from_str_radix(&text, 16)
             .map(|bits| Self(Incarnation(bits)))
-            .map_err(|_| format!("{text:?} names no store"))
+            .map_err(|_| format!("{text:?} is not the id of a store"))
     }
 }
 
@@ -339,7 +339,7 @@ impl BlockLine {
                 Some(run) if seq.0.checked_sub(run.first.0) == Some(run.operations.len() as u64) => {
                     run.operations.push(operation);
                 }
-                Some(_) => return Err(format!("entry {origin}:{seq} does not follow on the one before it")),
+                Some(_) => return Err(format!("entry {origin}:{seq} does not directly follow the previous entry")),
                 None => {
                     runs.push(Run { origin, first: seq, operations: vec![operation] });
                     extras.push(Extras::default());

@@ -1,6 +1,6 @@
-//! The form of each fact for programs: JSON that the command line prints, HTTP returns and exports contain.
+//! The JSON for programs, which the command line prints, HTTP returns and exports contain.
 //!
-//! - [`OutcomeJson`] and [`ReasonJson`]: what became of a request, and why
+//! - [`OutcomeJson`] and [`ReasonJson`]: the outcome of a request, and its reason
 //! - [`BalanceJson`], [`StatementEntryJson`], [`HoldJson`], [`PaymentsJson`]: accounts and their payments
 //! - [`BlockJson`] and [`EntryJson`]: the chain; `export`: the same as lines of a file, and back
 //! - [`StatusJson`], [`MemberJson`], [`SettledJson`]: nodes

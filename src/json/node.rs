@@ -97,7 +97,7 @@ pub(crate) struct MemberJson {
     /// The node that serves its customers, if the node has left the bank.
     #[cfg_attr(feature = "http", schema(required))]
     heir: Option<NodeId>,
-    /// Height of the block since which its current store counts.
+    /// Height of the block since which the node uses its current store.
     since: Height,
     /// Time since the node was last connected, in milliseconds. `null` if it is connected.
     #[cfg_attr(feature = "http", schema(required))]

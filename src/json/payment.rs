@@ -268,6 +268,8 @@ impl OutcomeJson {
 
     /// Combines the answers of all nodes into the outcome of an id.
     ///
+    /// A site is a node that can pay out of an account, and a purse is an account with its shares at all sites.
+    ///
     /// Sites decide independently, so one approval counts more than the refusals of other sites, and refusals are only
     /// final if every site has responded. A repeated payment goes to the home of the account first. Therefore the
     /// refusal of another site is not final, nor that of a home that does not have the hold: the payment may still be
@@ -303,8 +305,7 @@ impl OutcomeJson {
             return Self { others, ..Self::unseen(id, findings) };
         }
         if !agree {
-            let why =
-                "several accounts have used this id, with different outcomes; name the one that was to pay".to_owned();
+            let why = "several accounts have used this id, with different outcomes; name the paying account".to_owned();
             return Self {
                 others,
                 ..Self::without_entry(id, OutcomeCode::Unknown, ReasonJson::new("several", Some(why)))
@@ -346,7 +347,7 @@ impl OutcomeJson {
 }
 
 /// Message for a payment that is not decided yet.
-const PENDING: &str = "its home has it, and waits for money or for other nodes to decide it";
+const PENDING: &str = "the payment is pending at its home, which waits for money or for other nodes";
 
 #[cfg(test)]
 #[path = "payment_tests.rs"]

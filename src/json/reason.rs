@@ -73,10 +73,10 @@ impl ReasonJson {
         match cause {
             Some(cause) if cause.says_it_all() => Self::new(cause.code(), Some(cause_text(cause, reason))),
             Some(cause) => {
-                let told = Self::from(reason);
+                let general = Self::from(reason);
                 // The reason lists all other nodes for programs of version 0.1.0, but this refusal needed none of them.
-                let not_heard = told.not_heard.as_ref().map(|_| BTreeSet::new());
-                Self { code: cause.code().into(), message: Some(cause_text(cause, reason)), not_heard, ..told }
+                let not_heard = general.not_heard.as_ref().map(|_| BTreeSet::new());
+                Self { code: cause.code().into(), message: Some(cause_text(cause, reason)), not_heard, ..general }
             }
             None => reason.into(),
         }

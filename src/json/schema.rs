@@ -60,13 +60,13 @@ schemas! {
     NodeId, "Node", text("^[A-Za-z0-9_.-]{1,16}$", "A", "The name of a node.");
     TransferId, "Id", text(
         "^[0-7][0-9A-HJKMNP-TV-Z]{25}$", "01ARZ3NDEKTSV4RRFFQ69G5FAV",
-        "The id of a payment, a ULID: its first part is the time at which it was drawn.",
+        "The id of a payment, a ULID: its first part is the time at which it was generated.",
     );
     Hash, "Hash", text("^[0-9a-f]{64}$", &"0".repeat(64), "A BLAKE3 hash.");
     Digits, "Digits", text("^[0-9]{1,20}$", "250", "An amount as a text, which no program rounds.");
     Amount, "Amount", number("An amount in the smallest unit. JavaScript rounds it above 2^53: the text beside it is exact.");
     Units, "Units", units();
     AccountState, "AccountState", state();
-    Height, "Height", number("The place of a block in the chain.");
+    Height, "Height", number("The position of a block in the chain.");
     Seq, "Seq", number("The number of an entry at its home.");
 }

@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::{Cell, Separator, cells, parted_number};
+use super::{Cell, Separator, cells, split_number};
 use crate::text_file::TextReader;
 use crate::types::currency::is_currency;
 
@@ -80,10 +80,7 @@ impl<K: Copy + PartialEq> Header<K> {
         let unknown = cells.iter().zip(&columns).find(|(cell, column)| column.is_none() && !cell.text.is_empty());
         if let Some((cell, _)) = unknown {
             let name: String = cell.text.chars().take(40).collect();
-            return Some(Err(format!(
-                "nothing is known of a column {name:?}; delete it, or name it as one of {}",
-                names()
-            )));
+            return Some(Err(format!("unknown column {name:?}; delete it, or rename it to one of {}", names())));
         }
         for column in known {
             let name = column.names[0];
@@ -117,7 +114,7 @@ impl<K: Copy + PartialEq> Header<K> {
             return match is_whole {
                 true => Err(
                     "this row begins with #: is it a comment or a row? delete it, or put its first cell in quotes, \
-                             or that column behind the others"
+                             or move that column after the others"
                         .to_owned(),
                 ),
                 false => Ok(Vec::new()),
@@ -139,7 +136,7 @@ impl<K: Copy + PartialEq> Header<K> {
             |column: &Option<&Column<K>>| column.is_some_and(|column| column.content == CellContent::Amount);
         let Some(at) = self.columns.iter().position(is_amount) else { return Ok(()) };
         let Some([first, second]) = cells.get(at..at + 2) else { return Ok(()) };
-        let Some((written, instead)) = parted_number(first, second, separator) else { return Ok(()) };
+        let Some((written, instead)) = split_number(first, second, separator) else { return Ok(()) };
         let (first, second) = (&first.text, &second.text);
         match self.column(at + 1) {
             Some(column) if column.content == CellContent::Text => Err(format!(

@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_types_is_rejected_with_what_it_was() {
+    fn values_changed_by_a_spreadsheet_are_rejected_with_the_original() {
         for (text, expected) in [
             ("5711.0", "made a decimal number of the reference \"5711.0\"; write 5711,"),
             ("5711.00", "write 5711,"),

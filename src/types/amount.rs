@@ -12,16 +12,16 @@ use super::currency::is_currency;
 #[serde(transparent)]
 pub struct Amount(u64);
 
-/// Why a text is no amount.
+/// Why a text is not an amount.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AmountError {
     /// The number is negative.
-    #[error("the amount {0:?} is negative; amounts are positive, the accounts say the direction")]
+    #[error("the amount {0:?} is negative; amounts are positive, and the accounts determine the direction")]
     Negative(String),
     /// The number does not fit.
     #[error("the amount {0:?} is larger than {max}, the most that fits", max = u64::MAX)]
     TooLarge(String),
-    /// The text is no whole number.
+    /// The text is not a whole number.
     #[error("{0:?} is not an amount; give a whole number of the smallest unit, {remedy}", remedy = remedy(.0))]
     NotANumber(String),
 }
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn no_advice_makes_another_sum_of_what_was_written() {
+    fn advice_never_suggests_a_different_amount() {
         for (text, advice) in [
             ("12 €", "without a currency: 1200, if that unit is a cent"),
             ("$12", "without a currency: 1200, if"),
@@ -169,8 +169,8 @@ mod tests {
             ("1200 €", "without a currency: 120000, if"),
             ("12 kg", "such as 250"),
         ] {
-            let told = text.parse::<Amount>().unwrap_err().to_string();
-            assert!(told.contains(advice), "{advice:?} is not in {told:?}");
+            let message = text.parse::<Amount>().unwrap_err().to_string();
+            assert!(message.contains(advice), "{advice:?} is not in {message:?}");
         }
     }
 }

@@ -25,7 +25,8 @@ impl fmt::Display for Height {
     }
 }
 
-/// The number of an entry in the log of its origin. It begins at 1, without gaps. A watermark of 0 means no entry.
+/// The number of an entry in the log of its origin. It begins at 1, without gaps. As a watermark (the last
+/// settled entry of a log), 0 means no entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Seq(pub u64);

@@ -94,36 +94,36 @@ impl<'de> Deserialize<'de> for Hash {
 /// lengths come first. Small parts are buffered, because BLAKE3 is several times as fast with many kilobytes at once.
 #[derive(Clone)]
 pub struct Hasher {
-    gathered: Vec<u8>,
+    buffer: Vec<u8>,
     /// `None` until the buffer was full for the first time.
     hasher: Option<blake3::Hasher>,
 }
 
 /// Size of the buffer. The widest instructions take 16 chunks of a kilobyte.
-const GATHERED_MAX: usize = 64 << 10;
+const BUFFER_BYTES_MAX: usize = 64 << 10;
 
 impl Hasher {
     /// Creates a hasher. `domain` names the purpose, so that hashes of different purposes differ.
     pub fn new(domain: &str) -> Self {
-        let mut hasher = Self { gathered: Vec::with_capacity(256), hasher: None };
+        let mut hasher = Self { buffer: Vec::with_capacity(256), hasher: None };
         hasher.text(domain);
         hasher
     }
 
     fn add(&mut self, bytes: &[u8]) {
-        let length = self.gathered.len() + bytes.len();
-        if length <= GATHERED_MAX {
+        let length = self.buffer.len() + bytes.len();
+        if length <= BUFFER_BYTES_MAX {
             // Most inputs are short, or long enough to fill the buffer. So it grows only once.
-            if length > self.gathered.capacity() {
-                self.gathered.reserve_exact(GATHERED_MAX - self.gathered.len());
+            if length > self.buffer.capacity() {
+                self.buffer.reserve_exact(BUFFER_BYTES_MAX - self.buffer.len());
             }
-            return self.gathered.extend_from_slice(bytes);
+            return self.buffer.extend_from_slice(bytes);
         }
         let hasher = self.hasher.get_or_insert_default();
-        hasher.update(&self.gathered);
-        self.gathered.clear();
-        if bytes.len() < GATHERED_MAX / 2 {
-            self.gathered.extend_from_slice(bytes);
+        hasher.update(&self.buffer);
+        self.buffer.clear();
+        if bytes.len() < BUFFER_BYTES_MAX / 2 {
+            self.buffer.extend_from_slice(bytes);
         } else {
             hasher.update(bytes);
         }
@@ -164,8 +164,8 @@ impl Hasher {
     /// Returns the hash of everything added.
     pub fn finish(&mut self) -> Hash {
         let hash = match &mut self.hasher {
-            Some(hasher) => hasher.update(&std::mem::take(&mut self.gathered)).finalize(),
-            None => blake3::hash(&self.gathered),
+            Some(hasher) => hasher.update(&std::mem::take(&mut self.buffer)).finalize(),
+            None => blake3::hash(&self.buffer),
         };
         Hash(hash.into())
     }
@@ -227,9 +227,11 @@ mod tests {
     #[test]
     fn however_the_input_is_cut_it_is_the_hash_of_the_whole() {
         let all: Vec<u8> = (0..400_000_u32).map(|place| (place % 251) as u8).collect();
-        for cut in [1, 7, 1_000, GATHERED_MAX / 2, GATHERED_MAX - 1, GATHERED_MAX, GATHERED_MAX + 1, all.len()] {
-            for length in [0, 1, GATHERED_MAX, GATHERED_MAX + 1, all.len()] {
-                let mut hasher = Hasher { gathered: Vec::new(), hasher: None };
+        for cut in
+            [1, 7, 1_000, BUFFER_BYTES_MAX / 2, BUFFER_BYTES_MAX - 1, BUFFER_BYTES_MAX, BUFFER_BYTES_MAX + 1, all.len()]
+        {
+            for length in [0, 1, BUFFER_BYTES_MAX, BUFFER_BYTES_MAX + 1, all.len()] {
+                let mut hasher = Hasher { buffer: Vec::new(), hasher: None };
                 all[..length].chunks(cut).for_each(|piece| hasher.add(piece));
                 assert_eq!(hasher.finish(), Hash(blake3::hash(&all[..length]).into()), "{length} bytes by {cut}");
                 assert_eq!(hasher.clone().finish(), hasher.finish(), "and again");

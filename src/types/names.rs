@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_cannot_be_is_refused_with_what_is_wrong() {
+    fn an_invalid_name_is_refused_with_the_reason() {
         assert_eq!("".parse::<NodeId>(), Err(NameError::Empty));
         assert_eq!("a@".parse::<AccountId>(), Err(NameError::Empty));
         assert!(matches!("a b".parse::<AccountId>(), Err(NameError::Character { character: ' ', .. })));
@@ -387,12 +387,12 @@ mod tests {
     fn a_uuid_gets_the_advice_to_be_a_ulid_which_every_site_can_spend() {
         let (uuid, ulid) = ("01563e3a-b5d3-d676-4c61-efb99302bd5b", "01ARZ3NDEKTSV4RRFFQ69G5FAV");
         for name in [uuid.to_owned(), format!("{{{}}}", uuid.to_uppercase())] {
-            let told = format!("{name}@A").parse::<AccountId>().unwrap_err().to_string();
-            assert!(told.ends_with(&format!("the ULID of the same value: {ulid}")), "{told}");
+            let message = format!("{name}@A").parse::<AccountId>().unwrap_err().to_string();
+            assert!(message.ends_with(&format!("the ULID of the same value: {ulid}")), "{message}");
         }
         let at_site = |name: &str| format!("{name}@East").parse::<AccountId>().unwrap().at("North".parse().unwrap());
         assert!(at_site(ulid).is_ok());
-        let told = at_site(&uuid.replace('-', "")).unwrap_err().to_string();
-        assert!(told.ends_with(ulid), "{told}");
+        let message = at_site(&uuid.replace('-', "")).unwrap_err().to_string();
+        assert!(message.ends_with(ulid), "{message}");
     }
 }

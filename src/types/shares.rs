@@ -24,10 +24,10 @@ pub struct NoShare {
 impl NoShare {
     fn why(self) -> String {
         if self.account.is_share() {
-            return "that is what one site can spend already; name the account itself".to_owned();
+            return "it is already the share of one site; name the account itself".to_owned();
         }
-        let why = "its name and its node would have to make one name, and are longer than 30 bytes, or have dots where \
-                   they meet; it is paid from without a site";
+        let why = "the name of a share joins the account's name and its node, which are longer than 30 bytes, or have \
+                   dots where they meet; pay from the account without a site";
         match ulid_of(self.account.name()) {
             Some(ulid) => format!("{why}. A UUID is shorter as the ULID of the same value: {ulid}"),
             None => why.to_owned(),
@@ -40,7 +40,8 @@ impl AccountId {
     /// its home.
     ///
     /// # Errors
-    /// [`NoShare`] if the name of the share would be too long, or would read as the share of another account. A share has no shares.
+    /// [`NoShare`] if the name of the share would be too long, or would read as the share of another account. A share
+    /// has no shares.
     pub fn at(self, site: NodeId) -> Result<Self, NoShare> {
         if site == self.home() && !self.is_share() {
             return Ok(self);
@@ -91,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_read_back_has_no_share() {
+    fn an_account_has_no_share_if_its_name_would_be_ambiguous_or_too_long() {
         assert_eq!(at("alice..A@B", "C"), None, "a share has none");
         assert_eq!(at("alice@A..B", "C"), None, "it would be that of alice..A@B");
         assert_eq!(at("alice@.A", "B"), None, "it would be that of alice.@A");

@@ -44,18 +44,16 @@ pub(crate) fn digits_in_unit(sum: i128) -> String {
     if sum < 0 { format!("-{digits}") } else { digits }
 }
 
-/// Why a text is no unit.
+/// Why a text is not a unit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "{0:?} is no unit; write its name, of up to {NAME_MAX} letters, and its decimals, of which there are up to 2: EUR:2 or kWh:0"
-)]
+#[error("{0:?} is not a unit; write a name of up to {NAME_MAX} letters and up to 2 decimals, such as EUR:2 or kWh:0")]
 pub struct UnitError(String);
 
-/// Why a text is no amount in a unit.
+/// Why a text is not an amount in a unit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SumError {
-    /// The text is no amount in the smallest part.
+    /// The text is not an amount in the smallest part.
     #[error(transparent)]
     Amount(#[from] AmountError),
     /// The text could mean whole units or smallest parts.
@@ -68,7 +66,7 @@ pub enum SumError {
         /// The amount if it means smallest parts.
         parts: String,
     },
-    /// The text is no amount in this unit.
+    /// The text is not an amount in this unit.
     #[error("{text:?} is not a sum in {unit}; write a sum such as {example}")]
     NoSum {
         /// The text.
@@ -101,13 +99,13 @@ impl Unit {
 
     /// Returns true if a text may be an amount in some unit.
     pub(crate) fn may_read(text: &str) -> bool {
-        let text = usual_form(text);
+        let text = normalize(text);
         let number = text.trim_matches(|c: char| !c.is_ascii_digit());
         let around = text.trim().replacen(number, "", 1);
         let is_name = |name: &str| {
             is_currency(name) || name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic())
         };
-        parted(number, DECIMALS_MAX.into()).is_some() && is_name(around.trim())
+        split_decimals(number, DECIMALS_MAX.into()).is_some() && is_name(around.trim())
     }
 
     /// Returns the name, or an empty text for [`Unit::NONE`].
@@ -158,13 +156,13 @@ impl Unit {
     /// Parses an amount as people write it: `12.50`, `12,5`, `1.250,00`, `50EUR`, `1 250,- kr`.
     ///
     /// # Errors
-    /// Returns an error with advice if the text is no amount, or could mean two.
+    /// Returns an error with advice if the text is not an amount, or could mean two.
     pub fn read(self, text: &str) -> Result<Amount, SumError> {
         if self.is_none() {
             return Ok(text.parse()?);
         }
         let shown = || text.trim().chars().take(40).collect::<String>();
-        let text = usual_form(text);
+        let text = normalize(text);
         let text = text.trim();
         let example = match self.decimals {
             0 => "250",
@@ -177,7 +175,7 @@ impl Unit {
         }
         let (number, is_named) = self.without_name(text).ok_or_else(no_sum)?;
         let (written, number) = (number, self.without_zeros(number));
-        let (whole, decimals) = parted(number, self.decimals.into()).ok_or_else(no_sum)?;
+        let (whole, decimals) = split_decimals(number, self.decimals.into()).ok_or_else(no_sum)?;
         let too_large = || SumError::Amount(AmountError::TooLarge(shown()));
         let whole: u64 = whole.parse().map_err(|_| too_large())?;
         // A meter writes 1.500 for one and a half. Nobody writes parts of a yen, or two fractions as in 1,500.00.
@@ -224,7 +222,7 @@ impl Unit {
 
 /// Returns an amount with the usual characters for its digits and signs: `￥１，０００` is `¥1,000`, and `1 250,- kr` is
 /// `1 250,0 kr`.
-fn usual_form(text: &str) -> Cow<'_, str> {
+fn normalize(text: &str) -> Cow<'_, str> {
     if text.is_ascii() && !text.contains('-') {
         return text.into();
     }
@@ -250,7 +248,7 @@ fn usual_form(text: &str) -> Cow<'_, str> {
 
 /// Splits a number into its digits before and after the decimal mark, without marks between thousands. Returns `None`
 /// if the text is no number, or could mean two.
-fn parted(number: &str, decimals_max: usize) -> Option<(String, &str)> {
+fn split_decimals(number: &str, decimals_max: usize) -> Option<(String, &str)> {
     let is_between = |c: char| c.is_whitespace() || matches!(c, ',' | '.' | '\'' | '’');
     let mut between = number.chars().filter(|c| !c.is_ascii_digit());
     let (whole, decimals) = match number.rfind(['.', ',']) {

@@ -11,14 +11,14 @@ fn a_unit_is_a_name_with_its_decimals() {
     }
     assert_eq!(["EUR", "JPY"].map(|code| unit(code).to_string()), ["EUR:2", "JPY:0"]);
     for wrong in ["", "kWh", "EUR:3", "EUR:-1", ":2", "E R:2", "EU1:2", "€:2", "Ninechars:2", "EUR:2:2"] {
-        let told = wrong.parse::<Unit>().unwrap_err().to_string();
-        assert!(told.contains("EUR:2 or kWh:0"), "{told}");
+        let message = wrong.parse::<Unit>().unwrap_err().to_string();
+        assert!(message.contains("EUR:2 or kWh:0"), "{message}");
     }
     assert!(Unit::NONE.is_none() && Unit::default() == Unit::NONE);
 }
 
 #[test]
-fn what_people_read_is_what_they_may_type() {
+fn formatted_amounts_parse_back() {
     for name in ["EUR:2", "Credits:1", "kWh:0"] {
         let unit = unit(name);
         for units in [0, 1, 9, 10, 99, 100, 1_250, 123_456_789, u64::MAX] {
@@ -69,7 +69,7 @@ fn sums_are_read_as_people_and_spreadsheets_write_them() {
 }
 
 #[test]
-fn what_could_be_two_sums_is_neither() {
+fn ambiguous_amounts_are_rejected() {
     let euro = unit("EUR:2");
     for (text, expected) in [
         ("50", "\"50\" could mean 50.00 or 0.50"),
@@ -87,14 +87,14 @@ fn what_could_be_two_sums_is_neither() {
         ("1e5", "is not a sum"),
         ("184467440737095516.16", "is larger than"),
     ] {
-        let told = euro.read(text).unwrap_err().to_string();
-        assert!(told.contains(expected), "{expected:?} is not in {told:?}");
+        let message = euro.read(text).unwrap_err().to_string();
+        assert!(message.contains(expected), "{expected:?} is not in {message:?}");
     }
     for (text, expected) in
         [("1.500", "could mean 1500 or 1.5;"), ("0.500", "is not a sum"), ("00.100", "is not a sum")]
     {
-        let told = unit("kWh:0").read(text).unwrap_err().to_string();
-        assert!(told.contains(expected), "{expected:?} is not in {told:?}");
+        let message = unit("kWh:0").read(text).unwrap_err().to_string();
+        assert!(message.contains(expected), "{expected:?} is not in {message:?}");
     }
     assert!(Unit::NONE.read("50.00").is_err() && Unit::NONE.read("50") == Ok(Amount::new(50)));
 }

@@ -206,7 +206,7 @@ async fn s1_ordinary_accounts_of_an_earlier_release_share_nothing_and_stay_ordin
 async fn what_has_no_share_is_told_with_a_reason() {
     let bank = bank().await;
     for (command, reason) in [
-        ("transfer alice..A@B C 1 --at C", "that is what one site can spend"),
+        ("transfer alice..A@B C 1 --at C", "it is already the share of one site"),
         ("transfer alice@A B 1 --at B --reference R-1", "leave out the reference, or the site"),
         ("transfer a-name-of-thirty-bytes-or-more@A B 1 --at B", "longer than 30 bytes"),
     ] {
