@@ -53,7 +53,7 @@ pub fn block_text(block: &Block) -> String {
         Some(Change::Remove(Removal { node, heir, .. })) => {
             shown.push(format!("{node} has left, and {heir} serves its customers from here on"));
         }
-        Some(Change::Unit(unit)) => shown.push(format!("people count in {unit} from here on")),
+        Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
         Some(Change::Supply(more)) => {
             let [added, after] = [more.added(), more.after].map(in_unit);
             shown.push(format!("{added} more on {}: {after} in all from here on", more.to));
@@ -81,12 +81,12 @@ pub fn balance_text(
 ) -> String {
     let spendable = spendable.map_or_else(String::new, |spendable| format!("can spend {}; ", in_unit(spendable)));
     let settled = in_unit(settled);
-    format!("{account}  {spendable}settled {settled} at height {height}, says {node}")
+    format!("{account}  {spendable}settled {settled} at height {height} (from node {node})")
 }
 
 /// Returns the result of a settlement as text.
 pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) -> String {
-    let mut text = format!("settled up to height {height}, says {node}");
+    let mut text = format!("settled up to height {height} (from node {node})");
     if !not_heard.is_empty() {
         text.push_str(&format!("; not heard: {}", nodes_text(not_heard)));
     }

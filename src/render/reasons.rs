@@ -76,7 +76,7 @@ pub fn reason_text(reason: &Reason) -> String {
 
 /// The command that lets the bank accept a node with a new store.
 #[cfg(feature = "node")]
-const LET_IN: &str = " (paxbank members replace)";
+const REPLACE_HINT: &str = " (paxbank members replace)";
 
 /// Returns a store error as text, with the command that helps.
 #[cfg(feature = "node")]
@@ -84,7 +84,7 @@ pub(crate) fn store_error_text(error: &StoreError) -> String {
     use StoreError::{Corrupt, Gap, OtherArchive, Unsafe, WentBack};
     match error {
         Corrupt { .. } | Gap { archive: Some(_), .. } | OtherArchive { .. } | WentBack { .. } => {
-            format!("{error}{LET_IN}")
+            format!("{error}{REPLACE_HINT}")
         }
         Unsafe { address, .. } => format!("{error}; `paxbank doctor --store {address}` says more"),
         _ => error.to_string(),
@@ -96,10 +96,10 @@ pub(crate) fn store_error_text(error: &StoreError) -> String {
 pub(crate) fn halt_text(reason: &HaltReason) -> String {
     use HaltReason::{ForeignOwnEntry, LostDisk, Overtaken, WentBack};
     match reason {
-        ForeignOwnEntry(_) | WentBack { .. } | Overtaken { .. } => format!("{reason}{LET_IN}"),
+        ForeignOwnEntry(_) | WentBack { .. } | Overtaken { .. } => format!("{reason}{REPLACE_HINT}"),
         LostDisk { nothing_settled: false, .. } => {
             format!(
-                "{reason}. paxbank members replace lets it in; paxbank members lost tells what it had approved and \
+                "{reason}. paxbank members replace lets it in; paxbank members lost lists what it had approved and \
                  nobody else has"
             )
         }

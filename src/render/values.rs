@@ -101,7 +101,7 @@ mod tests {
     const ROUNDED: u64 = (1 << 53) + 1;
 
     #[test]
-    fn an_amount_stands_beside_its_digits_as_a_text() {
+    fn every_amount_is_also_given_as_an_exact_string() {
         let (account, node) = ("A".parse().unwrap(), "B".parse().unwrap());
         let json = balance_json(account, None, Amount::new(ROUNDED), Height(3), node);
         let expected = json!({

@@ -501,7 +501,7 @@ async fn balances_settlements_and_the_state_of_nodes_are_told_in_both_forms() {
     });
     assert_eq!((status, value), (0, expected));
     let (status, text) = text_of(&[&["balance", "A"][..], &nodes].concat()).await;
-    assert_eq!((status, text.as_str()), (0, "A  can spend 70; settled 80 at height 2, says A; not heard: C\n"));
+    assert_eq!((status, text.as_str()), (0, "A  can spend 70; settled 80 at height 2 (from node A); not heard: C\n"));
     let (status, value) = json_of(&[&["balance", "x@A"][..], &nodes].concat()).await;
     assert_eq!((status, &value["error"]["code"]), (1, &json!("unknown_account")));
     let (status, value) = json_of(&[&["settle"][..], &nodes].concat()).await;

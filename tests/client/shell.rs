@@ -84,11 +84,11 @@ async fn a_script_from_a_pipe_prints_results_and_goes_on_after_a_refusal() {
         "A→B 31  approved as entry A:31",
         "A→B 90  refused: 80 can be spent after block 2",
         "open x@A  approved as entry A:7, settled in block 2",
-        "A  can spend 80; settled 80 at height 2, says A",
+        "A  can spend 80; settled 80 at height 2 (from node A)",
     ];
     assert_eq!((status, &lines[..5], stderr.as_str()), (1, &expected.map(str::to_owned)[..], ""), "{lines:?}");
     assert!(lines[5].starts_with("A:1 A→B 1 "), "{lines:?}");
-    assert_eq!(lines[6], "settled up to height 2, says A");
+    assert_eq!(lines[6], "settled up to height 2 (from node A)");
     assert!(lines[7].starts_with("     2  ") && lines.len() == 8, "{lines:?}");
     assert_eq!(node.hellos(), 1, "one connection for the whole session");
 }

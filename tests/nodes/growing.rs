@@ -236,7 +236,7 @@ async fn a_node_leaves_and_another_serves_its_customers(bank: &mut Growing) {
     bank.kill("D").await;
     let output = bank.paxbank(&["balance", "D", "--read", "local"]).await;
     let text = String::from_utf8(output.stdout).unwrap();
-    assert!(text.contains("says B"), "{text} {:?}", output.stderr);
+    assert!(text.contains("(from node B)"), "{text} {:?}", output.stderr);
     // Somebody starts the removed node again.
     bank.run("D").await;
     let alone = Client::new([bank.at["D"][1].clone()], ClientOptions::default()).unwrap();

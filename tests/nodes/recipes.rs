@@ -40,7 +40,7 @@ fn is_id(word: &str) -> bool {
 fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
     let words: Vec<_> = line.split_whitespace().map(|word| word.trim_matches([',', ';'])).collect();
     let differs = |at: usize| {
-        is_id(words[at]) || at > 0 && ["block", "height", "entry", "says", "until", "in"].contains(&words[at - 1])
+        is_id(words[at]) || at > 0 && ["block", "height", "entry", "node", "until", "in"].contains(&words[at - 1])
     };
     let same = (0..words.len()).filter(|at| !differs(*at)).map(|at| words[at]).collect();
     (same, words.into_iter().filter(|word| is_id(word)).collect())

@@ -54,7 +54,7 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
         "  Block 1 settles 2 entries: A:1 A→C 20, C:1 C→A 50.",
         "  Balances: A 130, B 100, C 70.",
         "  A→B 90     approved as entry A:2, A can still spend 40",
-        "  A  can spend 40; settled 130 at height 1, says A",
+        "  A  can spend 40; settled 130 at height 1 (from node A)",
         "  C is killed: only its store is left.",
         "  A→B 40     approved as entry A:3, A can still spend 0",
         "  B→A 150    B can see only 100: it runs Paxos for block 2",
@@ -120,9 +120,11 @@ fn what_cannot_be_done_to_nodes_is_told_with_what_to_do() {
         assert!(line.starts_with(expected), "{line:?} is not {expected:?}");
     }
     assert_eq!(status, Some(4));
-    for line in
-        ["  Nothing is unsettled.", "  settled up to height 0, says A; not heard: C", "  C  killed; revive C starts it"]
-    {
+    for line in [
+        "  Nothing is unsettled.",
+        "  settled up to height 0 (from node A); not heard: C",
+        "  C  killed; revive C starts it",
+    ] {
         assert!(stdout.lines().any(|one| one == line), "{line:?} is not in {stdout}");
     }
 }

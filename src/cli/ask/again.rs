@@ -18,8 +18,8 @@ pub(super) fn charge_command(
     hold: TransferId,
     Details { reference, note, .. }: &Details,
 ) -> String {
-    let said = option("reference", reference.as_deref()) + &option("note", note.as_deref());
-    format!("paxbank transfer {from} {to} {} --from-hold {hold}{said}", Unit::spoken().digits(amount))
+    let options = option("reference", reference.as_deref()) + &option("note", note.as_deref());
+    format!("paxbank transfer {from} {to} {} --from-hold {hold}{options}", Unit::spoken().digits(amount))
 }
 
 /// Returns an option with its text quoted for a shell, or an empty string if there is no text.
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_takes_every_text_as_it_was() {
+    fn texts_are_quoted_for_a_shell() {
         let (from, to) = ("uma@A".parse().unwrap(), "rental@A".parse().unwrap());
         let note = Some("Uma's $(boat); \"Ida\"".into());
         let held = Held { to, amount: Amount::new(50), until_ms: 1_798_675_200_000, note };

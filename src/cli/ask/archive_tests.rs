@@ -106,7 +106,7 @@ fn lines_that_are_missing_doubled_or_exchanged_are_found() {
 }
 
 #[test]
-fn a_file_that_an_editor_saved_is_as_it_was() {
+fn a_byte_order_mark_and_other_line_endings_are_accepted() {
     let text = format!("\u{feff}{}\n\n  \n", file().join("\n"));
     for saved in [text.clone(), text.replace('\n', "\r\n"), text.replace('\n', "\r")] {
         let archive = Archive::read("bank", saved.as_bytes()).map_err(|failure| failure.message).unwrap();
@@ -117,7 +117,7 @@ fn a_file_that_an_editor_saved_is_as_it_was() {
 }
 
 #[test]
-fn what_has_no_hash_of_its_own_is_held_by_the_others() {
+fn a_changed_opening_balance_or_amount_fails_the_hash_check() {
     let mut lines = file();
     let newer = lines[0].replace("\"format\":1", "\"format\":9,\"blocks\":2");
     assert_eq!(fault(&[newer]).0, 2, "not damaged, but of a newer program");
@@ -129,10 +129,10 @@ fn what_has_no_hash_of_its_own_is_held_by_the_others() {
 }
 
 #[test]
-fn what_a_terminal_would_obey_is_escaped_where_it_is_repeated() {
+fn control_characters_are_escaped_in_error_messages() {
     let mut lines = file();
     lines[1] = lines[1].replace("\"height\"", "\"\\u001b[2J\\n\"");
-    let (status, told) = fault(&lines);
-    assert!(status == 5 && told.contains("unknown field `\\u{1b}[2J\\n`"), "{told}");
-    assert_eq!(crate::text::printable(&told), told);
+    let (status, message) = fault(&lines);
+    assert!(status == 5 && message.contains("unknown field `\\u{1b}[2J\\n`"), "{message}");
+    assert_eq!(crate::text::printable(&message), message);
 }

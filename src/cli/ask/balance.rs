@@ -16,9 +16,9 @@ use crate::types::unit::in_unit;
 use crate::types::{AccountId, Amount, NodeId};
 
 const EXAMPLES: &str = "Examples:
-  paxbank balance A                   what it can spend now, as its home knows
-  paxbank balance A --read settled    what the chain says; any node tells, also while the home is down
-  paxbank balance A --read fresh      as its home knows after asking all nodes for what is on its way
+  paxbank balance A                   what it can spend now, according to its home
+  paxbank balance A --read settled    the settled balance; any node can answer, even if the home is down
+  paxbank balance A --read fresh      like the default, after asking all nodes for unsettled entries
   paxbank balance A --at 2026-11-30   what was settled at the end of that day";
 
 const NOTES: &str = "\
@@ -95,7 +95,7 @@ fn report(heard: &Heard<Balance>, read: ReadLevel, elsewhere: BTreeMap<NodeId, A
         // The balance that the user asked for comes first.
         (ReadLevel::Settled, Some(spendable)) => {
             let [settled, spendable] = [settled, spendable].map(|amount| in_unit(*amount));
-            format!("{account}  settled {settled} at height {height}; can spend {spendable}, says {node}")
+            format!("{account}  settled {settled} at height {height}; can spend {spendable} (from node {node})")
         }
         _ => balance_text(*account, *spendable, *settled, *height, *node),
     };
@@ -119,7 +119,7 @@ fn past_report(heard: &Heard<PastBalance>, at: &Moment) -> Report {
     let Heard { node, told } = heard;
     let PastBalance { account, settled, uncovered, height, .. } = told;
     let mut human = format!(
-        "{account}  settled {} at the end of {}, by the chain up to height {height}, says {node}",
+        "{account}  settled {} at the end of {}, by the chain up to height {height} (from node {node})",
         in_unit(*settled),
         at.text
     );

@@ -12,19 +12,19 @@ use crate::render::{outcome_text, refunded_text, request_text};
 use crate::types::{AccountId, NodeId, TransferId};
 
 const EXAMPLES: &str = "Examples:
-  paxbank cancel ID A                  ID as paxbank transfer told it, A the account that was to pay
+  paxbank cancel ID A                  ID as printed by paxbank transfer; A is the paying account
   paxbank cancel ID alice@A --at B     a payment that was sent with --at B: only B is asked";
 
 const NOTES: &str = "\
-Whatever this account sends under this id, and may still be on its way, is refused from now on, at every site. What was
-approved stays approved: to undo it, pay it back.
+From now on, every site refuses requests of this account with this id, including those still in transit. An approved
+payment stays approved: to undo it, refund it.
 
-Exit status: 0 it never will be executed, 1 it was approved before, 2 wrong use, also where the id is a payment out of another
-account, 3 no site can be reached: nothing is cancelled, 4 a site gave no answer, and may still make the payment: run the
-same command again.";
+Exit status: 0 it will never be executed, 1 it was approved before, 2 wrong use, also where the id is a payment out of
+another account, 3 no site can be reached: nothing is cancelled, 4 a site gave no answer, and may still make the
+payment: run the same command again.";
 
 /// Time limit for looking up the request that used the id.
-const LOOK_WITHIN: Duration = Duration::from_secs(3);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Cancels a transfer, unless it was approved.
 #[derive(Args)]
@@ -59,7 +59,7 @@ impl CancelTransfer {
         })?;
         let account = receipt.payer.unwrap_or(from);
         let mut outcome = json::OutcomeJson { from: Some(account), ..json::OutcomeJson::of(id, &receipt) };
-        let findings = client.find(id, LOOK_WITHIN).await.ok();
+        let findings = client.find(id, LOOKUP_TIMEOUT).await.ok();
         let found = findings.as_ref().and_then(|findings| findings.of(account));
         if let Some(found) = found {
             outcome = outcome.described_by(found);
@@ -75,15 +75,15 @@ impl CancelTransfer {
                 "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: paxbank cancel {id} {account}"
             )));
         }
-        let told = outcome_text(&outcome);
-        let (status, told) = match outcome.outcome {
-            OutcomeCode::Refused => (0, told.replacen("refused", "never will be executed", 1)),
-            OutcomeCode::Approved => (1, format!("{told}{}; it is too late to cancel it", refunded_text(&outcome))),
+        let text = outcome_text(&outcome);
+        let (status, text) = match outcome.outcome {
+            OutcomeCode::Refused => (0, text.replacen("refused", "never will be executed", 1)),
+            OutcomeCode::Approved => (1, format!("{text}{}; it is too late to cancel it", refunded_text(&outcome))),
             OutcomeCode::Unknown | OutcomeCode::NotSent => {
-                (4, format!("{told}\nRun it again: paxbank cancel {id} {from}"))
+                (4, format!("{text}\nRun it again: paxbank cancel {id} {from}"))
             }
         };
-        let human = format!("{}  {told}\nid {id}", request_text(&outcome));
+        let human = format!("{}  {text}\nid {id}", request_text(&outcome));
         Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })
     }
 }

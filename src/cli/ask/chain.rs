@@ -17,8 +17,8 @@ const EXAMPLES: &str = "Examples:
   paxbank chain --output json";
 
 const NOTES: &str = "\
-Blocks are fetched and printed page by page, however long the chain is. As JSON they come as one value all the same,
-a block to a line; where a page cannot be had, the last field is \"error\", and the exit status says the rest.
+Blocks are fetched and printed page by page, however long the chain is. JSON output is still one value, with one block
+per line. If a page cannot be fetched, the last field is \"error\", and the exit status is not 0.
 
 Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
 
@@ -45,7 +45,7 @@ impl ShowChain {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
         let Self { node, from, to, .. } = self;
         if let Some(to) = to.filter(|to| *to < from) {
-            return Err(Failure::usage(format!("--from {from} lies behind --to {to}; give the lower height first")));
+            return Err(Failure::usage(format!("--from {from} is after --to {to}; give the lower height first")));
         }
         let blocks = BlocksToPrint { node, from: Height(from), to: to.map(Height), within: self.deadline.deadline };
         blocks.show(&self.nodes.client()?, output.into()).await
@@ -67,8 +67,8 @@ impl BlocksToPrint {
         let mut pages = client.chain(node, from, to, within);
         let mut page = pages.next().await?;
         // The genesis comes from the node that sends the blocks.
-        let teller = pages.node().or(node);
-        let genesis = if from == Height(0) { Some(client.genesis(teller, within).await?) } else { None };
+        let source = pages.node().or(node);
+        let genesis = if from == Height(0) { Some(client.genesis(source, within).await?) } else { None };
         let mut listing = Listing::begin(layout, &[], "blocks");
         if let Some(genesis) = genesis {
             listing.item(|| genesis_text(&genesis.told), || genesis_json(&genesis.told));
@@ -82,12 +82,12 @@ impl BlocksToPrint {
                 Err(error) => return listing.fail(error.into()),
             };
         }
-        let nothing = match (pages.node(), pages.height()) {
+        let empty_text = match (pages.node(), pages.height()) {
             (Some(node), Some(height)) => {
                 format!("There is no block {from}: the chain of {node} has the height {height}.")
             }
             _ => "There is no such block.".to_owned(),
         };
-        Ok(listing.end(&nothing))
+        Ok(listing.end(&empty_text))
     }
 }

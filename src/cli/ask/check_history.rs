@@ -27,17 +27,17 @@ const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
-A history has a line of JSON for each call of a client, with the times of call and return (docs/client-history.md). The
-chains and unsettled logs of all nodes that can be reached are fetched and computed again. Then: each approved
-transfer is there once, as it was told; a refused one never; one of unknown outcome at most once; the same id has one
-outcome; entries of a home are in the order in which clients heard of them; a refusal, and a fresh read, count what
-was approved before; each amount that was told could be spent at that height, between call and return.
+A history has a line of JSON for each call of a client, with the times of call and return (docs/client-history.md).
+The chains and unsettled logs of all nodes that can be reached are fetched and computed again. Then: each approved
+transfer is there once, as it was reported; a refused one never; one of unknown outcome at most once; the same id has
+one outcome; entries of a home are in the order in which clients saw them; a refusal, and a fresh read, count what was
+approved before; each reported amount could be spent at that height, between call and return.
 
-What a node that is not reached approved and did not settle is not known: answers that rest on it are counted as not
-judged. Check when all clients are through; the bank may be in use.
+The unsettled approvals of an unreachable node are unknown: answers that depend on them are counted as not judged. Run
+the check after all clients have finished; the bank may be in use.
 
-Exit status: 0 nothing contradicts the bank, 2 wrong use, or the file is no history (the first wrong line is named),
-3 no node reachable, 5 violations, or a chain that is damaged.";
+Exit status: 0 nothing contradicts the bank, 2 wrong use, or the file is not a history (the first wrong line is
+named), 3 no node reachable, 5 violations, or a chain that is damaged.";
 
 /// Maximum number of violations in the output for people.
 const SHOWN: usize = 20;
@@ -148,7 +148,7 @@ async fn gather(client: &Client, within: Duration) -> Result<ChainAndLogs, Failu
             Ok(ChainAndLogs { chain, logs, not_heard })
         }
         (_, Some(error)) => Err(error.into()),
-        (_, None) => Err(Failure::usage("no node has told anything; are these addresses of a bank?")),
+        (_, None) => Err(Failure::usage("no node answered; are these addresses of a bank?")),
     }
 }
 
@@ -232,7 +232,7 @@ impl Summary {
         let Judged { violations, open } = judged;
         let Self { lines, approved, settled, refused, unknown, executed, reads, height, not_heard } = self;
         let mut human = format!(
-            "{lines} calls held against {height} blocks: {approved} approved ({settled} of them settled), {refused} refused, \
+            "{lines} calls checked against {height} blocks: {approved} approved ({settled} of them settled), {refused} refused, \
              {unknown} without an outcome ({executed} of them executed), {reads} balances read"
         );
         if !not_heard.is_empty() {

@@ -7,17 +7,17 @@ use crate::render::nodes_text;
 use crate::types::NodeId;
 
 /// Largest difference between the clocks of machines that keep time, in milliseconds.
-pub(super) const APART_MAX_MS: u64 = 5_000;
+pub(super) const SKEW_MAX_MS: u64 = 5_000;
 
 /// Evidence that this machine's clock is wrong: most nodes agree with each other, but not with this machine.
-pub(super) struct WrongHere {
+pub(super) struct LocalClockError {
     /// Nodes that agree with each other.
     pub(super) nodes: Vec<NodeId>,
     /// Lead of one of these nodes over this machine's clock.
     lead: ClockLead,
 }
 
-impl WrongHere {
+impl LocalClockError {
     /// Returns how far this machine's clock is off, compared with the nodes.
     pub(super) fn sentence(&self) -> String {
         let side = if self.lead.least_ms > 0 { "behind" } else { "ahead of" };
@@ -28,25 +28,25 @@ impl WrongHere {
 
 /// Returns the evidence if most nodes contradict this machine's clock. A single node is not enough, because its own
 /// clock may be wrong.
-pub(super) fn wrong_here(clocks: &BTreeMap<NodeId, ClockLead>) -> Option<WrongHere> {
+pub(super) fn local_clock_error(clocks: &BTreeMap<NodeId, ClockLead>) -> Option<LocalClockError> {
     let group = |one: &ClockLead| -> Vec<NodeId> {
-        clocks.iter().filter(|(_, other)| apart_ms(one, other) <= APART_MAX_MS).map(|(node, _)| *node).collect()
+        clocks.iter().filter(|(_, other)| apart_ms(one, other) <= SKEW_MAX_MS).map(|(node, _)| *node).collect()
     };
     let (nodes, lead) = clocks.values().map(|lead| (group(lead), *lead)).max_by_key(|(nodes, _)| nodes.len())?;
     let most = 2 * nodes.len() > clocks.len() + 1;
-    (most && lead.apart_ms() > APART_MAX_MS).then_some(WrongHere { nodes, lead })
+    (most && lead.apart_ms() > SKEW_MAX_MS).then_some(LocalClockError { nodes, lead })
 }
 
 /// Returns the probable reason why `home` rejected an id because of its time.
 pub(super) fn cause(clocks: &BTreeMap<NodeId, ClockLead>, home: NodeId) -> String {
-    if let Some(wrong) = wrong_here(clocks) {
+    if let Some(wrong) = local_clock_error(clocks) {
         return format!("this machine's clock is wrong, {}", wrong.sentence());
     }
-    let Some(lead) = clocks.get(&home).filter(|lead| lead.apart_ms() > APART_MAX_MS) else {
+    let Some(lead) = clocks.get(&home).filter(|lead| lead.apart_ms() > SKEW_MAX_MS) else {
         return format!("node {home} takes only later ids: it has taken such ones, or has a new store");
     };
     let side = if lead.least_ms > 0 { "ahead of" } else { "behind" };
-    let agree = clocks.values().filter(|lead| lead.apart_ms() <= APART_MAX_MS).count();
+    let agree = clocks.values().filter(|lead| lead.apart_ms() <= SKEW_MAX_MS).count();
     let apart = seconds(lead.apart_ms());
     match agree {
         0 => format!("the clock of node {home} is {apart} {side} this machine's, and one of them is wrong"),
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_is_wrong_that_most_others_contradict() {
+    fn a_clock_that_most_others_contradict_is_reported_as_wrong() {
         let a = "A".parse().unwrap();
         for (ahead, expected) in [
             (&[300, 300, 300][..], "this machine's clock is wrong, at least 299 s behind those of the nodes A, B, C"),

@@ -1,4 +1,6 @@
 //! `paxbank drain`: moves a site's part of shared accounts to the other sites, before the site is stopped.
+//!
+//! A site is a node at which customers can pay. Each site keeps a part of the money of a shared account.
 
 use clap::Args;
 
@@ -12,13 +14,13 @@ const EXAMPLES: &str = "Examples:
   paxbank drain B && ssh site-b systemctl stop paxbank";
 
 const NOTES: &str = "\
-Customers who pay at several sites have a part of their money at each of them. While a site is stopped, nobody can spend what is there:
-so have it given to the others first. The site takes no such money until it is started again. Accounts that only this site can spend stay
-as they are.
+Customers who pay at several sites have a part of their money at each of them. While a site is stopped, nobody can
+spend its part, so move it to the other sites first. The site takes no such money until it is started again. Accounts
+that only this site can spend stay as they are.
 
-Drain a site while the others are up. If this fails, the site goes on as before.
+Drain a site while the others are up. If this fails, the site keeps working as before.
 
-Exit status: 0 a block holds that, 2 wrong use, 3 the node could not do it in time.";
+Exit status: 0 the move is settled, 2 wrong use, 3 the node could not do it in time.";
 
 /// Moves a node's part of shared accounts to the other sites, before you stop the node.
 #[derive(Args)]

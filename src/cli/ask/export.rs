@@ -21,7 +21,7 @@ use crate::durable::sync_name;
 use crate::json::export::{block_line, genesis_line};
 use crate::ledger::{Genesis, LEVEL_FIRST, Replay};
 use crate::types::Height;
-use follow::Growing;
+use follow::GrowingFile;
 
 const EXAMPLES: &str = "Examples:
   paxbank export bank.jsonl
@@ -31,15 +31,15 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 The file holds the genesis and every block up to the height that the longest chain had at the beginning, a line of
-JSON each (docs/export.md). Every block is verified as it is written. The blocks come from any nodes; where one goes
-away, another one is asked. What homes have approved, and no block holds, is not in the file: it is counted by home, and
-paxbank settle settles it.
+JSON each (docs/export.md). Every block is verified as it is written. The blocks come from any nodes; if one fails,
+another one is asked. Unsettled approvals are not in the file: they are counted by home, and paxbank settle settles
+them.
 
-The file gets its name when it is whole, and on the disk: under that name there is never half a chain. With --follow it
-grows instead; if the command or the machine fails, start it again, and it goes on.
+The file gets its name once it is complete and durable, so that name never refers to a partial chain. With --follow it
+grows instead; if the command or the machine fails, start it again, and it resumes.
 
-Exit status: 0 written, or --follow was ended, 2 wrong use, or the file cannot be written, 3 no node reachable that could answer, 5 a node
-tells what is no chain, 130 interrupted.";
+Exit status: 0 written, or --follow was ended, 2 wrong use, or the file cannot be written, 3 no node reachable that
+could answer, 5 a node sent an invalid chain, 130 interrupted.";
 
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -77,12 +77,12 @@ impl Export {
         let to_stdout = self.file.as_os_str() == "-";
         if to_stdout && output == Output::Json {
             let message =
-                "the file would be mixed with the one JSON value on stdout; give a file, or leave --output json away";
+                "the file would be mixed with the one JSON value on stdout; give a file, or omit --output json";
             return Err(Failure::usage(message));
         }
         let mut signals = Signals::new()?;
         if self.follow {
-            return self.keep(client, signals, to_stdout).await;
+            return self.run_follow(client, signals, to_stdout).await;
         }
         let written = async {
             if to_stdout {
@@ -92,7 +92,7 @@ impl Export {
                 };
                 return self.write(&client, write).await;
             }
-            let mut partial = Partial::new(&self.file, self.force)?;
+            let mut partial = PartialFile::new(&self.file, self.force)?;
             let written = self.write(&client, |line| partial.line(line)).await?;
             partial.finish()?;
             Ok(written)
@@ -113,11 +113,11 @@ impl Export {
         Ok(report.into())
     }
 
-    async fn keep(&self, client: Client, mut signals: Signals, to_stdout: bool) -> Result<Finished, Failure> {
+    async fn run_follow(&self, client: Client, mut signals: Signals, to_stdout: bool) -> Result<Finished, Failure> {
         if to_stdout {
-            return Err(Failure::usage("--follow goes on with a file; for stdout, use paxbank follow --from 1"));
+            return Err(Failure::usage("--follow needs a file; for stdout, use paxbank follow --from 1"));
         }
-        let mut growing = Growing::open(&self.file, &client, self.deadline.deadline).await?;
+        let mut growing = GrowingFile::open(&self.file, &client, self.deadline.deadline).await?;
         remark(format_args!("{} has blocks up to {}", self.file.display(), growing.replay.height()));
         tokio::select! {
             biased;
@@ -145,28 +145,28 @@ impl Export {
         write(&genesis_line(&genesis, last, level))?;
         let mut feed = ChainFollower::new(client.clone(), Height(1), Some(genesis.id()));
         let (mut replay, mut entries) = (Replay::new(&genesis), 0);
-        approved.pass(replay.bank());
-        let (mut heard, mut pause) = (Instant::now(), PAUSE_MIN);
+        approved.observe(replay.bank());
+        let (mut last_progress, mut pause) = (Instant::now(), PAUSE_MIN);
         while replay.height() < last {
             let blocks = match feed.poll(Some(last)).await {
                 Ok(blocks) => blocks,
-                Err(FollowError::Lasting(failure)) => return Err(failure),
-                Err(FollowError::Passing(error)) if heard.elapsed() >= within => return Err(error.into()),
-                Err(FollowError::Passing(_)) => Vec::new(),
+                Err(FollowError::Permanent(failure)) => return Err(failure),
+                Err(FollowError::Transient(error)) if last_progress.elapsed() >= within => return Err(error.into()),
+                Err(FollowError::Transient(_)) => Vec::new(),
             };
             if blocks.is_empty() {
-                if heard.elapsed() >= within {
-                    return Err(unheard(feed.next()));
+                if last_progress.elapsed() >= within {
+                    return Err(block_unavailable(feed.next()));
                 }
                 sleep(pause).await;
                 pause = (pause * 2).min(PAUSE_MAX);
                 continue;
             }
-            (heard, pause) = (Instant::now(), PAUSE_MIN);
+            (last_progress, pause) = (Instant::now(), PAUSE_MIN);
             for block in &blocks {
                 feed.step(block)?;
                 replay.apply(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
-                approved.pass(replay.bank());
+                approved.observe(replay.bank());
                 entries += block.entry_count();
                 write(&block_line(block))?;
             }
@@ -183,7 +183,7 @@ fn longest(report: &StatusReport) -> (Height, u8) {
     ready.map(|status| (status.height, level(status))).max().unwrap_or((Height(0), LEVEL_FIRST))
 }
 
-fn unheard(height: Height) -> Failure {
+fn block_unavailable(height: Height) -> Failure {
     let message = format!("no node that answers has block {height} any more; try again when all nodes are up");
     Failure { code: "no_node", status: 3, message }
 }
@@ -203,50 +203,50 @@ impl ExportedChain {
 }
 
 /// A file that gets its final name when it is complete. An incomplete file is deleted.
-struct Partial<'a> {
+struct PartialFile<'a> {
     file: &'a Path,
     force: bool,
     partial: PathBuf,
     writer: BufWriter<File>,
 }
 
-impl<'a> Partial<'a> {
+impl<'a> PartialFile<'a> {
     fn new(file: &'a Path, force: bool) -> Result<Self, Failure> {
         let shown = file.display();
         let Some(name) = file.file_name().filter(|_| !file.is_dir()) else {
             return Err(Failure::usage(format!("{shown} is a directory; give the name of a file in it")));
         };
-        refuse(file, force)?;
+        check_destination(file, force)?;
         let mut hidden = std::ffi::OsString::from(".");
         hidden.push(name);
         hidden.push(format!(".{}.partial", std::process::id()));
         let partial = file.with_file_name(hidden);
-        let created = File::create_new(&partial).map_err(|error| cannot(file, &error))?;
+        let created = File::create_new(&partial).map_err(|error| write_error(file, &error))?;
         Ok(Self { file, force, partial, writer: BufWriter::new(created) })
     }
 
     fn line(&mut self, line: &str) -> Result<(), Failure> {
-        writeln!(self.writer, "{line}").map_err(|error| cannot(self.file, &error))
+        writeln!(self.writer, "{line}").map_err(|error| write_error(self.file, &error))
     }
 
     fn finish(mut self) -> Result<(), Failure> {
         // Another process may have created the file meanwhile.
-        refuse(self.file, self.force)?;
+        check_destination(self.file, self.force)?;
         let on_disk = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());
         let named =
             on_disk.and_then(|()| std::fs::rename(&self.partial, self.file)).and_then(|()| sync_name(self.file));
-        named.map_err(|error| cannot(self.file, &error))
+        named.map_err(|error| write_error(self.file, &error))
     }
 }
 
-impl Drop for Partial<'_> {
+impl Drop for PartialFile<'_> {
     fn drop(&mut self) {
         // There is nothing to delete after `finish` has renamed the file.
         drop(std::fs::remove_file(&self.partial));
     }
 }
 
-fn refuse(file: &Path, force: bool) -> Result<(), Failure> {
+fn check_destination(file: &Path, force: bool) -> Result<(), Failure> {
     let Ok(found) = file.symlink_metadata() else { return Ok(()) };
     let shown = file.display();
     if !found.is_file() {
@@ -258,11 +258,11 @@ fn refuse(file: &Path, force: bool) -> Result<(), Failure> {
     if force {
         Ok(())
     } else {
-        Err(Failure::usage(format!("{shown} is there already; give another name, or --force to write over it")))
+        Err(Failure::usage(format!("{shown} already exists; give another name, or --force to write over it")))
     }
 }
 
-fn cannot(file: &Path, error: &std::io::Error) -> Failure {
+fn write_error(file: &Path, error: &std::io::Error) -> Failure {
     let message = format!(
         "{} cannot be written: {error}; give a file in a directory that is there, where you may write, with room",
         file.display()

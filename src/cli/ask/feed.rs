@@ -13,12 +13,12 @@ use crate::ledger::Block;
 use crate::types::{Hash, Height, NodeId};
 
 /// Time limit for the node that answered last, before the others are asked.
-const SAME_WITHIN: Duration = Duration::from_secs(1);
+const LAST_NODE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time limit for all nodes together: enough for a node that hangs, and another one after it.
-const ANY_WITHIN: Duration = Duration::from_secs(10);
+const ANY_NODE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval at which all nodes are asked for their height. A node that is cut off from the others answers, but has no
 /// new blocks.
-const LOOK_EVERY: Duration = Duration::from_secs(3);
+const HEIGHT_POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// A reader that follows the chain from any node.
 pub(super) struct ChainFollower {
@@ -29,23 +29,23 @@ pub(super) struct ChainFollower {
     /// Node to ask first: the one that answered last, or one with a longer chain.
     node: Option<NodeId>,
     longest: watch::Receiver<Option<(NodeId, Height)>>,
-    look: JoinHandle<()>,
+    height_poller: JoinHandle<()>,
 }
 
 /// Reason why there are no blocks.
 pub(super) enum FollowError {
     /// No node could answer. A retry may succeed.
-    Passing(ClientError),
+    Transient(ClientError),
     /// A retry cannot succeed.
-    Lasting(Failure),
+    Permanent(Failure),
 }
 
 impl ChainFollower {
     /// Returns a reader that begins with the block `next`. `tip` is the hash of its parent, if known.
     pub(super) fn new(client: Client, next: Height, tip: Option<Hash>) -> Self {
-        let (told, longest) = watch::channel(None);
-        let look = tokio::spawn(look(client.clone(), told));
-        Self { client, next, tip, node: None, longest, look }
+        let (sender, longest) = watch::channel(None);
+        let height_poller = tokio::spawn(poll_heights(client.clone(), sender));
+        Self { client, next, tip, node: None, longest, height_poller }
     }
 
     /// Returns the height of the next block.
@@ -64,13 +64,13 @@ impl ChainFollower {
             self.node = Some(node);
         }
         if let Some(node) = self.node.take() {
-            match self.ask(Some(node), to, SAME_WITHIN).await {
+            match self.ask(Some(node), to, LAST_NODE_TIMEOUT).await {
                 // The node may be down, so the others are asked at once.
-                Err(FollowError::Passing(_)) => {}
-                told => return told,
+                Err(FollowError::Transient(_)) => {}
+                result => return result,
             }
         }
-        self.ask(None, to, ANY_WITHIN).await
+        self.ask(None, to, ANY_NODE_TIMEOUT).await
     }
 
     async fn ask(
@@ -104,18 +104,18 @@ impl ChainFollower {
 
 impl Drop for ChainFollower {
     fn drop(&mut self) {
-        self.look.abort();
+        self.height_poller.abort();
     }
 }
 
 /// Reports every few seconds which node has the longest chain.
-async fn look(client: Client, told: watch::Sender<Option<(NodeId, Height)>>) {
+async fn poll_heights(client: Client, sender: watch::Sender<Option<(NodeId, Height)>>) {
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(HEIGHT_POLL_INTERVAL).await;
         // If no node answers, the requests for blocks report that.
         let Ok(report) = client.status().await else { continue };
         let ready = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
-        told.send_replace(ready.max_by_key(|status| status.height).map(|status| (status.node, status.height)));
+        sender.send_replace(ready.max_by_key(|status| status.height).map(|status| (status.node, status.height)));
     }
 }
 
@@ -123,16 +123,16 @@ impl FollowError {
     fn of(error: ClientError) -> Self {
         match error.node_error().as_deref() {
             Some(NodeError::Garbled { node, why }) => {
-                Self::Lasting(Failure::damage(format!("the chain of node {node}: {why}")))
+                Self::Permanent(Failure::damage(format!("the chain of node {node}: {why}")))
             }
             Some(NodeError::WrongCluster { .. }) => {
                 let failure = Failure::from(error);
                 let message =
                     format!("{}. A bank that was restored is a new one, with a chain of its own", failure.message);
-                Self::Lasting(Failure { message, ..failure })
+                Self::Permanent(Failure { message, ..failure })
             }
-            _ if matches!(error, ClientError::NoNode(_) | ClientError::Late(_)) => Self::Passing(error),
-            _ => Self::Lasting(error.into()),
+            _ if matches!(error, ClientError::NoNode(_) | ClientError::Late(_)) => Self::Transient(error),
+            _ => Self::Permanent(error.into()),
         }
     }
 }

@@ -16,18 +16,18 @@ const EXAMPLES: &str = "Examples:
   paxbank find --reference R-1042 --output json";
 
 const NOTES: &str = "\
-Up to 1,000 payments are listed, the newest first, of whatever account. All nodes are asked: each alone knows what it has
-approved and no block holds yet.
+Up to 1,000 payments are listed, the newest first, from all accounts. All nodes are asked, because only the approving
+node knows an unsettled payment.
 
-Exit status: 0 found, 1 there is none, 2 wrong use, or no node keeps an index, 3 no node could answer, 4 none was found, and
-a node could not be asked.";
+Exit status: 0 found, 1 there is none, 2 wrong use, or no node keeps an index, 3 no node could answer, 4 none was
+found, and a node could not be asked.";
 
 /// Finds payments by their reference.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Find {
     /// The reference, as it was given with the payment.
-    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = super::transfer::said)]
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = super::transfer::parse_text)]
     reference: String,
     #[command(flatten)]
     deadline: DeadlineArgs,

@@ -8,7 +8,7 @@ use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use super::feed::{ChainFollower, FollowError};
-use super::{NodesArgs, span};
+use super::{NodesArgs, parse_duration};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, count, remark, say};
 use crate::client::Client;
@@ -22,10 +22,10 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 Each block is one line of JSON, in the form that paxbank chain --output json gives it, written at once. No height is
-left out, none comes twice, and each block is checked to follow on the one before. Where a node goes away, others
-are asked; where all are away, it goes on as soon as one is back. That is told on stderr.
+left out, none comes twice, and each block is checked to follow on the one before. If a node fails, others are asked.
+If all are down, the command reports that on stderr and resumes as soon as one is back.
 
-Exit status: 0 after Ctrl-C, SIGTERM or --count blocks, and where nobody reads its output any more; 2 wrong use, 3
+Exit status: 0 after Ctrl-C, SIGTERM or --count blocks, or when its output is closed; 2 wrong use, 3
 no node reachable at the start, 5 a block does not follow on the one before.";
 
 /// Longest pause between two requests while no node answers.
@@ -53,10 +53,10 @@ pub(in crate::cli) struct Follow {
 }
 
 fn every(text: &str) -> Result<Duration, String> {
-    let every = span(text)?;
+    let every = parse_duration(text)?;
     match every {
-        every if every < EVERY_MIN => Err("that would be a flood of questions; give 10ms or more".to_owned()),
-        every if every > EVERY_MAX => Err("that is long for blocks as they come; give 1m or less".to_owned()),
+        every if every < EVERY_MIN => Err("that interval is too short; give 10ms or more".to_owned()),
+        every if every > EVERY_MAX => Err("that interval is too long; give 1m or less".to_owned()),
         every => Ok(every),
     }
 }
@@ -76,14 +76,14 @@ impl Follow {
 
     async fn follow(&self, client: Client) -> Result<(), Failure> {
         let (mut feed, first) = self.begin(client).await?;
-        let (mut left, mut pause, mut alone) = (self.count.map(NonZeroU64::get), self.every, false);
-        let mut told = false;
+        let (mut left, mut pause, mut is_disconnected) = (self.count.map(NonZeroU64::get), self.every, false);
+        let mut is_wait_reported = false;
         loop {
             let blocks = match feed.poll(None).await {
                 Ok(blocks) => blocks,
-                Err(FollowError::Lasting(failure)) => return Err(failure),
-                Err(FollowError::Passing(error)) => {
-                    if !std::mem::replace(&mut alone, true) {
+                Err(FollowError::Permanent(failure)) => return Err(failure),
+                Err(FollowError::Transient(error)) => {
+                    if !std::mem::replace(&mut is_disconnected, true) {
                         remark(format_args!("waiting for a node to go on with block {}: {error}", feed.next()));
                     }
                     sleep(pause).await;
@@ -92,12 +92,12 @@ impl Follow {
                 }
             };
             pause = self.every;
-            if std::mem::replace(&mut alone, false) {
-                remark(format_args!("going on with block {}", feed.next()));
+            if std::mem::replace(&mut is_disconnected, false) {
+                remark(format_args!("resuming with block {}", feed.next()));
             }
             if blocks.is_empty() {
-                if let Some(end) = feed.end().filter(|end| end.next() < first && !told) {
-                    told = true;
+                if let Some(end) = feed.end().filter(|end| end.next() < first && !is_wait_reported) {
+                    is_wait_reported = true;
                     remark(format_args!(
                         "waiting for block {first}: the chain ends with block {end}. If the bank was restored, its blocks are counted \
                          anew: --from 1"

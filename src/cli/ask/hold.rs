@@ -3,8 +3,8 @@
 use clap::Args;
 use serde_json::json;
 
-use super::sending::{Typed, TypedAmount, written};
-use super::transfer::said;
+use super::sending::{Typed, TypedAmount, parse_amount};
+use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
@@ -26,8 +26,8 @@ const EXAMPLES: &str = "Examples:
   paxbank holds guest@A";
 
 const NOTES: &str = "\
-The money stays on the account, and nothing else can spend it. The hold ends with one payment out of it, when it is released, or when
-its time is over.
+The money stays on the account, and nothing else can spend it. The hold ends with one payment out of it, when it is
+released, or when its time is over.
 
 Exit status: as for paxbank transfer.";
 
@@ -40,7 +40,7 @@ pub(in crate::cli) struct HoldMoney {
     /// The account for which it is held.
     to: AccountId,
     /// The amount to hold.
-    #[arg(value_parser = written, allow_negative_numbers = true)]
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     amount: TypedAmount,
     /// The last day of the hold, or a time, up to 400 days ahead [default: the seventh day from now].
     #[arg(long, value_name = "DAY", value_parser = moment)]
@@ -55,7 +55,7 @@ pub(in crate::cli) struct HoldMoney {
     id: Option<TransferId>,
     /// The purpose of the hold, up to 140 bytes.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    #[arg(allow_hyphen_values = true, value_parser = said)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
     /// The event to wait for. A node that loses its disk loses the holds that are not settled.
     #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
@@ -75,7 +75,7 @@ impl HoldMoney {
         };
         // A hold with an id may be a retry. Its home knows the first answer.
         if self.until.is_some() && self.id.is_none() && until_ms <= wall_clock_ms() {
-            return Err(Failure::usage("--until is over already; give a later day"));
+            return Err(Failure::usage("--until is in the past; give a later day"));
         }
         let mut signals = Signals::new()?;
         let amount = self.amount.read(&client, self.deadline.deadline, signals.next()).await?;
@@ -158,7 +158,7 @@ impl ShowHolds {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let Heard { node, told } = self.nodes.client()?.holds(self.account, self.deadline.deadline).await?;
         let human = match told.is_empty() {
-            true => format!("Nothing is held, says {}.", nodes_text([&node])),
+            true => format!("Nothing is held (from node {}).", nodes_text([&node])),
             false => told.iter().map(|hold| line(hold, &self.zone)).collect::<Vec<_>>().join("\n"),
         };
         let holds: Vec<_> = told.iter().map(json::HoldJson::from).collect();

@@ -41,12 +41,12 @@ impl Listing {
         let mut listing = Self { layout, count: 0, printed: Printed::Yes };
         if layout != Layout::Text {
             let head: String = head.iter().map(|(name, value)| format!("{}:{value},", json!(name))).collect();
-            listing.say(&format!("{{{head}{}:[", json!(items)));
+            listing.print_line(&format!("{{{head}{}:[", json!(items)));
         }
         listing
     }
 
-    fn say(&mut self, text: &str) {
+    fn print_line(&mut self, text: &str) {
         let end = if self.layout == Layout::JsonLine { "" } else { "\n" };
         self.print(&format!("{text}{end}"));
     }
@@ -68,24 +68,24 @@ impl Listing {
         let comma = if self.count == 0 { "" } else { "," };
         self.count += 1;
         match self.layout {
-            Layout::Text => self.say(&human()),
-            Layout::Json | Layout::JsonLine => self.say(&format!("{comma}{}", json())),
+            Layout::Text => self.print_line(&human()),
+            Layout::Json | Layout::JsonLine => self.print_line(&format!("{comma}{}", json())),
         }
     }
 
-    /// Ends the listing. People see the text `nothing` if there was no item.
-    pub(super) fn end(self, nothing: &str) -> Finished {
-        self.end_with(&[], nothing)
+    /// Ends the listing. People see `empty_text` if there was no item.
+    pub(super) fn end(self, empty_text: &str) -> Finished {
+        self.end_with(&[], empty_text)
     }
 
     /// Like [`Self::end`], with more fields of the object that are known only now.
-    pub(super) fn end_with(mut self, fields: &[(&str, Value)], nothing: &str) -> Finished {
+    pub(super) fn end_with(mut self, fields: &[(&str, Value)], empty_text: &str) -> Finished {
         match self.layout {
             Layout::Json | Layout::JsonLine => {
                 let fields: String = fields.iter().map(|(name, value)| format!(",{}:{value}", json!(name))).collect();
                 self.print(&format!("]{fields}}}\n"));
             }
-            Layout::Text if self.count == 0 => self.say(nothing),
+            Layout::Text if self.count == 0 => self.print_line(empty_text),
             Layout::Text => {}
         }
         Finished { report: None, status: if self.printed == Printed::Failed { 2 } else { 0 } }

@@ -25,19 +25,21 @@ const EXAMPLES: &str = "Examples:
   paxbank members add D              node D was started, and the bank does not have it yet
   paxbank members remove C --heir B  node C leaves for good, and B serves its customers";
 
-const NOTES: &str = "Exit status: 0 told, 2 wrong use, 3 no node could answer.";
+const NOTES: &str = "Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
 
 const REPLACE_EXAMPLES: &str = "Examples:
   paxbank members replace C
   paxbank members replace C --yes --deadline 3m";
 
 const REPLACE_NOTES: &str = "\
-Do this only if the old store of the node is gone for good. Start the node with an empty store first: it stops, and waits to be
-let in. Then this command has the other nodes go on with the new store, and ends when the node serves clients.
+Do this only if the old store of the node is gone for good. Start the node with an empty store first: it stops, and
+waits to be let in. Then this command makes the other nodes accept the new store, and ends when the node serves
+clients.
 
-What the node had approved and no block holds is lost. If its old store is found later, a node that is started with it stops.
+The unsettled approvals of the node are lost. If its old store is found later, a node that is started with it stops.
 
-Exit status: 0 the node is back, 2 wrong use, or the node has not lost its store, 3 not in time: ask again, it is done once.";
+Exit status: 0 the node is back, 2 wrong use, or the node has not lost its store, 3 not in time: run it again, which
+is safe.";
 
 /// Lists the nodes of the bank, adds or removes a node, and readmits a node that has lost its store.
 #[derive(Args)]
@@ -63,10 +65,11 @@ const REMOVE_EXAMPLES: &str = "Examples:
   paxbank members remove C --heir B          B serves the customers of C from then on";
 
 const REMOVE_NOTES: &str = "\
-A node that runs approves nothing more, has everything settled, and leaves; then stop it. Of one that is off for good, what it had
-approved and no block holds is lost: paxbank members lost lists it, as long as there is its store. Its name is not used again.
+A running node stops approving, settles everything, and leaves; then stop it. If the node is permanently down, its
+unsettled approvals are lost: paxbank members lost lists them, if its store still exists. Its name is not used again.
 
-Exit status: 0 the node has left, 2 wrong use, or the node stopped before it had left, 3 not in time: ask again, it is done once.";
+Exit status: 0 the node has left, 2 wrong use, or the node stopped before it had left, 3 not in time: run it again,
+which is safe.";
 
 /// Removes a node from the bank. Another one serves its customers.
 #[derive(Args)]
@@ -89,27 +92,27 @@ struct Remove {
 impl Remove {
     async fn run(self) -> Result<Finished, Failure> {
         let (client, gone, heir) = (self.nodes.client()?, self.node, self.heir);
-        let is_there = client.serves_now(gone).await?;
+        let is_running = client.serves_now(gone).await?;
         if !self.yes {
-            match is_there {
-                true => confirm(&format!("{gone} will leave for good."), "Is it to leave?")?,
-                false => confirm(&lost_by(gone), "Is it off for good?")?,
+            match is_running {
+                true => confirm(&format!("{gone} will leave for good."), "Remove it?")?,
+                false => confirm(&loss_warning(gone), "Is it off for good?")?,
             }
         }
-        let Heard { node, told } = client.remove_as(gone, heir, is_there, self.deadline.deadline).await?;
-        let rest = match is_there {
+        let Heard { node, told } = client.remove_as(gone, heir, is_running, self.deadline.deadline).await?;
+        let rest = match is_running {
             true => format!("All that it had approved is settled: stop it. {heir} serves its customers."),
             false => format!(
                 "{heir} serves its customers. What {gone} had approved and no block holds is lost; from its store, paxbank members lost \
                  --store STORE lists it."
             ),
         };
-        let human = format!("{gone} has left, says {node} at height {told}. {rest}");
+        let human = format!("{gone} has left (from node {node} at height {told}). {rest}");
         Ok(Report { human, json: json!({ "removed": gone, "heir": heir, "height": told, "node": node }) }.into())
     }
 }
 
-fn lost_by(node: NodeId) -> String {
+fn loss_warning(node: NodeId) -> String {
     format!("What {node} had approved and no block holds will be lost.")
 }
 
@@ -118,10 +121,10 @@ const ADD_EXAMPLES: &str = "Examples:
   paxbank members add D";
 
 const ADD_NOTES: &str = "\
-Start the node first: it waits to be added. Its accounts are opened as usual (paxbank open alice@D), and have nothing at first.
-Of an even number of nodes, the one that was added last has no vote until one more is added.
+Start the node first: it waits to be added. Its accounts are opened as usual (paxbank open alice@D), and have nothing
+at first. With an even number of nodes, the one that was added last has no vote until one more is added.
 
-Exit status: 0 the node takes part, 2 wrong use, 3 not in time: ask again, it is done once.";
+Exit status: 0 the node takes part, 2 wrong use, 3 not in time: run it again, which is safe.";
 
 /// Adds a node to the bank.
 #[derive(Args)]
@@ -141,7 +144,7 @@ impl Add {
         let Heard { node, told } = client.add(self.node, self.deadline.deadline).await?;
         let settings = settings(&client, self.deadline.deadline).await?;
         let human = format!(
-            "{} takes part, and serves customers, says {node} at height {told}. Add this to the settings of the others, or one that loses \
+            "{} takes part, and serves customers (from node {node} at height {told}). Add this to the settings of the others, or one that loses \
              its store may take itself for the first node of a new bank:\n{settings}",
             self.node
         );
@@ -204,7 +207,7 @@ async fn list(client: &Client, within: Duration) -> Result<Finished, Failure> {
     Ok(Report { human, json: json!({ "members": members, "node": node }) }.into())
 }
 
-fn line(member: &MemberStatus, teller: NodeId) -> String {
+fn line(member: &MemberStatus, responder: NodeId) -> String {
     let node = member.node;
     if let Some(heir) = member.heir {
         return format!("{node}  has left; {heir} serves its customers");
@@ -218,7 +221,7 @@ fn line(member: &MemberStatus, teller: NodeId) -> String {
         (_, since) => format!("with a new store since block {since}"),
     };
     let state = match (member.peer.away_ms, member.peer.newcomer) {
-        _ if node == teller => String::new(),
+        _ if node == responder => String::new(),
         (away_ms, Some(_)) => {
             let away = away_ms.map_or_else(String::new, |ms| format!("away for {}, and ", seconds(ms)));
             format!(
@@ -240,11 +243,11 @@ impl Replace {
     async fn run(self) -> Result<Finished, Failure> {
         let (client, lost) = (self.nodes.client()?, self.node);
         if !self.yes {
-            confirm(&lost_by(lost), "Is its old store gone for good?")?;
+            confirm(&loss_warning(lost), "Is its old store gone for good?")?;
         }
         let Heard { node, told } = client.replace(lost, self.deadline.deadline).await?;
         let mut human =
-            format!("{lost} is back with a new store, and serves its customers, says {node} at height {told}.");
+            format!("{lost} is back with a new store, and serves its customers (from node {node} at height {told}).");
         let members = client.members(self.deadline.deadline).await?.told;
         let lost_after = members.iter().find(|member| member.node == lost).and_then(|member| member.lost_after);
         if let Some(seq) = lost_after {
@@ -261,10 +264,11 @@ const LOST_EXAMPLES: &str = "Examples:
   paxbank run lost.csv";
 
 const LOST_NOTES: &str = "\
-Nothing is paid. Look through the file before you run it: a customer may have paid again meanwhile. Each row has a reference, so that
-the file can be run again: no row is paid twice.
+Nothing is paid. Look through the file before you run it: a customer may have paid again meanwhile. Each row has a
+reference, so that the file can be run again: no row is paid twice.
 
-Exit status: 0 told, 2 wrong use, or the node goes on with that store, 3 no node could answer, 5 the store is damaged.";
+Exit status: 0 answered, 2 wrong use, or the node still uses that store, 3 no node could answer, 5 the store is
+damaged.";
 
 /// Lists the lost approvals in the old store of a node that was replaced or removed, as a file that `run` can pay.
 #[derive(Args)]
@@ -294,7 +298,7 @@ impl Lost {
             }
             let store = (audit.node, audit.incarnation);
             let Some(lost_after) = lost_after(&client, store, &audit.home.bank, self.deadline.deadline).await? else {
-                let why = format!("the bank goes on with this store of {}: start the node with it", audit.node);
+                let why = format!("the bank still uses this store of {}: start the node with it", audit.node);
                 return Err(Failure::usage(why));
             };
             let first = audit.home.bank.watermark(audit.node).next();

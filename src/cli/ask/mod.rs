@@ -268,14 +268,14 @@ pub(super) struct DeadlineArgs {
 const DEADLINE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 fn duration(text: &str) -> Result<Duration, String> {
-    match span(text)? {
+    match parse_duration(text)? {
         Duration::ZERO => Err("that leaves no time to ask; give 1ms or more".to_owned()),
         duration if duration > DEADLINE_MAX => Err("nobody waits for more than 24h".to_owned()),
         duration => Ok(duration),
     }
 }
 
-fn span(text: &str) -> Result<Duration, String> {
+fn parse_duration(text: &str) -> Result<Duration, String> {
     let wrong = || "write a whole number and ms, s, m or h, such as 500ms or 10s".to_owned();
     let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
     let (number, unit) = text.split_at(digits);

@@ -17,15 +17,15 @@ use crate::types::{AccountId, TransferId};
 const EXAMPLES: &str = "Examples:
   export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
   paxbank open alice@A                 at node A, with nothing on it
-  paxbank open alice@A --id ID         ask again, under the id that was told: it is opened once
+  paxbank open alice@A --id ID         retry with the printed id: it is opened once
   paxbank transfer A alice@A 250       from then on";
 
 const NOTES: &str = "\
-The opening's id is told on stderr before anything is sent: whatever happens to this command, paxbank outcome ID tells
-what became of it.
+The opening's id is printed on stderr before anything is sent: whatever happens to this command, paxbank outcome ID
+shows the outcome.
 
 Exit status: 0 opened, 1 refused (it exists), 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown,
-also after Ctrl-C once a node was reached, or not settled in time: ask again under the same id, or with paxbank outcome.";
+also after Ctrl-C once a node was reached, or not settled in time: retry with the same id, or use paxbank outcome.";
 
 /// Opens an account with a balance of 0.
 #[derive(Args)]
@@ -54,7 +54,7 @@ impl OpenAccount {
     }
 }
 
-/// Opens an account at its home, and stops waiting after `stop`. Draws an id if none is given.
+/// Opens an account at its home, and stops waiting after `stop`. Generates an id if none is given.
 pub(super) async fn ask<T>(
     client: &Client,
     (id, account, wait): (Option<TransferId>, AccountId, Wait),
@@ -65,8 +65,8 @@ pub(super) async fn ask<T>(
     let what = opening_text(account);
     let sending = Sending { client, what: &what, action: Action::Open { account }, id, within, typed };
     let send = |id, within| client.open_account(Opening { id, account, wait }, within);
-    let (id, told) = sending.run(send, stop).await?;
-    let mut finished = finished(&what, (id, account, None), wait, told, typed)?;
+    let (id, result) = sending.run(send, stop).await?;
+    let mut finished = finished(&what, (id, account, None), wait, result, typed)?;
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")
         && report.json["height"].is_null()
     {

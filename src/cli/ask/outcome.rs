@@ -13,15 +13,14 @@ use crate::render::{held_text, outcome_text, refunded_text, request_text};
 use crate::types::{AccountId, NodeId, TransferId};
 
 const EXAMPLES: &str = "Examples:
-  paxbank outcome ID                  ID as paxbank transfer told it; paxbank run tells those of unknown outcomes, all as JSON
-  paxbank outcome ID shop@A           the payment out of shop@A: a script asks so, since others may have used the same id
+  paxbank outcome ID                  ID as printed by paxbank transfer or run (all ids with --output json)
+  paxbank outcome ID shop@A           the payment out of shop@A: use this in scripts, as others may use the same id
   paxbank outcome ID --output json";
 
 const NOTES: &str = "\
-Exit status: 0 approved, 1 refused, 3 no node reachable, 4 unknown: not decided, or not seen by any node that was
-heard, or refused while a site that may have approved it was not heard, or several accounts have used the id, with different
-outcomes. What was refused for its form, such as an amount of 0
-or a payment to the same account, leaves no trace.";
+Exit status: 0 approved, 1 refused, 3 no node reachable, 4 unknown: not decided, or not seen by any node that
+answered, or refused while a site that may have approved it did not answer, or several accounts have used the id, with
+different outcomes. A malformed request, such as an amount of 0 or a payment to the same account, leaves no trace.";
 
 /// Shows the outcome of a transfer by its id.
 ///

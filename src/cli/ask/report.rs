@@ -23,9 +23,10 @@ const EXAMPLES: &str = "Examples:
   paxbank report --from 2026-11-01 --to 2026-11-30 --by site";
 
 const NOTES: &str = "\
-Each line has the balance before the period, what came in, what went out, and the balance after it, as the statement of the account has
-them. The whole chain is read for that. Of an account that several sites can spend there is one line, without what the sites gave each
-other. Accounts on which there was nothing are left out. Money that supply made in the period comes out of the line (new money).
+Each line has the balance before the period, what came in, what went out, and the balance after it, as the statement
+of the account has them. The whole chain is read for that. An account that several sites can spend has one line,
+without the transfers between its sites. Accounts without a balance or payments are left out. Money that supply made
+in the period comes out of the line (new money).
 
 Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
 
@@ -148,8 +149,8 @@ impl PeriodTally {
         }
     }
 
-    /// Returns the account that a share belongs to. An account with the name of a share is one only if that account
-    /// exists (S1).
+    /// Returns the purse of a share: the account of whose money the share is one site's part. An account with the name
+    /// of a share is one only if that account exists (S1).
     fn purse_of(&self, account: AccountId) -> AccountId {
         Some(account.purse()).filter(|whole| self.opened.contains(whole)).unwrap_or(account)
     }
@@ -179,7 +180,7 @@ impl MakeReport {
         let (from_ms, to_ms) = (self.zone.of(&self.from).0, self.zone.of(&self.to).1);
         if from_ms >= to_ms {
             let message =
-                format!("--from {} lies behind --to {}; give the earlier day first", self.from.text, self.to.text);
+                format!("--from {} is after --to {}; give the earlier day first", self.from.text, self.to.text);
             return Err(Failure::usage(message));
         }
         let (tally, height) = self.read_chain(from_ms..to_ms).await?;

@@ -29,11 +29,12 @@ const EXAMPLES: &str = "Examples:
   paxbank node --genesis genesis.toml --id A ...                at every node, with an empty store";
 
 const NOTES: &str = "\
-Use this only if a majority of the stores is lost; otherwise, paxbank members replace brings back a single one. The longest
-chain counts, and of each node what its newest store had approved after that. The file says what is not in it.
+Use this only if a majority of the stores is lost; otherwise, paxbank members replace brings back a single one. The
+new bank starts from the longest chain, plus the later approvals in the newest store of each node. The file lists what
+is missing.
 
-The new bank knows no id and no reference of the old one: a payment that is sent again is made again. It has no holds, and all its
-accounts are open: the file lists the commands that hold money, and freeze and close accounts, as before.
+The new bank knows no id and no reference of the old one: a payment that is sent again is made again. It has no holds,
+and all its accounts are open: the file lists the commands that hold money, and freeze and close accounts, as before.
 
 Exit status: 0 written, 2 wrong use, or the sources are of different banks, 5 a source is damaged, or two differ.";
 
@@ -123,7 +124,7 @@ impl Restore {
         }
         let longest = sources.iter().max_by_key(|source| source.hashes.len());
         let longest = longest.ok_or_else(|| Failure::usage("no source holds anything"))?;
-        agree(&sources, longest)?;
+        check_sources_agree(&sources, longest)?;
         let mut restored = restore(&sources, &longest.bank);
         if let Some(known) = self.with.filter(|node| longest.bank.nodes().any(|other| other == *node)) {
             return Err(Failure::usage(format!(
@@ -138,7 +139,7 @@ impl Restore {
             );
             return Err(Failure::usage(message));
         }
-        restored.move_in(&longest.bank, &nodes);
+        restored.rehome_accounts(&longest.bank, &nodes);
         let genesis = Genesis::new(nodes, restored.balances.clone());
         let unit = longest.bank.unit();
         unit.speak();
@@ -152,7 +153,7 @@ impl Restore {
 
 impl Restored {
     /// Returns how many approvals the balances include. Holds and states of accounts are not in the new bank.
-    fn booked(&self) -> usize {
+    fn applied_count(&self) -> usize {
         let is_booked =
             |entry: &&Entry| matches!(entry.operation.action, Action::Open { .. } | Action::Transfer { .. });
         self.added.iter().filter(is_booked).count()
@@ -162,7 +163,7 @@ impl Restored {
     /// last.
     ///
     /// An account keeps its name if that is free there.
-    fn move_in(&mut self, bank: &Bank, nodes: &BTreeSet<NodeId>) {
+    fn rehome_accounts(&mut self, bank: &Bank, nodes: &BTreeSet<NodeId>) {
         // The new bank begins without shares. Each site gets its share again with the first payment there.
         let shares: Vec<_> = self.balances.keys().filter(|account| account.is_share()).copied().collect();
         for share in shares {
@@ -190,7 +191,7 @@ impl Restored {
 }
 
 /// Fails if the sources belong to different banks, or have different histories.
-fn agree(sources: &[RestoreSource], longest: &RestoreSource) -> Result<(), Failure> {
+fn check_sources_agree(sources: &[RestoreSource], longest: &RestoreSource) -> Result<(), Failure> {
     for source in sources {
         let (one, other) = (&source.name, &longest.name);
         if source.genesis != longest.genesis {
@@ -244,13 +245,13 @@ fn restore(sources: &[RestoreSource], bank: &Bank) -> Restored {
     let mut holds = bank.marks().holds().map(|(id, held)| (id, held.clone())).collect();
     for entry in &added {
         let details = newest.get(&entry.origin).and_then(|(_, source)| source.extras.details(entry.seq));
-        note_hold(&mut holds, entry, details.cloned().unwrap_or_default());
+        update_holds(&mut holds, entry, details.cloned().unwrap_or_default());
     }
     Restored { balances, added, holds, unfit, without_store, behind, renamed: BTreeMap::new() }
 }
 
 /// Adds the hold that an entry makes, or removes the one that it ends.
-fn note_hold(holds: &mut BTreeMap<HoldId, Held>, entry: &Entry, Details { until_ms, from_hold, note, .. }: Details) {
+fn update_holds(holds: &mut BTreeMap<HoldId, Held>, entry: &Entry, Details { until_ms, from_hold, note, .. }: Details) {
     let Entry { operation: Operation { id, action }, .. } = *entry;
     match (action, from_hold) {
         (_, Some(ended)) => drop(holds.remove(&(action.account(), ended))),
@@ -289,12 +290,12 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
         longest.bank.height(),
         longest.bank.tip()
     )];
-    if restored.booked() > 0 {
-        remarks.push(format!("Approvals that no block holds, and that are in it: {}.", restored.booked()));
+    if restored.applied_count() > 0 {
+        remarks.push(format!("Approvals that no block holds, and that are in it: {}.", restored.applied_count()));
     }
     if !restored.renamed.is_empty() {
         remarks.push(format!(
-            "Accounts of nodes that had left, and that have another name now: {}. The old one stands beside it.",
+            "Accounts of nodes that had left, and that have another name now: {}. Each old name is in a comment.",
             restored.renamed.len()
         ));
     }
@@ -363,7 +364,7 @@ fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file:
         "file": file, "cluster": genesis.id(), "continues": longest.genesis.id(), "height": longest.bank.height(),
         "tip": longest.bank.tip(), "accounts": genesis.opening().len(), "total": genesis.total(),
         "total_text": Digits(genesis.total()),
-        "added": restored.booked(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
+        "added": restored.applied_count(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
         "behind": restored.behind,
         "renamed": restored.renamed.iter().map(|(before, now)| (before.to_string(), json!(now))).collect::<serde_json::Map<_, _>>(),
     });

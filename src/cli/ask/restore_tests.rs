@@ -23,7 +23,7 @@ fn source(log: Option<(&str, Vec<Entry>)>) -> RestoreSource {
 }
 
 #[test]
-fn what_homes_had_approved_beyond_the_longest_chain_counts_once_and_as_far_as_it_fits() {
+fn unsettled_approvals_are_applied_once_if_the_balances_allow_it() {
     let open = Action::Open { account: "x@B".parse().unwrap() };
     let old = source(Some(("A", vec![entry("A", 1, pay("A", "x@B", 30))])));
     let newer = source(Some(("A", vec![entry("A", 1, pay("A", "x@B", 30)), entry("A", 2, pay("A", "B", 80))])));
@@ -44,7 +44,7 @@ fn what_homes_had_approved_beyond_the_longest_chain_counts_once_and_as_far_as_it
 }
 
 #[test]
-fn accounts_of_a_node_that_had_left_are_those_of_who_served_them_and_no_others() {
+fn accounts_of_a_removed_node_move_to_its_heir_under_unused_names() {
     let mut gone = source(Some(("C", vec![entry("C", 1, pay("C", "A", 1))])));
     let (node, amount) = (|name: &str| name.parse::<NodeId>().unwrap(), Amount::new);
     let opening = [("alice@B", 1), ("alice@C", 20), ("bob@C", 300), ("C", 4_000)];
@@ -59,7 +59,7 @@ fn accounts_of_a_node_that_had_left_are_those_of_who_served_them_and_no_others()
     gone.bank = bank.clone();
     let mut restored = restore(&[gone], &bank);
     assert!(restored.added.is_empty(), "what it had not settled was given up");
-    restored.move_in(&bank, &["A", "B", "D"].map(node).into());
+    restored.rehome_accounts(&bank, &["A", "B", "D"].map(node).into());
     let balances: BTreeMap<_, _> =
         restored.balances.iter().map(|(account, amount)| (account.to_string(), amount.units())).collect();
     let expected = [("alice@B", 1), ("alice.C@B", 20), ("bob@B", 300), ("C@B", 4_000)];

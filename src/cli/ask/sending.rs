@@ -1,7 +1,7 @@
 //! Sends a transfer or an opening.
 //!
 //! The id is printed first, so that users can ask for the outcome after an interruption. If the home rejects an id
-//! because of its time, the request gets a new id. This is only done for ids that were drawn here and sent once.
+//! because of its time, the request gets a new id. This is only done for ids that were generated here and sent once.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -45,22 +45,22 @@ impl Sending<'_> {
     ) -> Result<Sent, Failure> {
         let id = Cell::new(self.id.unwrap_or_else(|| self.client.new_id_for(self.action.account())));
         let send = |id, left| {
-            self.tell(id);
+            self.print_id(id);
             send(id, left)
         };
-        let say = |clocks: &_| {
+        let report_new_id = |clocks: &_| {
             let why = cause(clocks, self.action.account().home());
-            remark(format_args!("{why}; nothing is executed under the id {}, a new one is drawn", id.get()));
+            remark(format_args!("{why}; nothing is executed under the id {}, retrying with a new id", id.get()));
         };
         tokio::select! {
             biased;
-            told = self.client.until_taken((&id, self.id.is_some()), self.action, self.within, send, say) => Ok((id.get(), told)),
+            result = self.client.until_taken((&id, self.id.is_some()), self.action, self.within, send, report_new_id) => Ok((id.get(), result)),
             // The request may be in transit or executed, so the user must get its id.
-            _ = stop => Ok((id.get(), Ok(left(self.client, id.get())?.into()))),
+            _ = stop => Ok((id.get(), Ok(outcome_after_interrupt(self.client, id.get())?.into()))),
         }
     }
 
-    fn tell(&self, id: TransferId) {
+    fn print_id(&self, id: TransferId) {
         if self.typed != Typed::Prompt {
             let (what, from) = (self.what, self.action.account());
             remark(format_args!("sending {what} with the id {id}; to ask for it later: paxbank outcome {id} {from}"));
@@ -73,7 +73,7 @@ impl Sending<'_> {
 pub(super) struct TypedAmount(String);
 
 /// Accepts a text that may be an amount in some unit.
-pub(super) fn written(text: &str) -> Result<TypedAmount, String> {
+pub(super) fn parse_amount(text: &str) -> Result<TypedAmount, String> {
     match text.parse::<Amount>() {
         Err(error @ AmountError::NotANumber(_)) if !Unit::may_read(text) => {
             Err(format!("{error}; or write 12.50, if the bank counts in a unit with cents"))
@@ -114,7 +114,7 @@ fn interrupted_early() -> Failure {
 }
 
 /// Returns the outcome of an interrupted request, or an error if no node was reached, so that nothing was sent.
-fn left(client: &Client, id: TransferId) -> Result<Outcome, Failure> {
+fn outcome_after_interrupt(client: &Client, id: TransferId) -> Result<Outcome, Failure> {
     if client.cluster().is_some() {
         return Ok(interrupted(id));
     }

@@ -26,12 +26,14 @@ const EXAMPLES: &str = "Examples:
   paxbank shell --output json < script";
 
 const NOTES: &str = "\
-Most of the commands of the command line: transfer A B 30 [settled], or just A B 30, open x@A, balance A, log A,
-chain [FROM [TO]], outcome ID, settle, status, verify, help [COMMAND], quit or exit. # begins a comment. At the prompt, Tab completes,
-Ctrl-C throws the line away, and Ctrl-D ends; the history is in $XDG_STATE_HOME/paxbank, or ~/.local/state/paxbank.
+Most of the commands of the command line: transfer A B 30 [settled], or just A B 30, open x@A, balance A, log A, chain
+[FROM [TO]], outcome ID, settle, status, verify, help [COMMAND], quit or exit. # begins a comment. At the prompt, Tab
+completes, Ctrl-C throws the line away, and Ctrl-D ends; the history is in $XDG_STATE_HOME/paxbank, or
+~/.local/state/paxbank.
 
-Where stdin is no terminal it is a script: results are printed without the commands, and it ends at the first error, named
-with its line and command; what stood before is done. A refusal by the bank is a result. With --output json every command prints one value, on one line.
+If stdin is not a terminal, it is read as a script: results are printed without the commands, and it ends at the first
+error, named with its line and command; earlier commands stay in effect. A refusal by the bank is a result. With
+--output json every command prints one value, on one line.
 
 Exit status of a script: that of the last command that failed, as the command line would have it; 1 after a refusal.";
 
@@ -70,12 +72,13 @@ pub(in crate::cli) async fn converse(
     let grammar = if demo.is_some() { Grammar::Cluster } else { Grammar::Bank };
     let session = Session { program: "paxbank", grammar, output, names: names.clone(), arguments };
     let typed = if session.at_terminal() { Typed::Prompt } else { Typed::Script };
-    let mut asker = Asker { client, within, typed, layout, names, learning: Arc::default(), demo, runs_without_input };
-    session.run(&mut asker).await
+    let mut executor =
+        BankExecutor { client, within, typed, layout, names, learning: Arc::default(), demo, runs_without_input };
+    session.run(&mut executor).await
 }
 
 /// Executes the commands of a session with the client library.
-struct Asker {
+struct BankExecutor {
     client: Client,
     within: Duration,
     typed: Typed,
@@ -87,7 +90,7 @@ struct Asker {
     runs_without_input: bool,
 }
 
-impl Executor for Asker {
+impl Executor for BankExecutor {
     async fn execute(&mut self, command: Command, stop: &Notify) -> Result<Finished, Failure> {
         match command {
             Command::Transfer { transfer: asked, settled } => {
@@ -109,7 +112,7 @@ impl Executor for Asker {
             command => tokio::select! {
                 biased;
                 () = stop.notified() => Err(interrupted()),
-                told = self.ask(command) => told,
+                result = self.ask(command) => result,
             },
         }
     }
@@ -118,12 +121,12 @@ impl Executor for Asker {
         self.client.unit(self.within).await.map(drop).map_err(nothing_sent)
     }
 
-    /// Loads the names of nodes and accounts in the background, so that the prompt does not wait for nodes that are
-    /// down.
     fn runs_without_input(&self) -> bool {
         self.runs_without_input
     }
 
+    /// Loads the names of nodes and accounts in the background, so that the prompt does not wait for nodes that are
+    /// down.
     fn prepare(&mut self) {
         if !self.names.lock().nodes.is_empty() || self.learning.swap(true, Ordering::Relaxed) {
             return;
@@ -142,7 +145,7 @@ impl Executor for Asker {
     }
 }
 
-impl Asker {
+impl BankExecutor {
     async fn ask(&self, command: Command) -> Result<Finished, Failure> {
         let (client, within, layout) = (&self.client, self.within, self.layout);
         match command {

@@ -17,11 +17,11 @@ const EXAMPLES: &str = "Examples:
   paxbank close alice@A           she leaves, and has been paid out: nothing is paid into it either";
 
 const NOTES: &str = "\
-The account's own node keeps to it at once, the other sites as soon as a block tells them. What was approved before stands, and so do
-holds. A payment that was on its way still arrives, and stays until the account is opened again.
+The account's own node applies the change at once, the other sites as soon as it is settled. Earlier approvals and
+holds stay valid. A payment that was on its way still arrives, and stays until the account is opened again.
 
-Exit status: 0 it is so, 1 refused: there is no such account, or it is to be closed and has money; 2 wrong use, 3 no node reachable and
-nothing sent, 4 outcome unknown: run it again with --id.";
+Exit status: 0 done, 1 refused: there is no such account, or it is to be closed and has money; 2 wrong use, 3 no node
+reachable and nothing sent, 4 outcome unknown: run it again with --id.";
 
 /// Freezes an account, closes it, or opens it again.
 #[derive(Args)]
@@ -50,7 +50,7 @@ impl SetState {
         let wait = self.wait.into();
         let sending = Sending { client: &client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
         let send = |id, within| client.set_state(id, account, state, wait, within);
-        let (id, told) = sending.run(send, signals.next()).await?;
-        finished(&what, (id, account, None), wait, told, Typed::CommandLine)
+        let (id, result) = sending.run(send, signals.next()).await?;
+        finished(&what, (id, account, None), wait, result, Typed::CommandLine)
     }
 }

@@ -24,15 +24,16 @@ const EXAMPLES: &str = "Examples:
   paxbank statement alice@A --csv=excel > alice.csv";
 
 const NOTES: &str = "\
-The first line has the balance at the end of the period, and the last one that before it. Money that is held now is named below the
-first, unless --to gives another day. Between them are the entries with a
-time in the period, the newest first, in the order of the chain, each with the balance after it. So they add up.
+The first line has the balance at the end of the period, and the last one that before it. Money that is held now is
+named below the first, unless --to gives another day. Between them are the entries with a time in the period, the
+newest first, in the order of the chain, each with the balance after it. So they add up.
 
-Of an account that several sites can spend, it has what all of them did. For one of them, give the name that its entries have in the
-chain: alice..A@B.
+For an account that several sites can spend, the statement covers all sites. For one of them, give the name that its
+entries have in the chain: alice..A@B.
 
-The time of an entry is when its home approved it, by the clock of that home; from before format level 2, that of its id. Days
-are in UTC, or in --zone. A home that was cut off can still add to a past month: so a statement names the height of the chain that it rests on.
+The time of an entry is when its home approved it, by the clock of that home; from before format level 2, that of its
+id. Days are in UTC, or in --zone. A home that was cut off can still add to a past month: so a statement names the
+height of the chain that it is based on.
 
 Exit status: 0 answered, 1 there is no such account, 2 wrong use, or no node keeps an index, 3 no node could answer.";
 
@@ -70,7 +71,7 @@ impl ShowStatement {
         if let (Some(first), Some(last)) = (&self.from, &self.to)
             && from >= to
         {
-            let message = format!("--from {} lies behind --to {}; give the earlier day first", first.text, last.text);
+            let message = format!("--from {} is after --to {}; give the earlier day first", first.text, last.text);
             return Err(Failure::usage(message));
         }
         // The first pages are fetched before anything is printed, so that most errors appear alone.
@@ -134,21 +135,21 @@ impl ShowStatement {
         if layout == Layout::Text {
             let end = self.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
             let held: String = holds.iter().map(|hold| format!("\n{}", hold::line(hold, &self.zone))).collect();
-            let rests = format!(
-                "{}  settled {}{end}, by the chain up to height {height}, says {node}{held}",
+            let heading = format!(
+                "{}  settled {}{end}, by the chain up to height {height} (from node {node}){held}",
                 self.account,
                 in_unit(settled)
             );
             if let Some(dialect) = self.csv {
                 // In the table, this text would look like a row.
-                remark(rests);
+                remark(heading);
                 let mut columns = CSV_COLUMNS;
                 if self.zone.name() != "UTC" {
                     columns[0] = "time";
                 }
                 listing.item(|| dialect.header(columns), || Value::Null);
             } else {
-                listing.item(|| format!("{rests}\n{}", table_header(&self.zone)), || Value::Null);
+                listing.item(|| format!("{heading}\n{}", table_header(&self.zone)), || Value::Null);
             }
         }
         listing

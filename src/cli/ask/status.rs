@@ -16,9 +16,10 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 Each address is asked once, all at the same time, for two seconds, or longer if a node is far away. A node is a baby
-until every peer has said that it knows it, a zombie while it catches up, ready when it serves clients, stopped when it stopped for good.
+until every peer has confirmed that it knows it, a zombie while it catches up, ready when it serves clients, stopped
+when it stopped for good.
 
-Exit status: 0 where any node answers, 3 where none does, 5 where a node that --nodes or PAXBANK_NODES names has stopped for
+Exit status: 0 if any node answers, 3 if none does, 5 if a node that --nodes or PAXBANK_NODES names has stopped for
 good. A peer that such a node only lists does not count, so that a health check of one node fails for that node alone.";
 
 /// Shows the state of all nodes.
@@ -37,11 +38,11 @@ impl ShowStatus {
 
 /// Asks all nodes for their state.
 pub(super) async fn ask(client: &Client) -> Result<Finished, Failure> {
-    let told = client.status().await?;
+    let statuses = client.status().await?;
     let named = client.given_nodes();
     let stopped = |status: &&Status| status.state == State::Stopped && named.contains(&status.node);
-    let status = if told.nodes.values().flatten().any(|status| stopped(&status)) { 5 } else { 0 };
-    Ok(Finished { report: Some(report(&told)), status })
+    let status = if statuses.nodes.values().flatten().any(|status| stopped(&status)) { 5 } else { 0 };
+    Ok(Finished { report: Some(report(&statuses)), status })
 }
 
 fn report(report: &StatusReport) -> Report {

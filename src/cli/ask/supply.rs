@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::json;
 
-use super::sending::{TypedAmount, written};
+use super::sending::{TypedAmount, parse_amount};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
@@ -16,20 +16,20 @@ const EXAMPLES: &str = "Examples:
   paxbank supply 2000000.00 --at treasury@A    in a bank that counts in EUR:2";
 
 const NOTES: &str = "\
-It names how much money there is in all afterwards: the account gets what is missing. Running it twice changes nothing. To take money
-out, pay it into an account that nobody spends from.
+TOTAL is the amount of money in the bank afterwards: the account gets the difference. Running it twice changes
+nothing. To take money out, pay it into an account that nobody spends from.
 
-paxbank verify tells how much there is, and the statement of the account shows what it got.
+paxbank verify shows the total, and the statement of the account shows what it got.
 
-Exit status: 0 there is so much; 2 wrong use, or there is more already, or a node runs too old a version; 3 not in time, or a node could
-not be reached: run it again.";
+Exit status: 0 the total is reached; 2 wrong use, or there is more already, or a node runs too old a version; 3 not in
+time, or a node could not be reached: run it again.";
 
 /// Creates money until the total is TOTAL.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct MakeMoney {
     /// The total amount of money in the bank afterwards.
-    #[arg(value_parser = written, allow_negative_numbers = true)]
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     total: TypedAmount,
     /// The account that gets the new money.
     #[arg(long, value_name = "ACCOUNT")]
@@ -45,7 +45,7 @@ impl MakeMoney {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let total = self.total.read(&client, within, Signals::new()?.next()).await?;
         let Heard { node, told: height } = client.supply(self.at, total, within).await?;
-        let human = format!("There are {} in all, says {node} at height {height}.", in_unit(total));
+        let human = format!("There are {} in all (from node {node} at height {height}).", in_unit(total));
         let json = json!({ "total": total, "total_text": total.to_string(), "account": self.at, "height": height, "node": node });
         Ok(Report { human, json }.into())
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::sending::{Sending, Typed, TypedAmount, nothing_sent, written};
+use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
@@ -21,24 +21,25 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer A B 20 --wait settled --deadline 30s
   paxbank transfer A B 20 --reference R-1042       pays invoice R-1042 once, however often it is repeated
   paxbank transfer B A 5 --for ID      gives back 5 of the payment with this id
-  paxbank transfer alice@A shop@B 5 --at B      site B pays, also where A is out of reach
-  paxbank transfer A B 20 --id ID      ask again, under the id that was told: it is executed once";
+  paxbank transfer alice@A shop@B 5 --at B      site B pays, even if A is unreachable
+  paxbank transfer A B 20 --id ID      retry with the printed id: it is executed once";
 
 const NOTES: &str = "\
-The transfer's id is told on stderr before anything is sent: whatever happens to this command, paxbank outcome ID tells
-what became of it.
+The transfer's id is printed on stderr before anything is sent: whatever happens to this command, paxbank outcome ID
+shows the outcome.
 
-An account uses a reference once. A transfer with one that it has used before pays nothing: it is told what became of the first,
-or is a conflict if payee or amount differ. Refunds go from the payee to the payer, and together never exceed the payment.
+An account uses a reference once. A transfer that repeats a reference pays nothing: it returns the outcome of the
+first one, or a conflict if payee or amount differ. Refunds go from the payee to the payer, and together never exceed
+the payment.
 
-With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other sites. The same id at
-another site is another payment.
+With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
+sites. The same id at another site is another payment.
 
-What its home has not decided by the deadline it refuses for good, also if it is cut off from the other nodes. The command
-waits up to 5 seconds longer for that answer.
+If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
+other nodes. The command waits up to 5 seconds longer for that answer.
 
 Exit status: 0 approved, 1 refused, 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown, also after
-Ctrl-C once a node was reached, or not settled in time with --wait settled: ask again under the same id, or with paxbank
+Ctrl-C once a node was reached, or not settled in time with --wait settled: retry with the same id, or use paxbank
 outcome; paxbank cancel makes certain that it never happens.";
 
 /// Transfers money from one account to another.
@@ -50,7 +51,7 @@ pub(in crate::cli) struct MakeTransfer {
     /// The account to credit.
     to: AccountId,
     /// The amount: 12.50 if the bank counts in EUR:2, a whole number if it has no unit.
-    #[arg(value_parser = written, allow_negative_numbers = true)]
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     amount: TypedAmount,
     /// The site that pays, out of what it can spend of the account [default: the account's own node].
     #[arg(long, value_name = "NODE")]
@@ -60,11 +61,11 @@ pub(in crate::cli) struct MakeTransfer {
     id: Option<TransferId>,
     /// The purpose of the payment, such as the number of an invoice, up to 64 bytes. The account can use it once.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    #[arg(allow_hyphen_values = true, value_parser = said)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     reference: String,
     /// A note on the payment, up to 140 bytes.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
-    #[arg(allow_hyphen_values = true, value_parser = said)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
     /// The id of the payment to refund, in full or in part.
     #[arg(long = "for", value_name = "ULID")]
@@ -82,7 +83,7 @@ pub(in crate::cli) struct MakeTransfer {
 }
 
 /// Accepts any text but a flag. A flag after `--note` means that the text was forgotten, or that a variable was empty.
-pub(super) fn said(text: &str) -> Result<String, &'static str> {
+pub(super) fn parse_text(text: &str) -> Result<String, &'static str> {
     let is_flag = |word: &str| {
         let name = word.split('=').next().unwrap_or_default();
         name.starts_with(|c: char| c.is_ascii_lowercase()) && name.bytes().all(|b| b.is_ascii_lowercase() || b == b'-')
@@ -115,7 +116,7 @@ impl MakeTransfer {
     }
 }
 
-/// Sends a transfer or a hold to its home, and stops waiting after `stop`. Draws an id if none is given.
+/// Sends a transfer or a hold to its home, and stops waiting after `stop`. Generates an id if none is given.
 pub(super) async fn ask<T>(
     client: &Client,
     (given, (transfer, details), wait): (Option<TransferId>, (Triplet, Details), Wait),
@@ -134,13 +135,13 @@ pub(super) async fn ask<T>(
     let send = |id, within| async move {
         client.send(&Payment::new(id, from, to, amount).with(details.clone()), wait, within).await
     };
-    let (id, told) = sending.run(send, stop).await?;
-    let missing = match told.as_ref().map(|receipt| &receipt.outcome) {
+    let (id, result) = sending.run(send, stop).await?;
+    let missing = match result.as_ref().map(|receipt| &receipt.outcome) {
         Ok(Outcome::Refused(Reason::UnknownAccount { account, .. })) => Some(*account),
         _ => None,
     };
     let reference = details.reference.as_deref().map(printable);
-    let mut finished = match (told, &reference) {
+    let mut finished = match (result, &reference) {
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() => {
             let message = format!(
                 "{from} has used the reference {reference} for another payment; to see it: paxbank find --reference \
@@ -149,10 +150,10 @@ pub(super) async fn ask<T>(
             );
             return Err(Failure { message, ..ClientError::Conflict(id).into() });
         }
-        (told, _) => {
+        (result, _) => {
             // A payment from a hold is found again without naming its site.
             let site = Some(from.home()).filter(|_| from.is_share() && details.from_hold.is_none());
-            finished(&what, (id, from, site), wait, told, typed)?
+            finished(&what, (id, from, site), wait, result, typed)?
         }
     };
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["reason"]["code"] == "deadline") {
@@ -178,16 +179,16 @@ pub(super) fn finished(
     what: &str,
     (id, from, site): (TransferId, AccountId, Option<NodeId>),
     wait: Wait,
-    told: Result<Receipt, ClientError>,
+    result: Result<Receipt, ClientError>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
-    let receipt = &told.map_err(|error| {
+    let receipt = &result.map_err(|error| {
         let (is_home, failure) = (matches!(error, ClientError::NoNode(_)), nothing_sent(error));
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
         Failure { message: home + &failure.message, ..failure }
     })?;
     let mut outcome = json::OutcomeJson::of(id, receipt).waited_for(wait);
-    let mut told = sentence(&outcome);
+    let mut text = sentence(&outcome);
     let again = match (typed, site) {
         (Typed::CommandLine, Some(site)) => format!(
             "Ask again with --at {site} and --id {id}: at another site it would be a second payment. Or ask with: paxbank outcome {id} {from}",
@@ -195,12 +196,12 @@ pub(super) fn finished(
         (Typed::CommandLine, None) => {
             format!("Ask again with the same command and --id {id}, or with: paxbank outcome {id} {from}")
         }
-        (Typed::Script | Typed::Prompt, _) => format!("Ask what became of it with: outcome {id}"),
+        (Typed::Script | Typed::Prompt, _) => format!("Look up the outcome with: outcome {id}"),
     };
     let (status, advice) = match &receipt.outcome {
         // The approval is final, but the settlement did not come in time.
         Outcome::Approved(_) if outcome.reason.is_some() => {
-            told.push_str(", not yet settled");
+            text.push_str(", not yet settled");
             let reason = outcome.reason.as_mut().and_then(|reason| reason.message.as_mut());
             reason.into_iter().for_each(|message| message.push_str(&format!(". {again}")));
             (4, Some(again))
@@ -213,7 +214,7 @@ pub(super) fn finished(
         Outcome::Unknown(_) => (4, Some(again)),
     };
     let advice = advice.map(|advice| format!("\n{advice}")).unwrap_or_default();
-    let human = format!("{what}  {told}\nid {}{advice}", outcome.id);
+    let human = format!("{what}  {text}\nid {}{advice}", outcome.id);
     Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })
 }
 

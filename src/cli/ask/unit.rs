@@ -10,20 +10,22 @@ use crate::client::Heard;
 use crate::types::{Amount, Unit};
 
 const EXAMPLES: &str = "Examples:
-  paxbank unit                 tells it
-  paxbank unit EUR:2           names it: from then on 12.50 is typed and shown
+  paxbank unit                 shows the unit
+  paxbank unit EUR:2           sets it: from then on 12.50 is typed and shown
   paxbank unit kWh:0 --yes";
 
 const NOTES: &str = "\
-A bank counts in whole numbers of its smallest part, such as cents, until it has a unit. Then people read and write 12.50 EUR on the
-command line, in files and on the page. Programs go on with whole numbers: over HTTP, in Rust, and with --output json.
+A bank counts in whole numbers of its smallest part, such as cents, until it has a unit. Then people read and write
+12.50 EUR on the command line, in files and on the page. Programs still use whole numbers: over HTTP, in Rust, and
+with --output json.
 
-It is named once, and stays for ever. Change shell scripts that pay first: 50 is refused then, because it could be 50.00 or 0.50.
+The unit is set once and cannot be changed. Change shell scripts that pay first: 50 is refused then, because it could
+be 50.00 or 0.50.
 
-Exit status: 0 told, or named; 2 wrong use, or the bank has another unit, or a node runs too old a version; 3 not in time, or a node
-could not be reached.";
+Exit status: 0 shown or set; 2 wrong use, or the bank has another unit, or a node runs too old a version; 3 not in
+time, or a node could not be reached.";
 
-/// Shows the unit of the bank, or names it once and for ever.
+/// Shows the unit of the bank, or sets it permanently.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct NameUnit {
@@ -58,7 +60,7 @@ impl NameUnit {
             confirm(&what, "No other unit can follow. Is it the right one?")?;
         }
         let Heard { node, told: height } = client.name_unit(unit, within).await?;
-        let human = format!("People count in {unit}, says {node} at height {height}.");
+        let human = format!("The unit is {unit} (from node {node} at height {height}).");
         let mut json = json_of(unit);
         (json["height"], json["node"]) = (json!(height), json!(node));
         Ok(Report { human, json }.into())

@@ -12,7 +12,7 @@ use crate::types::{Height, NodeId, Seq};
 /// Number of approvals that each home had when it was asked. They are counted while a chain is read.
 pub(super) struct ApprovalCounts {
     /// Height of each home and number of its unsettled entries, as reported. `None` if the home did not report them.
-    told: BTreeMap<NodeId, Option<(Height, u64)>>,
+    reported: BTreeMap<NodeId, Option<(Height, u64)>>,
     last: BTreeMap<NodeId, Seq>,
 }
 
@@ -30,14 +30,14 @@ impl ApprovalCounts {
         let has_left = |node: &&NodeId| report.nodes.values().flatten().any(|status| status.heirs.contains_key(*node));
         // Nodes may have been added after the genesis.
         let nodes = nodes.iter().chain(report.nodes.keys()).filter(|node| !has_left(node));
-        Self { told: nodes.map(|node| (*node, of(node))).collect(), last: BTreeMap::new() }
+        Self { reported: nodes.map(|node| (*node, of(node))).collect(), last: BTreeMap::new() }
     }
 
     /// Counts the approvals of the homes that have reported them at the height of `bank`. Called for the state after
     /// each block.
-    pub(super) fn pass(&mut self, bank: &Bank) {
-        for (node, told) in &self.told {
-            if let Some((_, unsettled)) = told.filter(|(height, _)| *height == bank.height()) {
+    pub(super) fn observe(&mut self, bank: &Bank) {
+        for (node, reported) in &self.reported {
+            if let Some((_, unsettled)) = reported.filter(|(height, _)| *height == bank.height()) {
                 self.last.insert(*node, bank.watermark(*node).plus(unsettled));
             }
         }
@@ -45,11 +45,11 @@ impl ApprovalCounts {
 
     /// Returns the approvals that a chain does not hold if it ends in the state `bank`.
     pub(super) fn beyond(&self, bank: &Bank) -> UnsettledCounts {
-        let count = |(node, told): (&NodeId, &Option<(Height, u64)>)| {
+        let count = |(node, reported): (&NodeId, &Option<(Height, u64)>)| {
             let counted = self.last.get(node).map(|last| last.0.saturating_sub(bank.watermark(*node).0));
-            (*node, counted.or(told.map(|(_, unsettled)| unsettled)))
+            (*node, counted.or(reported.map(|(_, unsettled)| unsettled)))
         };
-        UnsettledCounts(self.told.iter().map(count).collect())
+        UnsettledCounts(self.reported.iter().map(count).collect())
     }
 }
 
@@ -93,12 +93,13 @@ mod tests {
     use crate::types::Amount;
 
     #[test]
-    fn what_no_block_holds_is_counted_by_home_and_who_was_not_heard_is_named() {
+    fn unsettled_approvals_are_counted_by_home_and_unreachable_homes_are_named() {
         let nodes = ["A", "B", "C"].map(|name| name.parse().unwrap());
         let bank = Bank::new(&Genesis::with_equal_openings(nodes, Amount::new(100)).unwrap());
-        let told = [Some((Height(0), 3)), Some((Height(0), 0)), None];
-        let mut approved = ApprovalCounts { told: nodes.into_iter().zip(told).collect(), last: BTreeMap::new() };
-        approved.pass(&bank);
+        let reported = [Some((Height(0), 3)), Some((Height(0), 0)), None];
+        let mut approved =
+            ApprovalCounts { reported: nodes.into_iter().zip(reported).collect(), last: BTreeMap::new() };
+        approved.observe(&bank);
         let unsettled = approved.beyond(&bank);
         assert_eq!(unsettled.json(), serde_json::json!({ "A": 3, "B": 0, "C": null }));
         let lines = unsettled.lines();

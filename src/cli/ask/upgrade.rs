@@ -17,11 +17,11 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Level 1 is what every version reads. Level 2 has references, notes and refunds, and the time of each entry.
 
-A node that cannot read the new level takes part no longer, and no older version opens the store of one that can. Older
-clients still pay and read balances; to read the chain they need the new version too.
+A node that cannot read the new level can no longer take part, and no older version opens the store of one that can.
+Older clients still pay and read balances; to read the chain they need the new version too.
 
-Exit status: 0 the level is in force, or was; 2 wrong use, or a node runs too old a version; 3 not in time, or a node could
-not be reached: ask again, it is raised once.";
+Exit status: 0 the level is in force, or already was; 2 wrong use, or a node runs too old a version; 3 not in time, or
+a node could not be reached: run it again, which is safe.";
 
 /// Raises the format level of the chain to the newest one.
 #[derive(Args)]
@@ -41,7 +41,7 @@ impl Upgrade {
         let without: BTreeSet<NodeId> = self.without.into_iter().collect();
         let Heard { node, told } = self.nodes.client()?.upgrade(&without, self.deadline.deadline).await?;
         let (level, height) = told;
-        let human = format!("The chain has the format level {level}, says {node} at height {height}.");
+        let human = format!("The chain has the format level {level} (from node {node} at height {height}).");
         Ok(Report { human, json: json!({ "level": level, "height": height, "node": node }) }.into())
     }
 }

@@ -20,11 +20,11 @@ const EXAMPLES: &str = "Examples:
   paxbank verify --output json";
 
 const NOTES: &str = "\
-Of each node the whole chain is fetched, page by page, and computed again: every hash, every parent, every entry,
-every balance, and that no money is made or lost. Then the chains are compared as far as each two go. What homes have
-approved, and no block holds, is not verified: it is counted by home.
+The whole chain of each node is fetched, page by page, and computed again: every hash, every parent, every entry,
+every balance, and that no money is made or lost. Then the chains are compared in pairs, up to the end of the shorter
+one. Unsettled approvals are not verified: they are counted by home.
 
-Exit status: 0 all that was heard is sound (nodes that were not heard are named), 3 no node reachable, 5 a chain is
+Exit status: 0 all fetched chains are sound (nodes that did not answer are named), 3 no node reachable, 5 a chain is
 damaged, or two differ.";
 
 /// Verifies and compares the chains of all nodes.
@@ -89,13 +89,13 @@ async fn verify(
     approved: &mut ApprovalCounts,
 ) -> Result<Replay, VerifyError> {
     let mut replay = Replay::new(genesis);
-    approved.pass(replay.bank());
+    approved.observe(replay.bank());
     let mut pages = client.chain(Some(node), Height(1), None, within);
     while let Some(page) = pages.next().await.map_err(|error| VerifyError::of(node, error))? {
         for block in page {
             let fault = |what| VerifyError::damage(format!("block {} of node {node}: {what}", block.height()));
             replay.apply(&block).map_err(fault)?;
-            approved.pass(replay.bank());
+            approved.observe(replay.bank());
         }
     }
     Ok(replay)

@@ -7,18 +7,18 @@ use crate::client::Status;
 use crate::render::nodes_text;
 use crate::types::NodeId;
 
-const OPEN: &str =
-    "have nobody but nodes and clients reach its ports, or start it with --identity and --access (paxbank certs)";
+const OPEN_ACCESS_ADVICE: &str =
+    "let only nodes and clients reach its ports, or start it with --identity and --access (paxbank certs)";
 
-pub(super) fn look(heard: &[&Status], findings: &mut CheckResults) {
+pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
     let mut files: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
-    for status in heard {
+    for status in statuses {
         let Some(access) = &status.access else { continue };
         let subject = format!("node {}", status.node);
         if access.open {
             let message =
                 "other machines can reach it, and whoever does may spend from every account, and pose as a node";
-            findings.warning(&subject, message, OPEN);
+            findings.warning(&subject, message, OPEN_ACCESS_ADVICE);
         }
         if let Some(trouble) = &access.trouble {
             findings.warning(&subject, trouble.as_str(), None);
@@ -28,7 +28,7 @@ pub(super) fn look(heard: &[&Status], findings: &mut CheckResults) {
             match plain.is_empty() {
                 true => {
                     let advice = "delete plain-nodes from its access file";
-                    findings.warning(&subject, "nodes may speak without TLS, and none that is there does", advice);
+                    findings.warning(&subject, "nodes may speak without TLS, but no connected node does", advice);
                 }
                 false => {
                     let message = format!("speaks without TLS with {}", nodes_text(plain));
@@ -52,7 +52,7 @@ pub(super) fn look(heard: &[&Status], findings: &mut CheckResults) {
 }
 
 /// Returns true if a node rejected the client because of its credentials, and not because of its version.
-pub(super) fn is_about(why: &str) -> bool {
+pub(super) fn is_credentials_error(why: &str) -> bool {
     ["TLS", "certificate", "authority", "[client.", "token", "renew it", "clocks"].iter().any(|word| why.contains(word))
 }
 

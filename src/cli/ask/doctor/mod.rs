@@ -22,8 +22,8 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 Each line is ok, a warning or a problem, with what to do about it. No store is taken from a node that uses it, and no
-record is changed: one whose node was killed is made one file again, as its next start would do. What is in a Redis is
-not read through, since a node may be writing there (paxbank check does that, while the nodes are stopped).
+record is changed: the store of a killed node is recovered into one file, as at its next start. The data in a Redis is
+not scanned, since a node may be writing there (paxbank check does that, while the nodes are stopped).
 
 Exit status: 0 no problem, 1 at least one, 2 wrong use.";
 
@@ -130,16 +130,16 @@ impl Doctor {
         let version = env!("CARGO_PKG_VERSION");
         findings.ok("paxbank", format!("version {version}, speaks version {CLIENT_PROTOCOL_VERSION} with nodes"));
         if self.nodes.is_given() {
-            nodes::look(&self.nodes.client()?, &mut findings).await;
+            nodes::check_all(&self.nodes.client()?, &mut findings).await;
         }
         for store in &self.stores {
             match self.redis.log_in(store.clone()) {
-                Ok(store) => stores::look(&store, &mut findings),
+                Ok(store) => stores::check_all(&store, &mut findings),
                 Err(message) => findings.problem(&store.to_string(), message, None),
             }
         }
         for at in &self.listens {
-            look_at_port(at, &mut findings).await;
+            check_port(at, &mut findings).await;
         }
         if !self.nodes.is_given() && self.stores.is_empty() && self.listens.is_empty() {
             let message = "nothing else was looked at";
@@ -149,7 +149,7 @@ impl Doctor {
     }
 }
 
-async fn look_at_port(at: &str, findings: &mut CheckResults) {
+async fn check_port(at: &str, findings: &mut CheckResults) {
     let is_open = |listener: &TcpListener| listener.local_addr().is_ok_and(|address| !address.ip().is_loopback());
     match listen(at, "--listen").await {
         Ok(listeners) if listeners.iter().any(is_open) => {

@@ -3,61 +3,64 @@
 use std::collections::BTreeMap;
 
 use super::{CheckResults, access};
-use crate::cli::ask::clocks::{APART_MAX_MS, seconds, wrong_here};
+use crate::cli::ask::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, NodeError, State, Status, StatusReport};
 use crate::ledger::LEVEL_NEWEST;
 use crate::render::nodes_text;
 use crate::types::{Height, NodeId};
 
-const AWAY: &str = "start it, or see whether its client port can be reached from here";
-const VERSIONS: &str = "run this program in the version of the nodes";
+const UNREACHABLE_ADVICE: &str = "start it, or see whether its client port can be reached from here";
+const VERSION_ADVICE: &str = "run this program in the version of the nodes";
 
-pub(super) async fn look(client: &Client, findings: &mut CheckResults) {
+pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
     match client.status().await {
-        Ok(report) => all(&report, findings),
+        Ok(report) => check_bank(&report, findings),
         Err(error) => match error.node_error().as_deref() {
-            Some(NodeError::Nobody { failed }) => failed.iter().for_each(|error| unheard("node", error, findings)),
-            Some(error) => unheard("node", error, findings),
+            Some(NodeError::Nobody { failed }) => {
+                failed.iter().for_each(|error| report_unreachable("node", error, findings));
+            }
+            Some(error) => report_unreachable("node", error, findings),
             None => findings.problem("nodes", error.to_string(), None),
         },
     }
 }
 
-fn all(report: &StatusReport, findings: &mut CheckResults) {
-    let heard: Vec<&Status> = report.nodes.values().flatten().collect();
+fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
+    let statuses: Vec<&Status> = report.nodes.values().flatten().collect();
     let mut failed = report.failed.clone();
     let of_another_bank = failed.values().any(|error| matches!(error, NodeError::WrongCluster { .. }));
-    let unknown = if of_another_bank { "see which node answers for another bank below" } else { AWAY };
+    let unknown = if of_another_bank { "see which node answers for another bank below" } else { UNREACHABLE_ADVICE };
     for (node, status) in &report.nodes {
         let subject = format!("node {node}");
         match status {
-            Some(status) => one(&subject, status, findings),
-            None => match heard.iter().find_map(|status| failed.remove(status.homes.get(node)?.as_ref()?)) {
-                Some(error) => unheard(&subject, &error, findings),
+            Some(status) => check_node(&subject, status, findings),
+            None => match statuses.iter().find_map(|status| failed.remove(status.homes.get(node)?.as_ref()?)) {
+                Some(error) => report_unreachable(&subject, &error, findings),
                 None => findings.problem(&subject, "nobody knows where it listens for clients", unknown),
             },
         }
     }
     for (address, error) in &failed {
-        unheard(address, error, findings);
+        report_unreachable(address, error, findings);
     }
-    let there = || heard.iter().filter(|status| status.state == State::Ready).map(|status| &status.node);
+    let ready_nodes = || statuses.iter().filter(|status| status.state == State::Ready).map(|status| &status.node);
     // The node with the longest chain knows the members of the bank best.
-    let newest = heard.iter().max_by_key(|status| status.height);
+    let newest = statuses.iter().max_by_key(|status| status.height);
     let majority = newest.map_or(report.nodes.len() / 2 + 1, |status| status.majority());
-    match !newest.is_some_and(|status| status.are_a_majority(there())) {
+    match !newest.is_some_and(|status| status.are_a_majority(ready_nodes())) {
         true => {
             let verb = if majority == 1 { "is" } else { "are" };
-            let message = format!("{}, {majority} {verb} needed", ready_text(there().count(), report.nodes.len()));
+            let message =
+                format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report.nodes.len()));
             findings.problem("bank", message, "nothing is settled until more of them are up");
         }
-        false => findings.ok("bank", ready_text(there().count(), report.nodes.len())),
+        false => findings.ok("bank", ready_text(ready_nodes().count(), report.nodes.len())),
     }
-    agreement(&heard, findings);
-    programs(&heard, findings);
-    level(&heard, findings);
-    clocks(report, findings);
-    access::look(&heard, findings);
+    check_tips(&statuses, findings);
+    check_versions(&statuses, findings);
+    check_level(&statuses, findings);
+    check_clocks(report, findings);
+    access::check_all(&statuses, findings);
 }
 
 fn ready_text(ready: usize, nodes: usize) -> String {
@@ -72,33 +75,33 @@ fn blocks_behind(behind: u64) -> String {
 }
 
 /// Reports a node that gave no answer.
-fn unheard(subject: &str, error: &NodeError, findings: &mut CheckResults) {
+fn report_unreachable(subject: &str, error: &NodeError, findings: &mut CheckResults) {
     let advice = match error {
         // A node that rejects the client's credentials also gives advice.
-        NodeError::Version { why, .. } if access::is_about(why) => None,
+        NodeError::Version { why, .. } if access::is_credentials_error(why) => None,
         NodeError::Unreachable { why, .. } if why.contains("serves no clients") => None,
-        NodeError::Version { .. } => Some(VERSIONS),
-        NodeError::WrongNode { .. } => Some("mend the addresses in --nodes"),
+        NodeError::Version { .. } => Some(VERSION_ADVICE),
+        NodeError::WrongNode { .. } => Some("correct the addresses in --nodes"),
         NodeError::WrongCluster { .. } => Some(
-            "mend the addresses in --nodes; if it should be the same bank, compare its --genesis, --opening and --peer \
+            "correct the addresses in --nodes; if it should be the same bank, compare its --genesis, --opening and --peer \
              with the others'",
         ),
-        _ => Some(AWAY),
+        _ => Some(UNREACHABLE_ADVICE),
     };
     findings.problem(subject, error.to_string(), advice);
 }
 
-fn one(subject: &str, status: &Status, findings: &mut CheckResults) {
+fn check_node(subject: &str, status: &Status, findings: &mut CheckResults) {
     let Status { state, height, behind, reason, .. } = status;
     let reason = reason.as_deref();
     match state {
         State::Stopped => {
-            let advice = "look whether it was started with the right store";
+            let advice = "check whether it was started with the right store";
             return findings.problem(subject, format!("stopped for good: {}", reason.unwrap_or("no reason")), advice);
         }
         State::Baby => {
             let message = reason.unwrap_or("it is new, and waits for its peers");
-            findings.warning(subject, message, "start all nodes of the bank, and mend what keeps them apart");
+            findings.warning(subject, message, "start all nodes of the bank, and check the links between them");
         }
         State::Zombie => {
             let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
@@ -115,13 +118,13 @@ fn one(subject: &str, status: &Status, findings: &mut CheckResults) {
         let message = format!("{} the longest chain", blocks_behind(*behind));
         findings.warning(subject, message, "wait; if that does not change, look at its links");
     }
-    links(subject, status, findings);
+    check_links(subject, status, findings);
     if status.store == "memory" {
-        findings.warning(subject, "keeps everything in memory", "give it a --store, or its end is a lost disk");
+        findings.warning(subject, "keeps everything in memory", "give it a --store, or its data is lost when it stops");
     }
 }
 
-fn links(subject: &str, status: &Status, findings: &mut CheckResults) {
+fn check_links(subject: &str, status: &Status, findings: &mut CheckResults) {
     let missing: Vec<&NodeId> =
         status.homes.keys().filter(|peer| **peer != status.node && !status.peers_up.contains(*peer)).collect();
     if missing.is_empty() {
@@ -137,9 +140,9 @@ fn links(subject: &str, status: &Status, findings: &mut CheckResults) {
 }
 
 /// Checks that nodes with the same height have the same tip.
-fn agreement(heard: &[&Status], findings: &mut CheckResults) {
+fn check_tips(statuses: &[&Status], findings: &mut CheckResults) {
     let mut tips: BTreeMap<Height, &Status> = BTreeMap::new();
-    for status in heard {
+    for status in statuses {
         let other = tips.entry(status.height).or_insert(status);
         if other.tip != status.tip {
             let message =
@@ -151,15 +154,15 @@ fn agreement(heard: &[&Status], findings: &mut CheckResults) {
 
 /// Checks that all nodes run the same version. If not, an update was begun and not finished. Old programs do not report
 /// their version.
-fn programs(heard: &[&Status], findings: &mut CheckResults) {
+fn check_versions(statuses: &[&Status], findings: &mut CheckResults) {
     let mut nodes: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
-    for status in heard {
+    for status in statuses {
         let program = status.program.as_deref().unwrap_or("an older version, which is not told");
         nodes.entry(program).or_default().push(status.node);
     }
-    let told = heard.iter().any(|status| status.program.is_some());
+    let has_versions = statuses.iter().any(|status| status.program.is_some());
     match nodes.len() {
-        _ if !told => {}
+        _ if !has_versions => {}
         1 => findings.ok("bank", "all nodes that answer run the same version"),
         _ => {
             let each = |(program, nodes): (&&str, &Vec<NodeId>)| format!("{}: {program}", nodes_text(nodes));
@@ -174,8 +177,8 @@ fn programs(heard: &[&Status], findings: &mut CheckResults) {
 }
 
 /// Checks the format level of the chain. In a bank that began with an older program, only an operator raises it.
-fn level(heard: &[&Status], findings: &mut CheckResults) {
-    let levels = || heard.iter().filter_map(|status| status.levels.as_ref());
+fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
+    let levels = || statuses.iter().filter_map(|status| status.levels.as_ref());
     let Some(level) = levels().map(|levels| levels.chain).max() else { return };
     let message = format!("its chain has the format level {level}");
     if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to == 0) {
@@ -186,22 +189,22 @@ fn level(heard: &[&Status], findings: &mut CheckResults) {
     findings.ok("bank", message);
 }
 
-const CLOCKS: &str = "have the machines keep time (NTP): a home takes no id that is more than a minute ahead of its clock, nor one \
+const CLOCK_ADVICE: &str = "have the machines keep time (NTP): a home takes no id that is more than a minute ahead of its clock, nor one \
                       that is older than those that it has forgotten";
 
-fn clocks(report: &StatusReport, findings: &mut CheckResults) {
+fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
     let before = findings.0.len();
-    let here = wrong_here(&report.clocks);
+    let here = local_clock_error(&report.clocks);
     if let Some(wrong) = &here {
-        findings.warning("this machine", format!("its clock is {}", wrong.sentence()), CLOCKS);
+        findings.warning("this machine", format!("its clock is {}", wrong.sentence()), CLOCK_ADVICE);
     }
     // If this machine's clock is wrong, the nodes that contradict it are right.
     let right = here.map(|wrong| wrong.nodes).unwrap_or_default();
     for (node, clock) in report.clocks.iter().filter(|(node, _)| !right.contains(node)) {
-        if clock.apart_ms() > APART_MAX_MS {
+        if clock.apart_ms() > SKEW_MAX_MS {
             let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };
             let message = format!("its clock is {} {side} this machine's", seconds(clock.apart_ms()));
-            findings.warning(&format!("node {node}"), message, CLOCKS);
+            findings.warning(&format!("node {node}"), message, CLOCK_ADVICE);
         }
     }
     // Network delays make each lead a range. Only the gap between the ranges of two nodes is certain.
@@ -209,11 +212,11 @@ fn clocks(report: &StatusReport, findings: &mut CheckResults) {
     let last = report.clocks.iter().max_by_key(|(_, clock)| clock.least_ms);
     let (Some((slow, behind)), Some((fast, ahead))) = (first, last) else { return };
     let apart = ahead.least_ms.saturating_sub(behind.most_ms).max(0).unsigned_abs();
-    if apart > APART_MAX_MS {
+    if apart > SKEW_MAX_MS {
         let message = format!("the clock of {fast} is {} ahead of that of {slow}", seconds(apart));
-        findings.warning("bank", message, CLOCKS);
+        findings.warning("bank", message, CLOCK_ADVICE);
     }
     if findings.0.len() == before {
-        findings.ok("bank", "the clocks of the nodes that tell them agree with this machine's");
+        findings.ok("bank", "the clocks of the nodes that report them agree with this machine's");
     }
 }

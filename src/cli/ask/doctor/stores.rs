@@ -16,37 +16,41 @@ use crate::types::{AccountId, Height};
 /// Maximum number of bytes of a chain to read at once.
 const READ_BYTES_MAX: usize = 4 << 20;
 
-pub(super) fn look(store: &StoreAddress, findings: &mut CheckResults) {
+pub(super) fn check_all(store: &StoreAddress, findings: &mut CheckResults) {
     let subject = store.to_string();
     match store {
-        StoreAddress::Redb(directory) => embedded(&subject, directory, findings),
-        StoreAddress::Redis(address) => redis(&subject, address, findings),
+        StoreAddress::Redb(directory) => check_redb(&subject, directory, findings),
+        StoreAddress::Redis(address) => check_redis(&subject, address, findings),
         StoreAddress::Memory => {
-            findings.warning(&subject, "is gone with its process", "for money, give redb:DIR, redis://... or unix:...");
+            findings.warning(
+                &subject,
+                "is lost when its process ends",
+                "for money, give redb:DIR, redis://... or unix:...",
+            );
         }
     }
 }
 
-fn embedded(subject: &str, directory: &Path, findings: &mut CheckResults) {
+fn check_redb(subject: &str, directory: &Path, findings: &mut CheckResults) {
     if !directory.is_dir() {
         let advice =
-            "mend the address, unless the node is to be a new one: to the others, an empty store is a lost disk";
+            "correct the address, unless the node is to be a new one: to the others, an empty store is a lost disk";
         return findings.problem(subject, "there is no such directory", advice);
     }
-    machine::look_at_directory(subject, directory, findings);
+    machine::check_directory(subject, directory, findings);
     match files(directory) {
-        Ok(files) => files.iter().for_each(|path| file(path, findings)),
+        Ok(files) => files.iter().for_each(|path| check_redb_file(path, findings)),
         Err(failure) if failure.status == 5 => findings.problem(subject, failure.message, None),
         Err(failure) => findings.warning(subject, failure.message, None),
     }
 }
 
-fn file(path: &Path, findings: &mut CheckResults) {
+fn check_redb_file(path: &Path, findings: &mut CheckResults) {
     let subject = path.display().to_string();
-    machine::look_at_file(&subject, path, findings);
+    machine::check_file_access(&subject, path, findings);
     let blocks = path.with_extension("redb.blocks");
     if blocks.exists() {
-        machine::look_at_file(&blocks.display().to_string(), &blocks, findings);
+        machine::check_file_access(&blocks.display().to_string(), &blocks, findings);
     }
     match verify(path) {
         Ok(audit) => {
@@ -65,7 +69,7 @@ fn file(path: &Path, findings: &mut CheckResults) {
         Err(found) => match *found {
             // A running node has locked its store. It checks the store itself whenever it reads.
             (StoreError::Locked { .. }, _) => {
-                findings.ok(&subject, "in use by another process, so it was not looked into");
+                findings.ok(&subject, "in use by another process, so it was not checked");
             }
             (StoreError::Unused, text) => findings.warning(&subject, text, None),
             (_, text) => findings.problem(&subject, text, None),
@@ -73,13 +77,13 @@ fn file(path: &Path, findings: &mut CheckResults) {
     }
 }
 
-fn redis(subject: &str, address: &RedisAddress, findings: &mut CheckResults) {
+fn check_redis(subject: &str, address: &RedisAddress, findings: &mut CheckResults) {
     match RedisStore::fault(address) {
         Ok(None) => findings.ok(subject, "answers, and keeps what it acknowledged"),
         Ok(Some(fault)) => findings.problem(subject, fault.to_string(), None),
         Err(error) => return findings.problem(subject, store_error_text(&error), None),
     }
-    memory(subject, address, findings);
+    check_redis_memory(subject, address, findings);
     let nodes = match RedisStore::nodes(&RedisAddress { accept_unsafe: true, ..address.clone() }) {
         Ok(nodes) => nodes,
         Err(error) => return findings.problem(subject, store_error_text(&error), None),
@@ -94,7 +98,7 @@ fn redis(subject: &str, address: &RedisAddress, findings: &mut CheckResults) {
     }
 }
 
-fn memory(subject: &str, address: &RedisAddress, findings: &mut CheckResults) {
+fn check_redis_memory(subject: &str, address: &RedisAddress, findings: &mut CheckResults) {
     match RedisStore::memory(address) {
         Ok(RedisMemory { used, max: Some(max) }) if used >= max => {
             let message =
@@ -118,27 +122,27 @@ mod machine {
     use super::CheckResults;
     use crate::store::room::{HARDLY_ANY_ROOM, LITTLE_ROOM, free_bytes};
 
-    pub(super) fn look_at_directory(subject: &str, directory: &Path, findings: &mut CheckResults) {
+    pub(super) fn check_directory(subject: &str, directory: &Path, findings: &mut CheckResults) {
         if access(directory, Access::WRITE_OK | Access::EXEC_OK).is_err() {
             let advice = "start the node as the user who owns it, or give that user the right to write there";
             findings.problem(subject, "this user may not write into the directory", advice);
         }
-        others(subject, directory, findings);
+        check_permissions(subject, directory, findings);
         match free_bytes(directory) {
-            Some(bytes) => room(subject, bytes, findings),
-            None => findings.warning(subject, "how much room there is cannot be told", None),
+            Some(bytes) => check_free_space(subject, bytes, findings),
+            None => findings.warning(subject, "the free disk space cannot be determined", None),
         }
     }
 
-    pub(super) fn look_at_file(subject: &str, file: &Path, findings: &mut CheckResults) {
+    pub(super) fn check_file_access(subject: &str, file: &Path, findings: &mut CheckResults) {
         if access(file, Access::READ_OK | Access::WRITE_OK).is_err() {
             let advice = "start the node as the user who owns it";
             findings.problem(subject, "this user may not read and write it", advice);
         }
-        others(subject, file, findings);
+        check_permissions(subject, file, findings);
     }
 
-    pub(super) fn room(subject: &str, bytes: u64, findings: &mut CheckResults) {
+    pub(super) fn check_free_space(subject: &str, bytes: u64, findings: &mut CheckResults) {
         let message = format!("{} MiB of room on the disk", bytes >> 20);
         let less = |than: u64| format!("{message}, less than {} MiB", than >> 20);
         let advice = "make room: a node whose disk is full approves and settles nothing, until there is some again";
@@ -149,7 +153,7 @@ mod machine {
         }
     }
 
-    fn others(subject: &str, path: &Path, findings: &mut CheckResults) {
+    fn check_permissions(subject: &str, path: &Path, findings: &mut CheckResults) {
         let Ok(metadata) = path.metadata() else { return };
         if metadata.permissions().mode() & 0o022 != 0 {
             let message = "other users of this machine may change it";
@@ -164,9 +168,9 @@ mod machine {
 
     use super::CheckResults;
 
-    pub(super) fn look_at_directory(_: &str, _: &Path, _: &mut CheckResults) {}
+    pub(super) fn check_directory(_: &str, _: &Path, _: &mut CheckResults) {}
 
-    pub(super) fn look_at_file(_: &str, _: &Path, _: &mut CheckResults) {}
+    pub(super) fn check_file_access(_: &str, _: &Path, _: &mut CheckResults) {}
 }
 
 /// Returns the shares that were opened by a client, and not by a home. They may have been ordinary accounts of other
@@ -200,7 +204,7 @@ mod tests {
     fn a_disk_that_is_nearly_full_is_a_warning_and_a_full_one_a_problem() {
         let mut findings = CheckResults::default();
         for bytes in [5 << 30, 500 << 20, 1 << 20] {
-            machine::room("redb:A", bytes, &mut findings);
+            machine::check_free_space("redb:A", bytes, &mut findings);
         }
         assert_eq!(levels(&findings), [Level::Ok, Level::Warning, Level::Problem]);
         assert_eq!(findings.0[2].message, "1 MiB of room on the disk, less than 100 MiB");
@@ -211,11 +215,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let missing = directory.path().join("A");
         let mut findings = CheckResults::default();
-        look(&StoreAddress::Redb(missing.clone()), &mut findings);
+        check_all(&StoreAddress::Redb(missing.clone()), &mut findings);
         assert_eq!(levels(&findings), [Level::Problem]);
         assert!(!missing.exists());
         let mut findings = CheckResults::default();
-        look(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
         assert!(findings.0.iter().any(|finding| finding.message.contains("there is no store in")), "{findings:?}");
         assert_eq!(directory.path().read_dir().unwrap().count(), 0);
     }
@@ -225,20 +229,20 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join("A.redb.wal"), "").unwrap();
         let mut findings = CheckResults::default();
-        look(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
-        let told = findings.0.iter().find(|finding| finding.level == Level::Problem).unwrap();
-        assert!(told.message.contains("A.redb.wal is there without"), "{findings:?}");
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
+        let problem = findings.0.iter().find(|finding| finding.level == Level::Problem).unwrap();
+        assert!(problem.message.contains("A.redb.wal is there without"), "{findings:?}");
     }
 
     #[test]
-    fn what_others_may_change_and_what_is_damaged_is_told() {
+    fn a_world_writable_file_and_a_damaged_store_are_reported() {
         use std::os::unix::fs::PermissionsExt as _;
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("A.redb");
         std::fs::write(&file, "no store").unwrap();
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o666)).unwrap();
         let mut findings = CheckResults::default();
-        look(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
         let about: Vec<_> = findings.0.iter().filter(|finding| finding.subject.ends_with("A.redb")).collect();
         assert_eq!(about.iter().map(|finding| finding.level).collect::<Vec<_>>(), [Level::Warning, Level::Problem]);
         assert!(about[0].advice.unwrap().contains("chmod go-w"), "{about:?}");

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use super::super::archive::Archive;
 use super::super::feed::{ChainFollower, FollowError};
-use super::cannot;
+use super::write_error;
 use crate::cli::{Failure, remark};
 use crate::client::Client;
 use crate::durable::sync_name;
@@ -18,29 +18,30 @@ use crate::json::export::{block_line, growing_header, growing_line};
 use crate::ledger::{Block, Replay};
 
 /// Pause before the next request if there was no new block.
-const EACH: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Longest pause while no node answers.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// An exported file that grows with the chain, and the state of the bank after its last block.
-pub(super) struct Growing<'a> {
+pub(super) struct GrowingFile<'a> {
     path: &'a Path,
     file: File,
     pub(super) replay: Replay,
     pub(super) entries: usize,
 }
 
-impl<'a> Growing<'a> {
+impl<'a> GrowingFile<'a> {
     /// Creates the file, or opens an existing one and verifies it.
     pub(super) async fn open(path: &'a Path, client: &Client, within: Duration) -> Result<Self, Failure> {
         let genesis = client.genesis(None, within).await?.told;
         let mut options = File::options();
-        let file = options.read(true).append(true).create(true).open(path).map_err(|error| cannot(path, &error))?;
+        let file =
+            options.read(true).append(true).create(true).open(path).map_err(|error| write_error(path, &error))?;
         if file.try_lock().is_err() {
             return Err(Failure::usage(format!("{} is being written by another process", path.display())));
         }
-        sync_name(path).map_err(|error| cannot(path, &error))?;
+        sync_name(path).map_err(|error| write_error(path, &error))?;
         let mut growing = Self { path, file, replay: Replay::new(&genesis), entries: 0 };
         let foreign = || {
             let shown = path.display();
@@ -48,11 +49,11 @@ impl<'a> Growing<'a> {
                 "{shown} is no file of this bank that paxbank export --follow began; give another name"
             ))
         };
-        if !growing.is_ours(&growing_header(&genesis)).map_err(|error| cannot(path, &error))? {
+        if !growing.is_ours(&growing_header(&genesis)).map_err(|error| write_error(path, &error))? {
             return Err(foreign());
         }
-        growing.cut_torn_line().map_err(|error| cannot(path, &error))?;
-        if growing.file.metadata().map_err(|error| cannot(path, &error))?.len() == 0 {
+        growing.cut_torn_line().map_err(|error| write_error(path, &error))?;
+        if growing.file.metadata().map_err(|error| write_error(path, &error))?.len() == 0 {
             growing.write(&growing_line(&genesis))?;
             return Ok(growing);
         }
@@ -98,32 +99,32 @@ impl<'a> Growing<'a> {
 
     fn write(&mut self, lines: &str) -> Result<(), Failure> {
         let written = self.file.write_all(format!("{lines}\n").as_bytes()).and_then(|()| self.file.sync_data());
-        written.map_err(|error| cannot(self.path, &error))
+        written.map_err(|error| write_error(self.path, &error))
     }
 
     /// Appends new blocks until an error occurs. The future may be dropped at any time.
     pub(super) async fn follow(&mut self, client: Client) -> Result<(), Failure> {
         let mut feed = ChainFollower::new(client, self.replay.height().next(), Some(self.replay.tip()));
-        let (mut pause, mut alone, mut told) = (EACH, false, false);
+        let (mut pause, mut is_disconnected, mut is_reported) = (POLL_INTERVAL, false, false);
         loop {
             match feed.poll(None).await {
                 Ok(blocks) if blocks.is_empty() => {
-                    if !std::mem::replace(&mut told, true) {
+                    if !std::mem::replace(&mut is_reported, true) {
                         remark(format_args!("{} is up to date at block {}", self.path.display(), self.replay.height()));
                     }
-                    (pause, alone) = (EACH, false);
+                    (pause, is_disconnected) = (POLL_INTERVAL, false);
                 }
                 Ok(blocks) => {
-                    (pause, alone) = (EACH, false);
+                    (pause, is_disconnected) = (POLL_INTERVAL, false);
                     self.add(&mut feed, &blocks)?;
                     continue;
                 }
-                Err(FollowError::Lasting(failure)) => return Err(failure),
-                Err(FollowError::Passing(error)) => {
-                    if !std::mem::replace(&mut alone, true) {
+                Err(FollowError::Permanent(failure)) => return Err(failure),
+                Err(FollowError::Transient(error)) => {
+                    if !std::mem::replace(&mut is_disconnected, true) {
                         remark(format_args!("waiting for a node to go on with block {}: {error}", feed.next()));
                     }
-                    (pause, told) = ((pause * 2).min(PAUSE_MAX), false);
+                    (pause, is_reported) = ((pause * 2).min(PAUSE_MAX), false);
                 }
             }
             sleep(pause).await;

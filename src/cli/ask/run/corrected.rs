@@ -33,7 +33,7 @@ impl Homes {
                 }
                 Ok(None) => End::conflict(format!("{from} has paid something else for the reference {reference}")),
                 Err(error) => End::conflict(format!(
-                    "{from} has paid something else for the reference {reference}, and nobody can tell now what that was: {error}"
+                    "{from} has paid something else for the reference {reference}, and that payment cannot be looked up now: {error}"
                 )),
             };
             slice.end(index, end);

@@ -36,7 +36,7 @@ pub(super) struct UndecidedReason {
     /// Explanation for people.
     why: String,
     /// True if the home decides nothing at all at the moment. Otherwise only this line waits there, for money.
-    pub(super) home_is_away: bool,
+    pub(super) is_home_down: bool,
 }
 
 /// Reason why a line was not sent.
@@ -57,7 +57,7 @@ impl UndecidedReason {
     }
 
     /// Returns true if only this line is not paid. Its home goes on, and no balance depends on the line.
-    pub(super) fn is_settled(&self) -> bool {
+    pub(super) fn is_final(&self) -> bool {
         self.is_conflict() || self.code == NOT_ALLOWED
     }
 }
@@ -71,7 +71,7 @@ impl HeldBackReason {
     fn why(self) -> String {
         match self {
             Self::Home(home) => format!("its home {home} decided nothing in time before"),
-            Self::Account(account) => format!("one before that moves money of {account} is not decided"),
+            Self::Account(account) => format!("an earlier line that moves money of {account} is not decided"),
             Self::Interrupt => "the run was interrupted before".to_owned(),
         }
     }
@@ -81,7 +81,7 @@ impl End {
     /// Returns the result of a line whose home has forgotten whether it was paid, if that cannot be looked up.
     pub(super) fn forgotten(why: &str) -> Self {
         let why = format!("its home has forgotten whether it was paid, and that cannot be looked up now: {why}");
-        Self::Unknown(UndecidedReason { code: Why::Expired.code(), why, home_is_away: true })
+        Self::Unknown(UndecidedReason { code: Why::Expired.code(), why, is_home_down: true })
     }
 
     /// Returns the result of a line that has no id left that its home would accept.
@@ -90,17 +90,18 @@ impl End {
             "node {home} accepts no new ids yet: it got a new store a few minutes ago, or a clock was wrong; run the file \
              again later, and correct that node's clock if it is behind"
         );
-        Self::NotSent(UndecidedReason { code: "clock", why, home_is_away: false })
+        Self::NotSent(UndecidedReason { code: "clock", why, is_home_down: false })
     }
 
     /// Converts the answer of the client library.
-    pub(super) fn of(told: Result<Receipt, ClientError>) -> Self {
-        let open = |code, why: String, home_is_away| UndecidedReason { code, why, home_is_away };
-        if let Ok(receipt @ Receipt { cause: Some(Cause::PaidBefore(_)), .. }) = told {
+    pub(super) fn of(result: Result<Receipt, ClientError>) -> Self {
+        let open = |code, why: String, is_home_down| UndecidedReason { code, why, is_home_down };
+        if let Ok(receipt @ Receipt { cause: Some(Cause::PaidBefore(_)), .. }) = result {
             return Self::PaidBefore(receipt.into());
         }
-        let (told, cause) = told.map_or_else(|error| (Err(error), None), |told| (Ok(told.outcome), told.cause));
-        match told {
+        let (result, cause) =
+            result.map_or_else(|error| (Err(error), None), |receipt| (Ok(receipt.outcome), receipt.cause));
+        match result {
             Ok(Outcome::Approved(approval)) => Self::Approved(approval),
             Ok(Outcome::Refused(reason)) => Self::Refused(Grounds { reason, cause }),
             Ok(Outcome::Unknown(Unknown { why, .. })) => {
@@ -116,7 +117,7 @@ impl End {
     /// Returns the result of a line that is not paid because its account has used the id or the reference for another
     /// payment.
     pub(super) fn conflict(why: String) -> Self {
-        Self::NotSent(UndecidedReason { code: CONFLICT, why, home_is_away: false })
+        Self::NotSent(UndecidedReason { code: CONFLICT, why, is_home_down: false })
     }
 
     pub(super) fn is_conflict(&self) -> bool {
@@ -136,7 +137,7 @@ impl End {
     pub(super) fn is_decided(&self) -> bool {
         match self {
             Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) => true,
-            Self::NotSent(open) => open.is_settled(),
+            Self::NotSent(open) => open.is_final(),
             Self::UnderWay | Self::Unknown(_) | Self::Held(_) => false,
         }
     }
@@ -144,14 +145,14 @@ impl End {
     /// Formats the result for people.
     pub(super) fn text(&self, transfer: Transfer) -> String {
         let Transfer(id, from, to, amount) = transfer;
-        let told = match self {
+        let text = match self {
             Self::UnderWay => format!("unknown: {}; id {id}", Why::Interrupted),
             Self::Approved(_) | Self::PaidBefore(_) | Self::Refused(_) => sentence(&self.outcome(transfer)),
             Self::Unknown(open) => format!("unknown: {}; id {id}", open.why),
             Self::NotSent(open) => format!("not sent: {}", open.why),
             Self::Held(held) => format!("not sent: {}", held.why()),
         };
-        format!("{:<16}  {told}", transfer_text(from, to, amount))
+        format!("{:<16}  {text}", transfer_text(from, to, amount))
     }
 
     /// Formats the result for programs.

@@ -93,8 +93,8 @@ impl ForgottenPayments {
     }
 
     /// Records the approval of a line, which needs no search from now on.
-    pub(super) fn tell(&self, approval: Approval) {
-        self.past.tell(approval);
+    pub(super) fn record_approval(&self, approval: Approval) {
+        self.past.record_approval(approval);
     }
 
     /// Finds out how to go on after homes have answered that these ids have expired. [`Self::next`] then returns the
@@ -109,7 +109,7 @@ impl ForgottenPayments {
         let mut asked = BTreeMap::new();
         ids.for_each(|(account, id)| raise(&mut asked, account, id));
         asked.iter().for_each(|(account, id)| raise(&mut self.waiting.borrow_mut(), *account, *id));
-        let _alone = self.learning.lock().await;
+        let _guard = self.learning.lock().await;
         // Each search settles the logs and reads the log of a home. Thousands of lines in progress share one search.
         asked.retain(|account, id| self.expired.borrow().get(account) < Some(&*id));
         if asked.is_empty() {
@@ -125,7 +125,7 @@ impl ForgottenPayments {
             for _ in 0..2 {
                 self.client.settle(Some(home), self.within).await?;
             }
-            self.past.read_on(&self.client, home, self.within).await?;
+            self.past.read_new_entries(&self.client, home, self.within).await?;
         }
         // These accounts stay unknown, so that other callers get the same answer.
         expired.retain(|account, _| !ahead.contains(account));
@@ -175,10 +175,10 @@ impl ForgottenPayments {
                 Transfer(self.ids.last_of(*step), *account, nobody, Amount::new(1))
             };
             let transfers: Vec<_> = probes.iter().map(probe).collect();
-            let told = self.client.transfers(&transfers, Wait::Local, self.within).await;
-            for ((account, step), told) in probes.into_iter().zip(told) {
+            let replies = self.client.transfers(&transfers, Wait::Local, self.within).await;
+            for ((account, step), reply) in probes.into_iter().zip(replies) {
                 let Some((last, next)) = ranges.get_mut(&account) else { continue };
-                match told? {
+                match reply? {
                     Outcome::Unknown(Unknown { id, why: Why::Expired }) => {
                         *last = step;
                         // Only the id that the home has named counts: greater ids of the same step may not have

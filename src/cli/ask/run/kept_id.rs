@@ -25,7 +25,7 @@ impl KeptId {
     }
 
     /// Fails if a run of the file has not ended, unless `given` is the id of that run.
-    pub(super) fn lets_begin(&self, given: Option<TransferId>) -> Result<(), Failure> {
+    pub(super) fn check_can_begin(&self, given: Option<TransferId>) -> Result<(), Failure> {
         let text = match std::fs::read_to_string(&self.path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -35,12 +35,12 @@ impl KeptId {
         if kept.is_some() && kept == given {
             return Ok(());
         }
-        let go_on = match kept {
+        let advice = match kept {
             Some(run) => format!("to go on with it: --run-id {run}"),
-            None => "to go on with it, give --run-id the id that it told".to_owned(),
+            None => "to go on with it, give --run-id the id that it printed".to_owned(),
         };
         Err(Failure::usage(format!(
-            "a run of {shown} has not ended, and lines of it may be paid; {go_on}. If {shown} has new payments since then, \
+            "a run of {shown} has not ended, and lines of it may be paid; {advice}. If {shown} has new payments since then, \
              delete {} first",
             path.display()
         )))
@@ -50,7 +50,7 @@ impl KeptId {
     pub(super) fn keep(&self, run: TransferId) -> Result<(), Failure> {
         let written = match create_new(&self.path, &format!("{run}\n")) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                self.lets_begin(Some(run))?;
+                self.check_can_begin(Some(run))?;
                 // The process that wrote the file may have ended before it was synced.
                 sync(&self.path)
             }

@@ -68,7 +68,7 @@ impl Checked {
                 checked.unfit.get_or_insert((line.number, error));
                 Details::default()
             });
-            checked.keep(line.number, &line.triplet, &details).map_err(|error| no_room(&error))?;
+            checked.keep(line.number, &line.triplet, &details).map_err(|error| temp_file_error(&error))?;
         }
         Ok(checked)
     }
@@ -92,9 +92,9 @@ impl Checked {
     /// Fails if the chain cannot record the details of all lines.
     ///
     /// `records_details` is true if the chain has room for references and notes. Error messages call the file `shown`.
-    pub(super) fn can_be_recorded(&mut self, records_details: bool, shown: &str) -> Result<(), Failure> {
+    pub(super) fn check_recordable(&mut self, records_details: bool, shown: &str) -> Result<(), Failure> {
         let fault = if records_details {
-            self.misunderstood().map_err(|error| no_room(&error))?
+            self.first_invalid_details().map_err(|error| temp_file_error(&error))?
         } else {
             // Without its details, a refund or a payment with a reference would become an ordinary payment.
             let program = program_for(LEVEL_WITH_EXTRAS);
@@ -119,7 +119,7 @@ impl Checked {
 
     /// Returns the first line whose details cannot be recorded, or whose reference its payer uses a second time, with
     /// advice.
-    fn misunderstood(&mut self) -> io::Result<Option<(u64, String)>> {
+    fn first_invalid_details(&mut self) -> io::Result<Option<(u64, String)>> {
         if let Some((number, why)) = &self.unfit {
             let advice = "to leave it out of the chain, give its column another name, such as comment";
             return Ok(Some((*number, format!("{why}; {advice}"))));
@@ -146,17 +146,17 @@ impl Checked {
         Ok(Some((second, why)))
     }
 
-    /// Returns the first line for which `is_it` returns true, with its payer and details.
+    /// Returns the first line for which `predicate` returns true, with its payer and details.
     fn find(
         &mut self,
-        mut is_it: impl FnMut(AccountId, &Details) -> io::Result<bool>,
+        mut predicate: impl FnMut(AccountId, &Details) -> io::Result<bool>,
     ) -> io::Result<Option<(u64, AccountId, Details)>> {
         self.kept.flush()?;
         let mut kept = BufReader::new(self.kept.get_mut());
         kept.rewind()?;
         for _ in 0..self.count {
             let (number, Triplet { from, .. }, details) = stored(&mut kept)?;
-            if is_it(from, &details)? {
+            if predicate(from, &details)? {
                 return Ok(Some((number, from, details)));
             }
         }
@@ -174,7 +174,7 @@ impl Checked {
     }
 
     /// Fails if a line names a home that the bank does not have.
-    pub(super) fn fits<T>(&self, nodes: &BTreeMap<NodeId, T>) -> Result<(), TripletError> {
+    pub(super) fn check_homes<T>(&self, nodes: &BTreeMap<NodeId, T>) -> Result<(), TripletError> {
         let unknown = self.homes.iter().filter(|(home, _)| !nodes.contains_key(home)).map(|(_, first)| *first);
         let Some((number, account)) = unknown.min_by_key(|(number, _)| *number) else { return Ok(()) };
         let known = format!("the nodes {}", nodes_text(nodes.keys()));
@@ -189,7 +189,7 @@ impl Checked {
             let (kept, numbers) = (BufReader::new(kept), self.repeats.count()?);
             Ok(TransferLines { kept, left: self.count, numbers, ids, records_details })
         };
-        lines().map_err(|error: io::Error| no_room(&error))
+        lines().map_err(|error: io::Error| temp_file_error(&error))
     }
 }
 
@@ -198,7 +198,7 @@ fn stored(kept: &mut impl Read) -> io::Result<(u64, Triplet, Details)> {
     Ok((number, Triplet { from, to, amount }, details))
 }
 
-fn no_room(error: &io::Error) -> Failure {
+fn temp_file_error(error: &io::Error) -> Failure {
     let directory = std::env::temp_dir();
     Failure::usage(format!(
         "the lines cannot be kept in {}: {error}; nothing was sent. Make room there, or name another directory in TMPDIR",
@@ -208,11 +208,11 @@ fn no_room(error: &io::Error) -> Failure {
 
 impl TransferLines {
     fn read(&mut self) -> io::Result<TransferLine> {
-        let (_, triplet, said) = stored(&mut self.kept)?;
+        let (_, triplet, stored_details) = stored(&mut self.kept)?;
         let number = self.numbers.next(content(&triplet))?;
         // The details are not part of the id, because the level of the chain may be raised between two runs.
         let key = self.ids.line(&triplet, number);
-        let details = if self.records_details { said } else { Details::default() };
+        let details = if self.records_details { stored_details } else { Details::default() };
         Ok(TransferLine { triplet, details, key })
     }
 }
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stays_in_a_file_keeps_its_ids_and_no_two_lines_share_one() {
+    fn unchanged_lines_keep_their_ids_and_all_ids_are_distinct() {
         let before = keys("(A, B, 4)\n(B, A, 4)\n(A, B, 4)");
         let after = keys("(C, A, 1)\n(A, B, 4)\n(A, B, 4)\n(B, A, 4)\n(A, B, 5)");
         assert_eq!(after[1..4], [before[0], before[2], before[1]]);
@@ -250,10 +250,10 @@ mod tests {
     }
 
     #[test]
-    fn a_reference_that_a_payer_uses_twice_is_named_with_both_lines_and_so_is_one_that_no_chain_keeps() {
+    fn duplicate_and_unrecordable_references_are_reported_with_their_lines() {
         let refused = |text: &str, level_2| {
             let checked =
-                Checked::read(text.as_bytes(), "it").and_then(|mut checked| checked.can_be_recorded(level_2, "it"));
+                Checked::read(text.as_bytes(), "it").and_then(|mut checked| checked.check_recordable(level_2, "it"));
             checked.err().map(|failure| failure.message)
         };
         let head = "from,to,amount,reference\n";
@@ -280,7 +280,7 @@ mod tests {
         let many: String = (0..100).map(|n| format!("(A, x@N{n}, 1)\n")).collect();
         let checked = Checked::read(format!("(A, B, 1)\n(A, y@Z, 1)\n(A, x@Q, 1)\n{many}").as_bytes(), "it").unwrap();
         let nodes: BTreeMap<NodeId, ()> = ["A", "B"].map(|node| (node.parse().unwrap(), ())).into();
-        let error = checked.fits(&nodes).unwrap_err().to_string();
+        let error = checked.check_homes(&nodes).unwrap_err().to_string();
         assert!(error.starts_with("line 2: there is no account y@Z; this bank has the nodes A, B"), "{error}");
     }
 }

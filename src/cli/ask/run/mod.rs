@@ -46,28 +46,28 @@ const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt
   printf '(A, B, 4)\\n(B, C, 12)   # comments are allowed\\n' | paxbank run -
   paxbank run transfers.txt --window 10000      fast: the order between them is not kept
-  paxbank run transfers.txt --run-id RUN_ID     once more, under the id that the first run told: sends nothing twice
+  paxbank run transfers.txt --run-id RUN_ID     resume with the id of the first run: sends nothing twice
   paxbank run order.csv --together              an order that two cards pay: both, or none
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
 All lines are checked before the first is sent. The file may have any size; memory does not grow with it.
 
-Each run has an id, told on stderr. The ids of its transfers are derived from it and from what each transfer says. To go
-on after an interruption, run the same file with the same --run-id. Until the run ends, its id is also in FILE.run-id, and the
-file cannot be begun anew. Transfers that are decided are told again, the
-others are sent. If a home has forgotten a transfer, its chain and its log are searched: nothing is paid twice. A
-refusal that was forgotten is decided anew.
+Each run has an id, printed on stderr. The ids of its transfers are derived from it and from the content of each
+transfer. To resume after an interruption, run the same file with the same --run-id. Until the run ends, its id is
+also in FILE.run-id, and the file cannot be begun anew. Decided transfers are reported again, the others are sent. If
+a home has forgotten a transfer, its chain and its log are searched: nothing is paid twice. A refusal that was
+forgotten is decided anew.
 
-In a table, the columns reference, note and for mean what they mean for paxbank transfer. An account uses a reference once:
-so a file in which every line has one pays nothing twice, also without --run-id. The chain of a bank that an older version began may
-have no room for references: such a file is not begun then (paxbank upgrade).
+In a table, the columns reference, note and for mean what they mean for paxbank transfer. An account uses a reference
+once: so a file in which every line has one pays nothing twice, also without --run-id. The chain of a bank that an
+older version began may have no room for references: such a file is not begun then (paxbank upgrade).
 
 If a home decides nothing within --deadline, its lines are not sent, nor are lines out of accounts that an undecided
-line would fill or debit. All other lines go on.
+line would fill or debit. All other lines are sent.
 
-Exit status: 0 all decided (a refusal is a result), 2 wrong use, 3 no node reachable, or some lines were not sent, 4 the
-outcome of a line is unknown: its home may still decide it.";
+Exit status: 0 all decided (a refusal is a result), 2 wrong use, 3 no node reachable, or some lines were not sent, 4
+the outcome of a line is unknown: its home may still decide it.";
 
 /// Makes the transfers of a file, one after the other.
 #[derive(Args)]
@@ -84,7 +84,7 @@ pub(in crate::cli) struct RunFile {
     /// the earlier ones bring.
     #[arg(long, conflicts_with_all = ["window", "history"])]
     together: bool,
-    /// The id of an earlier run to go on with, a ULID [default: a new one].
+    /// The id of an earlier run to resume, a ULID [default: a new one].
     #[arg(long, value_name = "ULID", value_parser = run_id)]
     run_id: Option<TransferId>,
     /// A new file for the history: all calls and answers, with their times, for paxbank check-history.
@@ -108,16 +108,16 @@ impl RunFile {
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
         let kept = KeptId::of(&self.file, &shown);
-        kept.as_ref().map_or(Ok(()), |kept| kept.lets_begin(self.run_id))?;
+        kept.as_ref().map_or(Ok(()), |kept| kept.check_can_begin(self.run_id))?;
         // The unit of the bank determines how the amounts are read.
         client.unit(within).await?;
         let mut checked = Checked::read(opened(&self.file)?, &shown)?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));
-        checked.fits(&nodes).map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+        checked.check_homes(&nodes).map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
         let records_details = may_hold_details(&client).await;
-        checked.can_be_recorded(records_details, &shown)?;
+        checked.check_recordable(records_details, &shown)?;
         let book = self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
         let (run, before) = match self.run_id {
             Some(run) => (run, Height(0)),

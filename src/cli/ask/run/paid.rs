@@ -1,7 +1,7 @@
 //! A hash table of paid lines in a temporary file, so that memory does not grow with their number.
 //!
-//! The keys of lines are hashes, and spread evenly. Each line is at the place that the last bits of its key name, or at
-//! one of the next places.
+//! The keys of lines are hashes, and spread evenly. Each line is in the slot that the last bits of its key name, or in
+//! one of the next slots.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
@@ -12,34 +12,34 @@ use crate::types::{Height, Seq, TransferId};
 /// A line that was paid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PaidLine {
-    /// Id of the payment. The value 0 marks an empty place, and no payment has it: its time would be 1970.
+    /// Id of the payment. The value 0 marks an empty slot, and no payment has it: its time would be 1970.
     pub(super) id: TransferId,
     pub(super) seq: Seq,
     /// Height of the block, or 0 if the entry is not settled.
     pub(super) height: Height,
 }
 
-/// Size of a place: the id, the sequence number and the height.
-const PLACE_BYTES: usize = 32;
-const PLACES_MIN: u64 = 1 << 12;
+/// Size of a slot: the id, the sequence number and the height.
+const SLOT_BYTES: usize = 32;
+const SLOTS_MIN: u64 = 1 << 12;
 
 pub(super) struct PaidLineTable {
     file: File,
-    places: u64,
+    slots: u64,
     taken: u64,
 }
 
 impl PaidLine {
-    fn to_bytes(self) -> [u8; PLACE_BYTES] {
+    fn to_bytes(self) -> [u8; SLOT_BYTES] {
         let entry = u128::from(self.seq.0) << 64 | u128::from(self.height.0);
-        let mut bytes = [0; PLACE_BYTES];
+        let mut bytes = [0; SLOT_BYTES];
         bytes[..16].copy_from_slice(&self.id.to_bytes());
         bytes[16..].copy_from_slice(&entry.to_be_bytes());
         bytes
     }
 
-    /// Reads a place. Returns `None` if it is empty.
-    fn of_bytes(bytes: &[u8; PLACE_BYTES]) -> Option<Self> {
+    /// Reads a slot. Returns `None` if it is empty.
+    fn of_bytes(bytes: &[u8; SLOT_BYTES]) -> Option<Self> {
         let ([id, entry], []) = bytes.as_chunks() else { return None };
         let [id, entry] = [id, entry].map(|number| u128::from_be_bytes(*number));
         (id != 0).then_some(Self { id: id.into(), seq: Seq((entry >> 64) as u64), height: Height(entry as u64) })
@@ -48,49 +48,49 @@ impl PaidLine {
 
 impl PaidLineTable {
     pub(super) fn new() -> io::Result<Self> {
-        Self::with_places(PLACES_MIN)
+        Self::with_slots(SLOTS_MIN)
     }
 
-    fn with_places(places: u64) -> io::Result<Self> {
+    fn with_slots(slots: u64) -> io::Result<Self> {
         let file = tempfile::tempfile()?;
-        file.set_len(places * PLACE_BYTES as u64)?;
-        Ok(Self { file, places, taken: 0 })
+        file.set_len(slots * SLOT_BYTES as u64)?;
+        Ok(Self { file, slots, taken: 0 })
     }
 
-    /// Returns the place of a line, and the payment if the line is in the table.
-    fn look(&self, line: LineKey) -> io::Result<(u64, Option<PaidLine>)> {
+    /// Returns the slot of a line, and the payment if the line is in the table.
+    fn probe(&self, line: LineKey) -> io::Result<(u64, Option<PaidLine>)> {
         let mut file = &self.file;
-        let mut place = u128::from(line) as u64 % self.places;
+        let mut slot = u128::from(line) as u64 % self.slots;
         loop {
-            let mut bytes = [0; PLACE_BYTES];
-            file.seek(SeekFrom::Start(place * PLACE_BYTES as u64))?;
+            let mut bytes = [0; SLOT_BYTES];
+            file.seek(SeekFrom::Start(slot * SLOT_BYTES as u64))?;
             file.read_exact(&mut bytes)?;
             match PaidLine::of_bytes(&bytes) {
-                Some(paid) if key_in(paid.id) != line => place = (place + 1) % self.places,
-                found => return Ok((place, found)),
+                Some(paid) if key_in(paid.id) != line => slot = (slot + 1) % self.slots,
+                found => return Ok((slot, found)),
             }
         }
     }
 
     pub(super) fn get(&self, line: LineKey) -> io::Result<Option<PaidLine>> {
-        self.look(line).map(|(_, found)| found)
+        self.probe(line).map(|(_, found)| found)
     }
 
     pub(super) fn insert(&mut self, paid: PaidLine) -> io::Result<()> {
-        if 2 * self.taken >= self.places {
+        if 2 * self.taken >= self.slots {
             self.grow()?;
         }
-        let (place, before) = self.look(key_in(paid.id))?;
+        let (slot, before) = self.probe(key_in(paid.id))?;
         self.taken += u64::from(before.is_none());
-        self.file.seek(SeekFrom::Start(place * PLACE_BYTES as u64))?;
+        self.file.seek(SeekFrom::Start(slot * SLOT_BYTES as u64))?;
         self.file.write_all(&paid.to_bytes())
     }
 
     fn grow(&mut self) -> io::Result<()> {
-        let mut larger = Self::with_places(4 * self.places)?;
+        let mut larger = Self::with_slots(4 * self.slots)?;
         self.file.rewind()?;
-        let (mut all, mut bytes) = (BufReader::with_capacity(1 << 16, &self.file), [0; PLACE_BYTES]);
-        for _ in 0..self.places {
+        let (mut all, mut bytes) = (BufReader::with_capacity(1 << 16, &self.file), [0; SLOT_BYTES]);
+        for _ in 0..self.slots {
             all.read_exact(&mut bytes)?;
             if let Some(paid) = PaidLine::of_bytes(&bytes) {
                 larger.insert(paid)?;

@@ -19,7 +19,7 @@ pub(super) struct EarlierPayments {
     ids: Ids,
     /// Height of the first block that was not read yet.
     next: Cell<Height>,
-    told: RefCell<BTreeMap<NodeId, Seqs>>,
+    received: RefCell<BTreeMap<NodeId, Seqs>>,
     recent: RefCell<BTreeMap<u128, (NodeId, PaidLine)>>,
     older: RefCell<Option<PaidLineTable>>,
 }
@@ -30,25 +30,30 @@ pub(super) type SearchError = Box<dyn std::error::Error>;
 impl EarlierPayments {
     /// Returns the state of a run that has no entries in the blocks up to `before`.
     pub(super) fn new(ids: Ids, before: Height) -> Self {
-        let (told, recent, older) = Default::default();
-        Self { ids, next: Cell::new(before.next()), told, recent, older }
+        let (received, recent, older) = Default::default();
+        Self { ids, next: Cell::new(before.next()), received, recent, older }
     }
 
     /// Reads the log and the new blocks of `home`. Then all entries are known that the home had approved before this
     /// call.
     ///
     /// The log is read first, so that entries that are settled meanwhile are found in the chain.
-    pub(super) async fn read_on(&self, client: &Client, home: NodeId, within: Duration) -> Result<(), SearchError> {
-        self.recent.borrow_mut().retain(|_, (origin, paid)| !self.was_told(*origin, paid.seq));
+    pub(super) async fn read_new_entries(
+        &self,
+        client: &Client,
+        home: NodeId,
+        within: Duration,
+    ) -> Result<(), SearchError> {
+        self.recent.borrow_mut().retain(|_, (origin, paid)| !self.was_received(*origin, paid.seq));
         let mut log = client.log(home, within);
         while let Some(page) = log.next().await? {
-            page.iter().try_for_each(|entry| self.note(entry, Height(0)))?;
+            page.iter().try_for_each(|entry| self.record_entry(entry, Height(0)))?;
         }
         let mut chain = client.chain(Some(home), self.next.get(), None, within);
         while let Some(blocks) = chain.next().await? {
             for block in blocks {
                 let mut entries = block.runs().iter().flat_map(|run| run.entries());
-                entries.try_for_each(|entry| self.note(&entry, block.height()))?;
+                entries.try_for_each(|entry| self.record_entry(&entry, block.height()))?;
                 self.next.set(block.height().next());
             }
         }
@@ -56,17 +61,17 @@ impl EarlierPayments {
     }
 
     /// Records an entry whose approval this process has received. The process never searches for its line.
-    pub(super) fn tell(&self, Approval { origin, seq, .. }: Approval) {
-        self.told.borrow_mut().entry(origin).or_default().insert(seq);
+    pub(super) fn record_approval(&self, Approval { origin, seq, .. }: Approval) {
+        self.received.borrow_mut().entry(origin).or_default().insert(seq);
     }
 
-    fn was_told(&self, origin: NodeId, seq: Seq) -> bool {
-        self.told.borrow().get(&origin).is_some_and(|told| told.contains(seq))
+    fn was_received(&self, origin: NodeId, seq: Seq) -> bool {
+        self.received.borrow().get(&origin).is_some_and(|received| received.contains(seq))
     }
 
-    fn note(&self, entry: &Entry, height: Height) -> io::Result<()> {
+    fn record_entry(&self, entry: &Entry, height: Height) -> io::Result<()> {
         let (id, origin, seq) = (entry.operation.id, entry.origin, entry.seq);
-        if !self.ids.may_be_of_run(id) || self.was_told(origin, seq) {
+        if !self.ids.may_be_of_run(id) || self.was_received(origin, seq) {
             return Ok(());
         }
         let mut recent = self.recent.borrow_mut();
@@ -134,19 +139,19 @@ mod tests {
         let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(1));
         let past = EarlierPayments::new(Ids::new(run), Height(0));
         let line = |number| past.ids.line(&Triplet { from, to, amount }, number);
-        let note = |number| {
+        let record_entry = |number| {
             let operation =
                 Operation { id: past.ids.id(line(number), 0), action: Action::Transfer { from, to, amount } };
-            past.note(&Entry { origin, seq: Seq(number), operation }, Height(1)).unwrap();
+            past.record_entry(&Entry { origin, seq: Seq(number), operation }, Height(1)).unwrap();
         };
         let count = 2 * IN_MEMORY_MAX as u64;
         for number in 1..=count {
-            past.tell(Approval { origin, seq: Seq(number), height: None });
-            note(number);
+            past.record_approval(Approval { origin, seq: Seq(number), height: None });
+            record_entry(number);
         }
         assert!(past.recent.borrow().is_empty() && past.older.borrow().is_none(), "nothing is written");
         // Another process pays the same number of lines.
-        (count + 1..=2 * count).for_each(note);
+        (count + 1..=2 * count).for_each(record_entry);
         for number in [1, count] {
             assert_eq!(past.find(line(number)).unwrap(), None);
         }

@@ -9,22 +9,22 @@ use serde_json::json;
 use super::book::HistoryWriter;
 use super::end::{End, HeldBackReason};
 use super::kept_id::KeptId;
-use super::sender::Hear;
+use super::sender::ResultSink;
 use crate::cli::{Finished, Output, Printed, Report, conclude, print};
 use crate::client::Transfer;
 use crate::types::TransferId;
 
 /// Approximate size of the pieces in which JSON is written, in bytes.
-const PIECE_BYTES: usize = 1 << 16;
+const BUFFER_BYTES: usize = 1 << 16;
 
 pub(super) struct Results {
     run: TransferId,
     output: Output,
     bar: ProgressBar,
-    book: Option<HistoryWriter>,
+    history: Option<HistoryWriter>,
     printed: Printed,
     /// JSON that is not written yet.
-    piece: String,
+    buffer: String,
     approved: u64,
     /// Number of approved lines that were paid before.
     paid_before: u64,
@@ -41,19 +41,19 @@ impl Results {
         run: TransferId,
         output: Output,
         bar: ProgressBar,
-        book: Option<HistoryWriter>,
+        history: Option<HistoryWriter>,
         kept: Option<KeptId>,
     ) -> Self {
-        let piece = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
+        let buffer = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
         let (approved, paid_before, refused, unknown, not_sent, conflicts) = (0, 0, 0, 0, 0, 0);
         let printed = Printed::Yes;
         Self {
             run,
             output,
             bar,
-            book,
+            history,
             printed,
-            piece,
+            buffer,
             approved,
             paid_before,
             refused,
@@ -64,22 +64,22 @@ impl Results {
         }
     }
 
-    fn told(&self) -> u64 {
+    fn result_count(&self) -> u64 {
         self.approved + self.refused + self.unknown + self.not_sent
     }
 
-    fn write_piece(&mut self) {
+    fn flush_buffer(&mut self) {
         if self.printed == Printed::Yes {
-            self.printed = print(&self.piece);
+            self.printed = print(&self.buffer);
         }
-        self.piece.clear();
+        self.buffer.clear();
     }
 
     /// Prints the summary of `total` lines. Lines without a result were not sent.
     pub(super) fn finish(mut self, total: u64, seconds: f64) -> Finished {
         self.bar.finish_and_clear();
-        self.book.take().into_iter().for_each(HistoryWriter::finish);
-        self.not_sent += total.saturating_sub(self.told());
+        self.history.take().into_iter().for_each(HistoryWriter::finish);
+        self.not_sent += total.saturating_sub(self.result_count());
         let Self { run, approved, paid_before, refused, unknown, not_sent, conflicts, .. } = self;
         let is_over = unknown == 0 && not_sent == conflicts;
         if let Some(kept) = self.kept.take().filter(|_| is_over) {
@@ -95,10 +95,10 @@ impl Results {
                 "approved": approved, "paid_before": paid_before, "refused": refused, "unknown": unknown,
                 "not_sent": not_sent, "seconds": seconds,
             });
-            self.piece.push_str("],");
-            self.piece.push_str(summary.to_string().trim_start_matches('{'));
-            self.piece.push('\n');
-            self.write_piece();
+            self.buffer.push_str("],");
+            self.buffer.push_str(summary.to_string().trim_start_matches('{'));
+            self.buffer.push('\n');
+            self.flush_buffer();
             return Finished { report: None, status };
         }
         let unsent = if not_sent == 0 { String::new() } else { format!(", {not_sent} not sent") };
@@ -115,18 +115,18 @@ impl Results {
     }
 }
 
-impl Hear for Results {
-    fn hear(&mut self, transfer: Transfer, end: &End, times: (u64, u64)) {
-        if let Some(book) = &mut self.book {
-            book.write(transfer, end, times);
+impl ResultSink for Results {
+    fn record(&mut self, transfer: Transfer, end: &End, times: (u64, u64)) {
+        if let Some(history) = &mut self.history {
+            history.write(transfer, end, times);
         }
         match self.output {
             Output::Json => {
-                let comma = if self.told() == 0 { "" } else { "," };
-                self.piece.push_str(comma);
-                self.piece.push_str(&end.json(transfer).to_string());
-                if self.piece.len() >= PIECE_BYTES {
-                    self.write_piece();
+                let comma = if self.result_count() == 0 { "" } else { "," };
+                self.buffer.push_str(comma);
+                self.buffer.push_str(&end.json(transfer).to_string());
+                if self.buffer.len() >= BUFFER_BYTES {
+                    self.flush_buffer();
                 }
             }
             // People only see the number of these lines.
@@ -149,6 +149,6 @@ impl Hear for Results {
                 &mut self.not_sent
             }
         } += 1;
-        self.bar.set_position(self.told());
+        self.bar.set_position(self.result_count());
     }
 }

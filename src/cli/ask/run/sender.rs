@@ -24,8 +24,8 @@ const WINDOW_MAX: usize = 50_000;
 const SLICE_MAX: usize = 1_024;
 
 /// Receives the result of each line, in the order of the file, with the times of call and return in nanoseconds.
-pub(super) trait Hear {
-    fn hear(&mut self, transfer: Transfer, end: &End, times: (u64, u64));
+pub(super) trait ResultSink {
+    fn record(&mut self, transfer: Transfer, end: &End, times: (u64, u64));
 }
 
 pub(super) struct Sender<'a> {
@@ -36,30 +36,39 @@ pub(super) struct Sender<'a> {
     next: Option<TransferLine>,
     window: usize,
     /// Homes that have decided something in this run.
-    heard: BTreeSet<NodeId>,
+    responsive_homes: BTreeSet<NodeId>,
     unsent: Unsent,
     began: Instant,
 }
 
 impl<'a> Sender<'a> {
     pub(super) fn new(homes: &'a Homes, ids: Ids, lines: TransferLines, window: usize) -> Self {
-        let (window, heard) = (window.min(WINDOW_MAX), BTreeSet::new());
-        Self { homes, ids, lines, next: None, window, heard, unsent: Unsent::default(), began: Instant::now() }
+        let (window, responsive_homes) = (window.min(WINDOW_MAX), BTreeSet::new());
+        Self {
+            homes,
+            ids,
+            lines,
+            next: None,
+            window,
+            responsive_homes,
+            unsent: Unsent::default(),
+            began: Instant::now(),
+        }
     }
 
     /// Sends all lines that may be sent. After a signal, reports at once what is known.
     ///
     /// # Errors
     /// The temporary file with the rest of the lines cannot be read.
-    pub(super) async fn send(mut self, mut signals: Signals, hear: &mut impl Hear) -> io::Result<()> {
+    pub(super) async fn send(mut self, mut signals: Signals, sink: &mut impl ResultSink) -> io::Result<()> {
         let slice_max = (self.window / 4).clamp(1, SLICE_MAX);
         let homes = self.homes;
         let mut under_way: VecDeque<Rc<Slice>> = VecDeque::new();
-        let mut flying = FuturesOrdered::new();
+        let mut in_flight = FuturesOrdered::new();
         let mut end = Ok(());
         loop {
-            while end.is_ok() && flying.len() < self.window.div_ceil(slice_max) {
-                let slice = match self.take(slice_max, flying.is_empty()) {
+            while end.is_ok() && in_flight.len() < self.window.div_ceil(slice_max) {
+                let slice = match self.take(slice_max, in_flight.is_empty()) {
                     Ok(Some(slice)) => Rc::new(slice),
                     Ok(None) => break,
                     // Lines in progress still get their results.
@@ -69,27 +78,27 @@ impl<'a> Sender<'a> {
                     }
                 };
                 under_way.push_back(slice.clone());
-                flying.push_back(async move { homes.decide(&slice).await });
+                in_flight.push_back(async move { homes.decide(&slice).await });
             }
             let over = tokio::select! {
                 biased;
                 // Signals are checked before results, which may arrive without a pause.
                 _ = signals.next() => break,
-                over = flying.next() => over,
+                over = in_flight.next() => over,
             };
             if over.is_none() {
                 return end;
             }
-            under_way.pop_front().iter().for_each(|slice| self.tell(slice, hear));
+            under_way.pop_front().iter().for_each(|slice| self.report(slice, sink));
         }
         // Results that arrived together with the signal still count. The other lines may be decided now or later.
-        while let Some(Some(())) = flying.next().now_or_never() {}
-        drop(flying);
-        under_way.iter().for_each(|slice| self.tell(slice, hear));
+        while let Some(Some(())) = in_flight.next().now_or_never() {}
+        drop(in_flight);
+        under_way.iter().for_each(|slice| self.report(slice, sink));
         let rest = self.next.take().map(Ok).into_iter().chain(self.lines);
         for line in rest {
             let line = line?;
-            hear.hear(transfer(self.ids, &line), &End::Held(HeldBackReason::Interrupt), (0, 0));
+            sink.record(transfer(self.ids, &line), &End::Held(HeldBackReason::Interrupt), (0, 0));
         }
         Ok(())
     }
@@ -102,8 +111,8 @@ impl<'a> Sender<'a> {
         let mut lines = Vec::new();
         while lines.len() < slice_max {
             let Some(line) = self.next.take().map(Ok).or_else(|| self.lines.next()).transpose()? else { break };
-            let held = self.unsent.holds(&line.triplet);
-            let is_first = held.is_none() && !self.heard.contains(&line.triplet.from.home());
+            let held = self.unsent.reason_to_wait(&line.triplet);
+            let is_first = held.is_none() && !self.responsive_homes.contains(&line.triplet.from.home());
             if is_first && !(nothing_is_under_way && lines.is_empty()) {
                 self.next = Some(line);
                 break;
@@ -120,25 +129,27 @@ impl<'a> Sender<'a> {
         Ok((!lines.is_empty()).then(|| Slice::new(lines, self.now())))
     }
 
-    fn tell(&mut self, slice: &Slice, hear: &mut impl Hear) {
+    fn report(&mut self, slice: &Slice, sink: &mut impl ResultSink) {
         let times = (slice.call, self.now());
-        for (transfer, end) in slice.told() {
+        for (transfer, end) in slice.results() {
             let Transfer(_, from, to, amount) = transfer;
             match &end {
-                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) => drop(self.heard.insert(from.home())),
+                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) => {
+                    self.responsive_homes.insert(from.home());
+                }
                 // The line is not paid, and changes no balance.
-                End::NotSent(open) if open.is_settled() => drop(self.heard.insert(from.home())),
+                End::NotSent(open) if open.is_final() => drop(self.responsive_homes.insert(from.home())),
                 End::Held(_) | End::UnderWay => {}
                 End::Unknown(open) | End::NotSent(open) => {
                     self.unsent.add(&Triplet { from, to, amount });
-                    if open.home_is_away {
-                        self.unsent.home_is_away(from.home());
+                    if open.is_home_down {
+                        self.unsent.mark_home_down(from.home());
                     } else {
-                        self.heard.insert(from.home());
+                        self.responsive_homes.insert(from.home());
                     }
                 }
             }
-            hear.hear(transfer, &end, times);
+            sink.record(transfer, &end, times);
         }
     }
 

@@ -1,4 +1,6 @@
 //! Sends some lines of a file together, until each is decided or its home decides nothing any more.
+//!
+//! Such a batch of consecutive lines is called a slice.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -37,9 +39,9 @@ impl Slice {
     }
 
     /// Returns the current result of each line.
-    pub(super) fn told(&self) -> Vec<(Transfer, End)> {
-        let told = |(line, (id, end)): (&TransferLine, &(TransferId, End))| (transfer(line, *id), end.clone());
-        self.lines.iter().zip(&*self.ends.borrow()).map(told).collect()
+    pub(super) fn results(&self) -> Vec<(Transfer, End)> {
+        let result = |(line, (id, end)): (&TransferLine, &(TransferId, End))| (transfer(line, *id), end.clone());
+        self.lines.iter().zip(&*self.ends.borrow()).map(result).collect()
     }
 
     pub(super) fn home(&self, index: usize) -> NodeId {
@@ -76,17 +78,17 @@ impl Homes {
         while !open.is_empty() {
             open.iter().for_each(|index| slice.end(*index, End::UnderWay));
             let payments: Vec<_> = open.iter().map(|index| slice.payment(*index)).collect();
-            let told = self.client.pay_in_the_end(&payments, Wait::Local, self.within).await;
+            let replies = self.client.pay_in_the_end(&payments, Wait::Local, self.within).await;
             let (mut expired, mut late, mut deciding) = (Vec::new(), Vec::new(), BTreeSet::new());
-            for (index, told) in open.drain(..).zip(told) {
-                let outcome = told.as_ref().map(|receipt| &receipt.outcome);
+            for (index, result) in open.drain(..).zip(replies) {
+                let outcome = result.as_ref().map(|receipt| &receipt.outcome);
                 if let Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) = outcome {
                     deciding.insert(slice.home(index));
                     sent.remove(&index);
                     expired.push(index);
                     continue;
                 }
-                let mut end = End::of(told);
+                let mut end = End::of(result);
                 if sent.contains(&index) {
                     end = end.after_another_call();
                 }
@@ -94,7 +96,7 @@ impl Homes {
                     sent.insert(index);
                 }
                 match end {
-                    End::Approved(approval) => self.forgotten.tell(approval),
+                    End::Approved(approval) => self.forgotten.record_approval(approval),
                     _ if end.is_conflict() => conflicts.push(index),
                     _ => {}
                 }
@@ -108,7 +110,7 @@ impl Homes {
             // A home that decided other lines meanwhile is slow, but not down.
             open.extend(late.into_iter().filter(|index| deciding.contains(&slice.home(*index))));
             if !expired.is_empty() {
-                self.go_on(slice, &mut expired).await;
+                self.renew_expired_ids(slice, &mut expired).await;
                 open.append(&mut expired);
                 open.sort_unstable();
             }
@@ -119,7 +121,7 @@ impl Homes {
     }
 
     /// Finds the next ids of lines whose ids have expired. Only lines that must be sent again stay in `expired`.
-    async fn go_on(&self, slice: &Slice, expired: &mut Vec<usize>) {
+    async fn renew_expired_ids(&self, slice: &Slice, expired: &mut Vec<usize>) {
         let ids: Vec<_> = expired.iter().map(|index| slice.transfer(*index)).collect();
         let learned = self.forgotten.learn(ids.iter().map(|Transfer(id, from, ..)| (*from, *id))).await;
         match learned {

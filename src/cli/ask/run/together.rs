@@ -6,7 +6,7 @@ use super::end::End;
 use super::forgotten::{ForgottenPayments, Next};
 use super::lines::{TransferLine, TransferLines};
 use super::results::Results;
-use super::sender::Hear as _;
+use super::sender::ResultSink as _;
 use crate::cli::Failure;
 use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Transfer, Unknown, Why};
 use crate::ledger::Wait;
@@ -51,12 +51,12 @@ pub(super) async fn send(
             Payment::new(*id, from, to, amount).with(line.details.clone())
         };
         let payments: Vec<_> = lines.iter().zip(&ids).map(payment).collect();
-        let told = client.pay_together(&payments, Wait::Local, within).await?;
-        if !told.iter().any(has_expired) {
-            if told.iter().any(|told| matches!(told, Err(ClientError::Conflict(_)))) {
+        let replies = client.pay_together(&payments, Wait::Local, within).await?;
+        if !replies.iter().any(has_expired) {
+            if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
                 check_references(client, lines, within).await?;
             }
-            break (ids, told.into_iter().map(End::of).collect::<Vec<_>>());
+            break (ids, replies.into_iter().map(End::of).collect::<Vec<_>>());
         }
         let learned = forgotten.learn(payments.iter().map(|payment| (payment.from, payment.id))).await;
         let next = match learned {
@@ -78,7 +78,7 @@ pub(super) async fn send(
     };
     let are_refused = ends.iter().any(|end| matches!(end, End::Refused(_)));
     for ((TransferLine { triplet: Triplet { from, to, amount }, .. }, id), end) in lines.iter().zip(ids).zip(&ends) {
-        results.hear(Transfer(id, *from, *to, *amount), end, (0, 0));
+        results.record(Transfer(id, *from, *to, *amount), end, (0, 0));
     }
     Ok(!are_refused)
 }
@@ -114,6 +114,6 @@ async fn check_references(client: &Client, lines: &[TransferLine], within: Durat
     Ok(())
 }
 
-fn has_expired(told: &Result<Receipt, ClientError>) -> bool {
-    matches!(told, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
+fn has_expired(reply: &Result<Receipt, ClientError>) -> bool {
+    matches!(reply, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
 }

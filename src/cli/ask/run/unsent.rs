@@ -15,7 +15,7 @@ pub(super) struct Unsent {
 }
 
 impl Unsent {
-    pub(super) fn home_is_away(&mut self, home: NodeId) {
+    pub(super) fn mark_home_down(&mut self, home: NodeId) {
         self.homes.insert(home);
     }
 
@@ -26,7 +26,7 @@ impl Unsent {
     }
 
     /// Returns the reason if a line must wait.
-    pub(super) fn holds(&self, Triplet { from, .. }: &Triplet) -> Option<HeldBackReason> {
+    pub(super) fn reason_to_wait(&self, Triplet { from, .. }: &Triplet) -> Option<HeldBackReason> {
         let home = from.home();
         if self.homes.contains(&home) {
             return Some(HeldBackReason::Home(home));
@@ -47,13 +47,13 @@ struct AccountBloomFilter {
 }
 
 const BITS: u64 = 1 << 26;
-const LOOKS: u64 = 4;
+const HASH_COUNT: u64 = 4;
 
 impl AccountBloomFilter {
-    fn places(&self, account: AccountId) -> impl Iterator<Item = (usize, u64)> + use<> {
+    fn bit_positions(&self, account: AccountId) -> impl Iterator<Item = (usize, u64)> + use<> {
         let [first, step] = self.hashers.each_ref().map(|hasher| hasher.hash_one(account));
-        (0..LOOKS).map(move |look| {
-            let bit = first.wrapping_add(look.wrapping_mul(step | 1)) % BITS;
+        (0..HASH_COUNT).map(move |index| {
+            let bit = first.wrapping_add(index.wrapping_mul(step | 1)) % BITS;
             ((bit / 64) as usize, 1 << (bit % 64))
         })
     }
@@ -62,13 +62,13 @@ impl AccountBloomFilter {
         if self.bits.is_empty() {
             self.bits = vec![0; (BITS / 64) as usize];
         }
-        for (word, bit) in self.places(account) {
+        for (word, bit) in self.bit_positions(account) {
             self.bits[word] |= bit;
         }
     }
 
     fn contains(&self, account: AccountId) -> bool {
-        !self.bits.is_empty() && self.places(account).all(|(word, bit)| self.bits[word] & bit != 0)
+        !self.bits.is_empty() && self.bit_positions(account).all(|(word, bit)| self.bits[word] & bit != 0)
     }
 }
 
