@@ -84,7 +84,7 @@ impl AccessFileError {
 /// # Errors
 /// Returns an error with the file, the line and advice.
 pub fn read(path: &Path) -> Result<Rights, AccessFileError> {
-    only_its_owner_writes(path)?;
+    check_permissions(path)?;
     let rights = rights(&TomlText::read(path)?)?;
     // A file that grants and withdraws nothing is probably an incomplete copy. It would lock out all clients, and
     // accept withdrawn certificates.
@@ -160,7 +160,7 @@ fn rights(file: &TomlText<'_>) -> Result<Rights, AccessFileError> {
             text.split_whitespace().next_back().unwrap_or_default().parse::<Fingerprint>()
         })?;
     }
-    in_order(file, &table, "withdrawn", &["client"])?;
+    check_key_order(file, &table, "withdrawn", &["client"])?;
     let Some(clients) = table.get("client") else { return Ok(rights) };
     let expected = "a table for each client, below a line such as [client.shop]";
     let names = clients.get_ref().as_table().ok_or_else(|| file.wrong_type("client", clients, expected))?;
@@ -180,8 +180,8 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         return Err(AccessFileError::Value { place: file.place(key.span().start), what });
     }
     file.check_keys(table, GRANTS)?;
-    in_order(file, table, "most", &["debit"])?;
-    in_order(file, table, "except", &["read", "debit", "open"])?;
+    check_key_order(file, table, "most", &["debit"])?;
+    check_key_order(file, table, "except", &["read", "debit", "open"])?;
     let mut grants = Grants::default();
     let named = |key: &'static str| match table.get(key) {
         Some(value) => list(file, key, value, ACCOUNTS, Accounts::from_str),
@@ -202,7 +202,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     }
     if let Some(value) = table.get("may") {
         let powers: BTreeSet<&str> = list(file, "may", value, "a list, such as [\"settle\", \"members\"]", |text| {
-            POWERS.iter().copied().find(|power| *power == text).ok_or_else(|| no_right(text))
+            POWERS.iter().copied().find(|power| *power == text).ok_or_else(|| unknown_right_text(text))
         })?;
         let has = |power: &str| powers.contains(power);
         (grants.settle, grants.members) = (has("settle"), has("members"));
@@ -229,7 +229,12 @@ fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants)
 
 /// Checks that the key `first`, which restricts rights, stands above the keys in `then`, which grant them. So a file
 /// that was cut off grants no more than the whole file.
-fn in_order(file: &TomlText<'_>, table: &DeTable<'_>, first: &str, then: &[&str]) -> Result<(), AccessFileError> {
+fn check_key_order(
+    file: &TomlText<'_>,
+    table: &DeTable<'_>,
+    first: &str,
+    then: &[&str],
+) -> Result<(), AccessFileError> {
     let place = |name: &str| table.keys().find(|key| key.get_ref().as_ref() == name).map(|key| key.span().start);
     let Some(at) = place(first) else { return Ok(()) };
     match then.iter().find(|name| place(name).is_some_and(|other| other < at)) {
@@ -241,7 +246,7 @@ fn in_order(file: &TomlText<'_>, table: &DeTable<'_>, first: &str, then: &[&str]
     }
 }
 
-fn no_right(text: &str) -> String {
+fn unknown_right_text(text: &str) -> String {
     match nearest(text, POWERS) {
         Some(near) => format!("there is no right {text:?}; did you mean {near}?"),
         None => format!("there is no right {text:?}; known are {}", POWERS.join(", ")),
@@ -266,7 +271,7 @@ fn list<T, L: FromIterator<T>>(
 }
 
 #[cfg(unix)]
-fn only_its_owner_writes(path: &Path) -> Result<(), AccessFileError> {
+fn check_permissions(path: &Path) -> Result<(), AccessFileError> {
     use std::os::unix::fs::PermissionsExt as _;
     // If the file cannot be opened, the next step reports it.
     let Ok(found) = File::open(path).and_then(|file| file.metadata()) else { return Ok(()) };
@@ -279,7 +284,7 @@ fn only_its_owner_writes(path: &Path) -> Result<(), AccessFileError> {
 }
 
 #[cfg(not(unix))]
-fn only_its_owner_writes(_: &Path) -> Result<(), AccessFileError> {
+fn check_permissions(_: &Path) -> Result<(), AccessFileError> {
     Ok(())
 }
 

@@ -20,7 +20,7 @@ fn parse(text: &str) -> Result<Rights, String> {
 }
 
 #[test]
-fn a_file_grants_what_it_says() {
+fn a_valid_file_grants_its_rights() {
     let rights = parse(EXAMPLE).unwrap();
     assert_eq!((rights.clients.len(), rights.withdrawn.len(), rights.plain_nodes), (3, 1, false));
     let admin = &rights.clients[&"admin".parse().unwrap()];
@@ -65,12 +65,12 @@ fn a_mistake_is_named_by_its_line_and_nothing_of_the_file_counts() {
         ("[client.shop]\nplain-nodes = true", "access.toml, line 2: plain-nodes belongs above the first"),
         ("plain-nodes = \"yes\"", "access.toml, line 1: plain-nodes must be true or false"),
     ] {
-        let told = parse(text).unwrap_err();
-        assert!(told.starts_with(expected), "{told}");
+        let message = parse(text).unwrap_err();
+        assert!(message.starts_with(expected), "{message}");
     }
 }
 
-/// What a file with this text withdraws, where that has a mistake.
+/// Returns the certificates that an invalid file with this text withdraws.
 fn withdrawn_by(text: impl AsRef<[u8]>) -> BTreeSet<Fingerprint> {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), text).unwrap();
@@ -78,7 +78,7 @@ fn withdrawn_by(text: impl AsRef<[u8]>) -> BTreeSet<Fingerprint> {
 }
 
 #[test]
-fn what_is_withdrawn_is_so_wherever_a_file_with_a_mistake_says_it() {
+fn withdrawals_are_found_anywhere_in_an_invalid_file() {
     let (list, rest) = EXAMPLE.trim_start().split_once('\n').unwrap();
     let own = list.strip_prefix("withdrawn = ").unwrap();
     for text in [
@@ -108,14 +108,14 @@ fn a_fingerprint_elsewhere_withdraws_nothing() {
 }
 
 #[test]
-fn a_file_that_says_nothing_is_a_mistake() {
+fn a_file_without_grants_is_an_error() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), "# What clients may do\n").unwrap();
     assert!(read(file.path()).unwrap_err().to_string().contains("grants nobody anything"));
 }
 
 #[test]
-fn the_place_of_a_mistake_repeats_nothing_of_the_file() {
+fn the_position_of_an_error_reveals_no_file_content() {
     for text in ["[client.shop]\nSECRET = 1", "[client.shop]\nmay = [\"SECRET\"]", "[client.shop]\nSECRET"] {
         let error = super::parse(Path::new("access.toml"), text).unwrap_err();
         assert!(error.place().starts_with("access.toml, line 2: ") && !error.place().contains("SECRET"), "{error}");
@@ -135,7 +135,7 @@ fn certificates_are_withdrawn_in_whatever_way_the_list_was_written() {
     }
 }
 
-/// Whoever copies a file while it is read leaves a node with the first part of it.
+/// A node that reads a file while it is being copied sees only its beginning.
 #[test]
 fn a_file_that_was_cut_off_gives_nobody_a_right() {
     let whole = parse(EXAMPLE).unwrap();

@@ -108,7 +108,7 @@ impl OwnCertificate {
         })?;
         let has_p521 = others.iter().any(|authority| is_on_p521(authority));
         // Remove root certificates, because parties that trust an authority have its certificate already.
-        others.retain(|authority| !signs_itself(authority));
+        others.retain(|authority| !is_self_signed(authority));
         let dates = tls::dates(&first, &others, authorities).map_err(|why| match has_p521 {
             true => format!("the key of its authority is on the curve P-521, which is not supported; {KINDS_OF_KEYS}"),
             false => why,
@@ -143,12 +143,12 @@ impl Identity {
         let text = text.map_err(|error| wrong(format!("it cannot be read: {error}")))?;
         let has_key = pem::has_key(&text);
         if has_key {
-            only_its_owner_reads(&file).map_err(wrong)?;
+            check_key_permissions(&file).map_err(wrong)?;
         }
-        Self::of_text(path, &text, has_key).map_err(wrong)
+        Self::from_pem(path, &text, has_key).map_err(wrong)
     }
 
-    fn of_text(path: &Path, text: &[u8], has_key: bool) -> Result<Self, String> {
+    fn from_pem(path: &Path, text: &[u8], has_key: bool) -> Result<Self, String> {
         // The key comes first, because the headers of an encrypted one make the whole file unreadable.
         let key = has_key.then(|| private_key(text).map_err(|why| format!("its key {why}"))).transpose()?;
         let mut found = certificates(text)?;
@@ -257,21 +257,21 @@ impl Identity {
 
 /// Formats the day of a time in seconds since 1970.
 pub(crate) fn day(unix_s: u64) -> String {
-    let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(unix_s.min(LAST_DAY))).to_string();
+    let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(unix_s.min(LAST_SECOND))).to_string();
     time.split('T').next().unwrap_or_default().to_owned()
 }
 
 /// The last second with a year of four digits.
-const LAST_DAY: u64 = 253_402_300_799;
+const LAST_SECOND: u64 = 253_402_300_799;
 
-fn signs_itself(authority: &CertificateDer<'_>) -> bool {
+fn is_self_signed(authority: &CertificateDer<'_>) -> bool {
     webpki::EndEntityCert::try_from(authority).is_ok_and(|authority| authority.issuer() == authority.subject())
 }
 
 /// Returns an error if other users can read the file, or the group can write it: the key would let them pose as its
 /// party.
 #[cfg(unix)]
-fn only_its_owner_reads(file: &File) -> Result<(), String> {
+fn check_key_permissions(file: &File) -> Result<(), String> {
     use std::os::unix::fs::PermissionsExt as _;
     let mode = file.metadata().map_err(|error| error.to_string())?.permissions().mode();
     match mode & 0o027 {
@@ -281,7 +281,7 @@ fn only_its_owner_reads(file: &File) -> Result<(), String> {
 }
 
 #[cfg(not(unix))]
-fn only_its_owner_reads(_: &File) -> Result<(), String> {
+fn check_key_permissions(_: &File) -> Result<(), String> {
     Ok(())
 }
 
@@ -290,7 +290,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fingerprint_is_read_as_programs_show_it() {
+    fn a_fingerprint_is_parsed_with_or_without_colons() {
         let shown = Fingerprint::of(b"abc");
         let text = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         assert_eq!(shown.to_string(), text);

@@ -1,4 +1,6 @@
-//! The facts about a bank that rights depend on: the accounts that they must not take for shares, and the unit.
+//! The facts about a bank that rights depend on: its unit, and the accounts that must not be mistaken for shares.
+//!
+//! A share is the part of an account's money that another node, its site, can spend on its own.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +25,7 @@ impl OrdinaryAccounts {
         *self.unit.borrow()
     }
 
-    /// Returns the account whose rights count: of a share the account that it belongs to.
+    /// Returns the account whose rights apply. For a share, this is the account that it belongs to (its purse).
     pub(super) fn purse_of(&self, account: AccountId) -> AccountId {
         let is_ordinary = account.is_share() && self.accounts.borrow().contains(&account);
         if is_ordinary { account } else { account.purse() }

@@ -31,7 +31,9 @@ impl Party {
                 .to_owned()
         })?;
         match names.next() {
-            Some(other) => Err(format!("its certificate names two parties, {name:?} and {other:?}; one has one name")),
+            Some(other) => {
+                Err(format!("its certificate names two parties, {name:?} and {other:?}; only one is allowed"))
+            }
             None => name.parse(),
         }
     }
@@ -66,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_read_as_it_is_written_and_in_no_other_case() {
+    fn party_names_round_trip_and_are_case_sensitive() {
         for party in ["paxbank:node/A", "paxbank:client/shop"] {
             assert_eq!(party.parse::<Party>().unwrap().to_string(), party);
         }

@@ -41,7 +41,7 @@ fn has_encrypted_key(text: &[u8]) -> bool {
 pub(crate) fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
     let key = PrivateKeyDer::from_pem_slice(text).map_err(|error| match error {
         _ if has_encrypted_key(text) => {
-            "is encrypted, and a node has nobody to ask; take one without a passphrase (openssl pkey -in FILE writes it)"
+            "is encrypted, and a node cannot prompt for it; use one without a passphrase (openssl pkey -in FILE writes it)"
         }
         PemError::MissingSectionEnd { .. } => "was cut off; copy it again",
         _ => "is no PEM",

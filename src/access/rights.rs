@@ -54,9 +54,9 @@ pub struct Grants {
 /// A pattern for accounts, `NAME@HOME`. Either side can be `*` for all, and a name can end in `*`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Accounts {
-    /// The whole name, or its beginning if `is_beginning` is set.
+    /// The whole name, or its beginning if `is_prefix` is set.
     name: Box<str>,
-    is_beginning: bool,
+    is_prefix: bool,
     home: Option<NodeId>,
     /// Exceptions: accounts that the pattern does not match.
     except: Arc<[Self]>,
@@ -76,19 +76,19 @@ impl FromStr for Accounts {
             }
             let account: AccountId = text.parse().map_err(|error| wrong(format!("{error}")))?;
             let (name, home) = (account.name().into(), Some(account.home()));
-            return Ok(Self { name, is_beginning: false, home, except: Arc::default(), most: None });
+            return Ok(Self { name, is_prefix: false, home, except: Arc::default(), most: None });
         };
         let home = match home {
             "*" => None,
             home => Some(home.parse().map_err(|error| wrong(format!("{error}")))?),
         };
-        let (name, is_beginning) = name.strip_suffix('*').map_or((name, false), |beginning| (beginning, true));
-        if !(is_beginning && name.is_empty()) {
+        let (name, is_prefix) = name.strip_suffix('*').map_or((name, false), |beginning| (beginning, true));
+        if !(is_prefix && name.is_empty()) {
             // The home does not matter for the check of the name.
             let any = || "A".parse().expect("a node's name");
             AccountId::new(name, home.unwrap_or_else(any)).map_err(|error| wrong(format!("{error}")))?;
         }
-        Ok(Self { name: name.into(), is_beginning, home, except: Arc::default(), most: None })
+        Ok(Self { name: name.into(), is_prefix, home, except: Arc::default(), most: None })
     }
 }
 
@@ -96,7 +96,7 @@ impl FromStr for Accounts {
 impl fmt::Display for Accounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let home = self.home.as_ref().map_or("*", NodeId::as_str);
-        match self.is_beginning {
+        match self.is_prefix {
             true => write!(f, "{}*@{home}", self.name),
             false if *self.name == *home => f.write_str(home),
             false => write!(f, "{}@{home}", self.name),
@@ -116,29 +116,30 @@ impl Accounts {
         &self.except
     }
 
-    /// Returns true if a pattern means an account, in grants and in exceptions.
+    /// Returns true if the pattern covers an account, in grants and in exceptions.
     ///
     /// A share counts as its account, and not as one of its site's own accounts. Its full name means the share alone.
-    fn have(&self, account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
-        let is_named = !self.is_beginning && self.home.is_some() && self.fit(account);
-        (is_named || self.fit(ordinary.purse_of(account))) && !any_has(&self.except, account, ordinary)
+    /// (A share is the part of an account's money that another node, its site, can spend.)
+    fn covers(&self, account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
+        let is_named = !self.is_prefix && self.home.is_some() && self.matches_name(account);
+        (is_named || self.matches_name(ordinary.purse_of(account))) && !any_covers(&self.except, account, ordinary)
     }
 
-    fn fit(&self, account: AccountId) -> bool {
-        let has_name = match self.is_beginning {
+    fn matches_name(&self, account: AccountId) -> bool {
+        let has_name = match self.is_prefix {
             true => account.name().starts_with(&*self.name),
             false => *account.name() == *self.name,
         };
         has_name && self.home.is_none_or(|home| home == account.home())
     }
 
-    fn are_all(&self) -> bool {
-        self.home.is_none() && self.is_beginning && self.name.is_empty() && self.except.is_empty()
+    fn is_all(&self) -> bool {
+        self.home.is_none() && self.is_prefix && self.name.is_empty() && self.except.is_empty()
     }
 }
 
-fn any_has(accounts: &[Accounts], account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
-    accounts.iter().any(|accounts| accounts.have(account, ordinary))
+fn any_covers(accounts: &[Accounts], account: AccountId, ordinary: &OrdinaryAccounts) -> bool {
+    accounts.iter().any(|accounts| accounts.covers(account, ordinary))
 }
 
 impl Grants {
@@ -188,13 +189,13 @@ impl Grants {
 
     /// Returns true if the client may read this account, in a bank with these ordinary accounts.
     pub(crate) fn may_read_in(&self, ordinary: &OrdinaryAccounts, account: AccountId) -> bool {
-        any_has(&self.read, account, ordinary) || any_has(&self.debit, account, ordinary)
+        any_covers(&self.read, account, ordinary) || any_covers(&self.debit, account, ordinary)
     }
 
     /// Returns true if the client may read all accounts. Only such a client can read the chain, which cannot be shown
     /// in part.
     pub fn may_read_all(&self) -> bool {
-        self.read.iter().any(Accounts::are_all)
+        self.read.iter().any(Accounts::is_all)
     }
 
     /// Checks that the client may make this call, in a bank where each account with the name of a share is one.
@@ -218,8 +219,8 @@ impl Grants {
             Right::Known => Ok(()),
             Right::Debit(transfers, details) => {
                 let is_out_of_hold = |index: usize| {
-                    let mut said = details.iter().filter(|(at, _)| usize::try_from(*at) == Ok(index));
-                    said.next_back().is_some_and(|(_, details)| details.from_hold.is_some())
+                    let mut of_transfer = details.iter().filter(|(at, _)| usize::try_from(*at) == Ok(index));
+                    of_transfer.next_back().is_some_and(|(_, details)| details.from_hold.is_some())
                 };
                 let allow = |(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index));
                 transfers.iter().enumerate().try_for_each(allow)?;
@@ -227,10 +228,10 @@ impl Grants {
             }
             Right::Cancel(account) => {
                 // The answer reveals what the account can spend.
-                let spends = any_has(&self.debit, account, ordinary);
+                let spends = any_covers(&self.debit, account, ordinary);
                 unless(spends, &|| format!("may not cancel what concerns {account}; nothing was changed"))
             }
-            Right::Open(account) => unless(any_has(&self.open, account, ordinary), &|| {
+            Right::Open(account) => unless(any_covers(&self.open, account, ordinary), &|| {
                 format!("may not open {account}; nothing was changed")
             }),
             Right::Freeze(account) => {
@@ -255,11 +256,11 @@ impl Grants {
         Transfer(_, from, to, amount): &Transfer,
         is_out_of_hold: bool,
     ) -> Result<(), String> {
-        let is_payee = is_out_of_hold && any_has(&self.debit, *to, ordinary);
+        let is_payee = is_out_of_hold && any_covers(&self.debit, *to, ordinary);
         if is_out_of_hold && *amount == Amount::ZERO && !is_payee {
             return Err(format!("may not release what is held for {to}; nothing was changed"));
         }
-        if !is_payee && !any_has(&self.debit, *from, ordinary) {
+        if !is_payee && !any_covers(&self.debit, *from, ordinary) {
             return Err(format!("may not debit {from}; nothing was executed"));
         }
         Ok(())
@@ -326,9 +327,9 @@ mod tests {
     }
 
     #[test]
-    fn accounts_are_named_exactly_or_by_how_they_begin() {
+    fn patterns_match_accounts_by_name_or_prefix() {
         let granted = |texts: &[&str], account: &str| {
-            any_has(&accounts(texts), account.parse().unwrap(), &OrdinaryAccounts::default())
+            any_covers(&accounts(texts), account.parse().unwrap(), &OrdinaryAccounts::default())
         };
         assert!(granted(&["*@*"], "shop@A") && granted(&["shop@*"], "shop@B") && granted(&["*@A"], "A"));
         assert!(granted(&["A"], "A") && !granted(&["A"], "shop@A") && !granted(&["shop@*"], "shop2@A"));
@@ -354,7 +355,7 @@ mod tests {
             let except: Arc<[_]> = accounts(&["alice@A", "bob@A"]).into();
             let all = "*@*".parse::<Accounts>().unwrap().except(except);
             let accounts = if text.is_empty() { vec![all] } else { accounts(&[text]) };
-            any_has(&accounts, account.parse().unwrap(), &ordinary)
+            any_covers(&accounts, account.parse().unwrap(), &ordinary)
         };
         for (text, share, other) in [
             ("alice@A", true, false),
@@ -374,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_excepted_no_grant_has() {
+    fn exceptions_apply_to_all_grants() {
         let except: Arc<[_]> = accounts(&["treasury@A", "vault*@*"]).into();
         let all = || accounts(&["*@*"]).into_iter().map(|all| all.except(except.clone())).collect();
         let clerk = Grants { read: all(), debit: all(), open: all(), ..Grants::default() };
@@ -386,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_of_two_clients_is_that_of_neither() {
+    fn a_token_shared_by_two_clients_is_valid_for_neither() {
         let token = |text: &[u8]| Fingerprint::of(text);
         let having =
             |tokens: &[&[u8]]| Grants { tokens: tokens.iter().map(|text| token(text)).collect(), ..Grants::default() };

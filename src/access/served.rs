@@ -168,7 +168,7 @@ impl std::fmt::Debug for Access {
 }
 
 impl Access {
-    /// Access by the newest of these credentials.
+    /// Creates an access that always uses the newest of these credentials.
     pub fn new(credentials: watch::Receiver<Arc<Credentials>>) -> Self {
         let (ordinary, secured_peers) = Default::default();
         Self { credentials, ordinary, secured_peers }
@@ -238,7 +238,7 @@ impl Access {
                 None => (whose == Whose::Client || self.has_plain_nodes()).then_some(u64::MAX),
             };
             let Some(until_s) = until_s else { return };
-            let left = Duration::from_secs(until_s.saturating_sub(wall_clock_ms() / 1_000)).min(LOOK_AGAIN);
+            let left = Duration::from_secs(until_s.saturating_sub(wall_clock_ms() / 1_000)).min(EXPIRY_CHECK_INTERVAL);
             tokio::select! {
                 biased;
                 changed = self.credentials.changed() => if changed.is_err() {
@@ -259,7 +259,7 @@ impl ResolvesServerCert for Access {
 }
 
 /// The longest time between two checks of the dates, because a clock may be set.
-const LOOK_AGAIN: Duration = Duration::from_secs(3_600);
+const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// The kind of party that a port accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -70,14 +70,14 @@ pub(crate) async fn dial(config: Arc<ClientConfig>, stream: TcpStream) -> io::Re
 
 /// Returns the TLS settings for connections that this party makes.
 pub(crate) fn dialling(identity: &Identity) -> Result<ClientConfig, String> {
-    let trust = Arc::new(Trust::new(identity.authorities())?);
+    let trust = Arc::new(Verifier::new(identity.authorities())?);
     let config = ClientConfig::builder_with_provider(trust.provider.clone())
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| error.to_string())?
         .dangerous()
         .with_custom_certificate_verifier(trust);
     let mut config = match identity.own() {
-        Some(own) => config.with_client_auth_cert(own.chain.clone(), own.key.clone_key()).map_err(unfit)?,
+        Some(own) => config.with_client_auth_cert(own.chain.clone(), own.key.clone_key()).map_err(key_error_text)?,
         None => config.with_no_client_auth(),
     };
     config.resumption = Resumption::disabled();
@@ -88,15 +88,15 @@ pub(crate) fn dialling(identity: &Identity) -> Result<ClientConfig, String> {
 /// Returns the TLS settings for connections that a node accepts. Peers must show a certificate. Clients may send a
 /// token instead.
 #[cfg(feature = "node")]
-pub(super) fn accepting(identity: &Identity, everybody_shows: bool) -> Result<ServerConfig, String> {
+pub(super) fn accepting(identity: &Identity, requires_certificate: bool) -> Result<ServerConfig, String> {
     let own = identity.own().ok_or("it has no key, and a node needs one")?;
-    let trust = Arc::new(Trust { everybody_shows, ..Trust::new(identity.authorities())? });
+    let trust = Arc::new(Verifier { requires_certificate, ..Verifier::new(identity.authorities())? });
     let mut config = ServerConfig::builder_with_provider(trust.provider.clone())
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| error.to_string())?
         .with_client_cert_verifier(trust)
         .with_single_cert(own.chain.clone(), own.key.clone_key())
-        .map_err(unfit)?;
+        .map_err(key_error_text)?;
     // A resumed session would show no certificate, so that withdrawn ones would stay in use.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -117,7 +117,7 @@ pub(super) fn certified(own: &super::identity::OwnCertificate) -> Result<rustls:
     rustls::sign::CertifiedKey::from_der(own.chain.clone(), own.key.clone_key(), &default_provider())
 }
 
-fn unfit(error: Error) -> String {
+fn key_error_text(error: Error) -> String {
     match error {
         Error::InconsistentKeys(_) => "its key does not fit its first certificate".to_owned(),
         error => format!("its certificate or key cannot be used: {error}"),
@@ -128,11 +128,12 @@ fn unfit(error: Error) -> String {
 /// The errors of the verifier contain these dates.
 pub(super) fn dates(
     certificate: &CertificateDer<'_>,
-    between: &[CertificateDer<'_>],
+    intermediates: &[CertificateDer<'_>],
     authorities: &RootCertStore,
 ) -> Result<[u64; 2], String> {
-    let trust = Trust::new(&Arc::new(authorities.clone()))?;
-    let at = |seconds| trust.clients.verify_client_cert(certificate, between, UnixTime::since_unix_epoch(seconds));
+    let trust = Verifier::new(&Arc::new(authorities.clone()))?;
+    let at =
+        |seconds| trust.clients.verify_client_cert(certificate, intermediates, UnixTime::since_unix_epoch(seconds));
     let mut dates = [0, u64::MAX / 2];
     for date in &mut dates {
         match at(Duration::from_secs(*date)) {
@@ -157,19 +158,19 @@ pub(super) fn dates(
 
 /// Verifies the certificate of the other side.
 #[derive(Debug)]
-struct Trust {
+struct Verifier {
     provider: Arc<CryptoProvider>,
     authorities: Arc<RootCertStore>,
     clients: Arc<dyn ClientCertVerifier>,
-    everybody_shows: bool,
+    requires_certificate: bool,
 }
 
-impl Trust {
+impl Verifier {
     fn new(authorities: &Arc<RootCertStore>) -> Result<Self, String> {
         let provider = Arc::new(default_provider());
         let clients = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider.clone());
         let clients = clients.build().map_err(|error| error.to_string())?;
-        Ok(Self { provider, authorities: authorities.clone(), clients, everybody_shows: true })
+        Ok(Self { provider, authorities: authorities.clone(), clients, requires_certificate: true })
     }
 
     /// Verifies a certificate. For a node, a date outside of the validity counts as the nearest valid date: otherwise
@@ -192,11 +193,11 @@ impl Trust {
     }
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
         now: UnixTime,
@@ -204,7 +205,7 @@ impl ServerCertVerifier for Trust {
         let parsed = ParsedCertificate::try_from(certificate)?;
         let algorithms = self.provider.signature_verification_algorithms.all;
         Self::verify(certificate, now, |now| {
-            verify_server_cert_signed_by_trust_anchor(&parsed, &self.authorities, between, now, algorithms)
+            verify_server_cert_signed_by_trust_anchor(&parsed, &self.authorities, intermediates, now, algorithms)
         })?;
         match Party::of(certificate) {
             Ok(Party::Node(_)) => Ok(ServerCertVerified::assertion()),
@@ -235,9 +236,9 @@ impl ServerCertVerifier for Trust {
     }
 }
 
-impl ClientCertVerifier for Trust {
+impl ClientCertVerifier for Verifier {
     fn client_auth_mandatory(&self) -> bool {
-        self.everybody_shows
+        self.requires_certificate
     }
 
     /// Strangers do not get the names of the authorities.
@@ -248,10 +249,10 @@ impl ClientCertVerifier for Trust {
     fn verify_client_cert(
         &self,
         certificate: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        Self::verify(certificate, now, |now| self.clients.verify_client_cert(certificate, between, now))
+        Self::verify(certificate, now, |now| self.clients.verify_client_cert(certificate, intermediates, now))
     }
 
     fn verify_tls12_signature(
@@ -285,7 +286,7 @@ pub(crate) fn trouble(error: &io::Error, identity: &Identity) -> String {
     let Some(found) = error.get_ref().and_then(|error| error.downcast_ref::<Error>()) else {
         return match error.kind() {
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
-                "it closed the connection, as a node does that has no --identity".to_owned()
+                "it closed the connection, as a node without --identity does".to_owned()
             }
             io::ErrorKind::TimedOut => "it did not answer in time".to_owned(),
             _ => error.to_string(),
@@ -309,7 +310,7 @@ pub(crate) fn trouble(error: &io::Error, identity: &Identity) -> String {
             _ => format!("{file} is good by the clock of this machine, and not by the node's; compare the clocks"),
         },
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
-            "it lets in nobody without a certificate; give --identity".to_owned()
+            "it requires a certificate; give --identity".to_owned()
         }
         error => format!("TLS failed: {error}"),
     }

@@ -48,7 +48,7 @@ impl Check {
         let store = self.store.with_archive(self.archive).map_err(|error| Failure::usage(error.to_string()))?;
         let audits = audits(self.redis.log_in(store).map_err(Failure::usage)?)?;
         if let Some((genesis, file)) = expected {
-            all_of(&genesis, &file, &audits)?;
+            check_same_bank(&genesis, &file, &audits)?;
         }
         compare(&audits)?;
         Ok(report(&audits))
@@ -97,20 +97,20 @@ pub(super) fn files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
 
 /// Verifies the store in a file. Returns an error together with its message for people.
 pub(super) fn verify(file: &Path) -> Result<Audit, Box<(StoreError, String)>> {
-    let told = |error: StoreError| {
+    let with_text = |error: StoreError| {
         let text = store_error_text(&error);
         Box::new((error, text))
     };
-    let mut store = RedbStore::open(file).map_err(told)?;
+    let mut store = RedbStore::open(file).map_err(with_text)?;
     audit(&mut store).map_err(|error| match &error {
         StoreError::Corrupt { key, what } if store.damaged_blocks().height_of(&error).is_some() => {
             let text = format!(
-                "{key} is damaged ({what}). Start its node: it puts the block right, or fetches it from another node. If \
+                "{key} is damaged ({what}). Start its node: it repairs the block, or fetches it from another node. If \
                  it does not start, restore the newest copy of its files, or start the node with a new, empty store, and let it in (paxbank members replace)"
             );
             Box::new((error, text))
         }
-        _ => told(error),
+        _ => with_text(error),
     })
 }
 
@@ -118,7 +118,7 @@ fn read(file: &Path) -> Result<Audit, Failure> {
     verify(file).map_err(|found| {
         let (error, text) = *found;
         match (&error, std::fs::OpenOptions::new().read(true).write(true).open(file)) {
-            (StoreError::Open { .. }, Err(refused)) if only_read(refused.kind()) => Failure::usage(format!(
+            (StoreError::Open { .. }, Err(refused)) if is_read_only(refused.kind()) => Failure::usage(format!(
                 "{} may only be read: {refused}; check opens a store for writing, since a node that was killed left the \
                  end of its last write to whoever opens it next: run it as the user who owns the file, or check a copy",
                 file.display()
@@ -128,7 +128,7 @@ fn read(file: &Path) -> Result<Audit, Failure> {
     })
 }
 
-fn only_read(refused: ErrorKind) -> bool {
+fn is_read_only(refused: ErrorKind) -> bool {
     matches!(refused, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)
 }
 
@@ -155,7 +155,7 @@ fn failure(place: &str, error: &StoreError, text: String) -> Failure {
     if damage { Failure::damage(message) } else { Failure::usage(message) }
 }
 
-fn all_of(genesis: &Genesis, file: &Path, audits: &[Audit]) -> Result<(), Failure> {
+fn check_same_bank(genesis: &Genesis, file: &Path, audits: &[Audit]) -> Result<(), Failure> {
     let Some(other) = audits.iter().find(|audit| audit.genesis != *genesis) else { return Ok(()) };
     Err(Failure::usage(format!(
         "{} belongs to bank {}, and {} describes bank {}; give the file that its node was started with",

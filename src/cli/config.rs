@@ -15,7 +15,7 @@ use clap::{Arg, ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _}
 use self::file::{ConfigFile, Setting};
 pub(super) use self::show::ShowConfig;
 use super::node::NodeFlags;
-use super::{Arguments, CliCommand, Failure, Wrong};
+use super::{Arguments, ArgumentsError, CliCommand, Failure};
 use crate::toml_file::{TomlFileError, TomlText};
 
 /// Returns the flags that can be keys of the file, by name: all flags of a node except `--config`.
@@ -26,7 +26,7 @@ fn flags() -> BTreeMap<String, Arg> {
 }
 
 /// Parses the arguments of this process. If they name a configuration file, its values replace the defaults.
-pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, Wrong> {
+pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, ArgumentsError> {
     // Required flags may be in the file.
     let lenient = arguments_command().mut_subcommand("node", |node| node.mut_args(|arg| arg.required(false)));
     let first = lenient.try_get_matches_from(&arguments)?;
@@ -34,14 +34,14 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, Wrong> {
     let Some((name @ ("node" | "config"), given)) = first.subcommand() else { return strict() };
     let Some(path) = given.get_one::<PathBuf>("config") else { return strict() };
     let flags = flags();
-    let wrong = |error: TomlFileError| Wrong::File(Failure::usage(error.to_string()));
+    let wrong = |error: TomlFileError| ArgumentsError::File(Failure::usage(error.to_string()));
     let file = TomlText::read(path).and_then(|text| ConfigFile::parse(&text, &flags)).map_err(wrong)?;
-    one_beginning(given, &file)?;
+    check_genesis_or_opening(given, &file)?;
     let command = arguments_command().mut_subcommand(name, |command| with_defaults(command, &file, &flags));
-    let second = command.try_get_matches_from(&arguments).map_err(|error| in_the_file(error, &file))?;
+    let second = command.try_get_matches_from(&arguments).map_err(|error| locate_in_file(error, &file))?;
     let mut parsed = Arguments::from_arg_matches(&second)?;
     if let CliCommand::Config(config) = &mut parsed.command {
-        config.found_in(&file);
+        config.mark_file_settings(&file);
     }
     Ok(parsed)
 }
@@ -91,15 +91,15 @@ pub fn settings(path: &Path, text: &str) -> Result<BTreeMap<String, Vec<String>>
     let command = NodeFlags::augment_args(clap::Command::new("node")).mut_args(|arg| arg.required(false).env(None));
     match with_defaults(command, &file, &flags).try_get_matches_from(["node"]) {
         Ok(_) => Ok(file.settings.into_iter().map(|(key, setting)| (key, setting.values)).collect()),
-        Err(error) => match in_the_file(error, &file) {
-            Wrong::File(failure) => Err(failure.message),
-            Wrong::Arguments(error) => Err(error.to_string()),
+        Err(error) => match locate_in_file(error, &file) {
+            ArgumentsError::File(failure) => Err(failure.message),
+            ArgumentsError::Arguments(error) => Err(error.to_string()),
         },
     }
 }
 
 /// Checks that a genesis file and an opening balance are not both set, in any of the sources.
-fn one_beginning(given: &ArgMatches, file: &ConfigFile) -> Result<(), Wrong> {
+fn check_genesis_or_opening(given: &ArgMatches, file: &ConfigFile) -> Result<(), ArgumentsError> {
     let place = |name: &str| match (given.value_source(name), file.settings.get(name)) {
         (Some(ValueSource::CommandLine), _) => Some(format!("--{name}")),
         (Some(ValueSource::EnvVariable), _) => Some(format!("PAXBANK_NODE_{}", name.to_uppercase())),
@@ -107,19 +107,21 @@ fn one_beginning(given: &ArgMatches, file: &ConfigFile) -> Result<(), Wrong> {
         _ => None,
     };
     match (place("genesis"), place("opening")) {
-        (Some(genesis), Some(opening)) => Err(Wrong::File(Failure::usage(format!(
-            "{genesis} and {opening} cannot be used together, both say what is on the accounts at first; keep one"
+        (Some(genesis), Some(opening)) => Err(ArgumentsError::File(Failure::usage(format!(
+            "{genesis} and {opening} cannot be used together, both set the opening balances; keep one"
         )))),
         _ => Ok(()),
     }
 }
 
 /// Converts an error about a value of the file, so that it names the line. Flags and environment were already checked.
-fn in_the_file(error: clap::Error, file: &ConfigFile) -> Wrong {
-    let Some(ContextValue::String(shown)) = error.get(ContextKind::InvalidArg) else { return Wrong::Arguments(error) };
+fn locate_in_file(error: clap::Error, file: &ConfigFile) -> ArgumentsError {
+    let Some(ContextValue::String(shown)) = error.get(ContextKind::InvalidArg) else {
+        return ArgumentsError::Arguments(error);
+    };
     // "--peer <NAME=HOST:PORT>"
     let key = shown.trim_start_matches("--").split([' ', '[', '=']).next().unwrap_or_default();
-    let Some(Setting { place, values }) = file.settings.get(key) else { return Wrong::Arguments(error) };
+    let Some(Setting { place, values }) = file.settings.get(key) else { return ArgumentsError::Arguments(error) };
     let why = match (error.kind(), error.get(ContextKind::ValidValue)) {
         (ErrorKind::InvalidValue, Some(ContextValue::Strings(valid))) => format!("give one of {}", valid.join(", ")),
         _ => std::error::Error::source(&error).map_or_else(|| "it cannot be used".to_owned(), ToString::to_string),
@@ -130,7 +132,7 @@ fn in_the_file(error: clap::Error, file: &ConfigFile) -> Wrong {
     };
     // Do not show the address of a store. It is rejected if it contains a password.
     let value = if key == "store" { String::new() } else { format!(" = {value:?}") };
-    Wrong::File(Failure::usage(format!("{place}: {key}{value}: {why}")))
+    ArgumentsError::File(Failure::usage(format!("{place}: {key}{value}: {why}")))
 }
 
 #[cfg(test)]
@@ -149,9 +151,9 @@ mod tests {
             ("\"\\u202e\" = 1", "there is no key \"\\u{202e}\""),
             ("client-advertise = \"b\\u202e:1\"", "an address is HOST:PORT in ASCII"),
         ] {
-            let told = read(text).unwrap_err();
-            assert!(told.contains(expected), "{expected:?} is not in {told:?}");
-            assert_eq!(crate::text::printable(&told), told);
+            let message = read(text).unwrap_err();
+            assert!(message.contains(expected), "{expected:?} is not in {message:?}");
+            assert_eq!(crate::text::printable(&message), message);
         }
     }
 }

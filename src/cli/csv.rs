@@ -52,7 +52,7 @@ impl Dialect {
             _ if text.is_empty() => text.into(),
             // A reader removes one apostrophe before such a text, so a text that has its own gets another one.
             Self::Programs => marked(text, is_misread(text.trim_start_matches('\''))),
-            _ if is_changed(text) => format!("\"{HAIR_SPACE}{}\"", text.replace('"', "\"\"")).into(),
+            _ if is_changed_by_spreadsheets(text) => format!("\"{HAIR_SPACE}{}\"", text.replace('"', "\"\"")).into(),
             _ => quoted(text.into()),
         }
     }
@@ -75,7 +75,7 @@ fn quoted(text: Cow<'_, str>) -> Cow<'_, str> {
 }
 
 /// Returns true if a spreadsheet in any language would compute a text, or read it as a number, a date or a truth value.
-fn is_changed(text: &str) -> bool {
+fn is_changed_by_spreadsheets(text: &str) -> bool {
     // Without accents: the beginnings of the names of months, and the words for true and false.
     const MONTHS: &str = "jan feb mar apr may jun jul aug sep oct nov dec mai okt dez fev avr jui aou ene abr ago dic gen \
                           mag giu lug set ott out mrt mei maj des sty lut kwi cze lip sie wrz paz lis gru oca sub nis haz \
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_spreadsheet_would_compute_or_shorten_stays_a_text() {
+    fn texts_that_look_like_formulas_or_numbers_are_escaped() {
         let cells = [
             ("bob@B", "bob@B"),
             ("-x@A", "'-x@A"),

@@ -25,7 +25,7 @@ use crate::types::{Amount, NodeId};
 
 const EXAMPLES: &str = "Examples:
   paxbank demo
-  paxbank demo --opening 1000 --keep bank       the stores stay in the directory bank; a second demo goes on with them
+  paxbank demo --opening 1000 --keep bank       the stores stay in the directory bank; a second demo reuses them
   paxbank demo -c 'A B 30; B C 120; settle; chain'
   paxbank demo -c 'kill C; A B 150; A B 30; revive C; status'";
 
@@ -81,9 +81,9 @@ impl RunDemo {
             })?),
         };
         let directory = self.keep.clone().or_else(|| temporary.as_ref().map(|made| made.path().to_owned()));
-        let (system, at_once) = (actix_rt::System::new(), Cell::new(false));
-        let ended = system.block_on(self.serve(&directory.unwrap_or_default(), output, &at_once));
-        if at_once.get() {
+        let (system, exit_at_once) = (actix_rt::System::new(), Cell::new(false));
+        let ended = system.block_on(self.serve(&directory.unwrap_or_default(), output, &exit_at_once));
+        if exit_at_once.get() {
             // Dropping it would wait for the writes of a store.
             std::mem::forget(system);
         } else {
@@ -93,8 +93,8 @@ impl RunDemo {
         Ok(Finished { report: None, status: ended? })
     }
 
-    /// Runs the demo until the session ends. Sets `at_once` if the process should end without waiting for its stores.
-    async fn serve(self, directory: &Path, output: Output, at_once: &Cell<bool>) -> Result<u8, Failure> {
+    /// Runs the demo until the session ends. Sets `exit_at_once` if the process must not wait for its stores.
+    async fn serve(self, directory: &Path, output: Output, exit_at_once: &Cell<bool>) -> Result<u8, Failure> {
         // Catches signals during the start, too.
         let mut signals = Signals::new()?;
         let nodes: Vec<NodeId> = NODES.iter().filter_map(|name| name.parse().ok()).collect();
@@ -106,9 +106,9 @@ impl RunDemo {
             started = Demo::start(genesis, directory) => started.map_err(|error| failure(&error))?,
         };
         drop(signals);
-        let told = self.converse(directory, output, &mut demo).await;
-        at_once.set(!demo.stop().await);
-        told
+        let result = self.converse(directory, output, &mut demo).await;
+        exit_at_once.set(!demo.stop().await);
+        result
     }
 
     async fn converse(self, directory: &Path, output: Output, demo: &mut Demo) -> Result<u8, Failure> {
@@ -133,11 +133,11 @@ impl RunDemo {
                 )
             }
             Output::Json => {
-                let mut told = json!({ "nodes": nodes, "directory": directory.display().to_string() });
+                let mut result = json!({ "nodes": nodes, "directory": directory.display().to_string() });
                 if let Some(at) = at {
-                    told["http"] = json!(at);
+                    result["http"] = json!(at);
                 }
-                told.to_string()
+                result.to_string()
             }
         });
         let client = Client::new(addresses, ClientOptions::default())?;
@@ -156,9 +156,9 @@ impl RunDemo {
 
 /// Runs the commands that only a demo has: kill, revive, partition and heal.
 pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, Failure> {
-    let standing = orders.give(DemoOrder::Look).await.map_err(|error| failure(&error))?;
+    let state = orders.give(DemoOrder::Look).await.map_err(|error| failure(&error))?;
     let (todo, human, json) = match command {
-        Command::Kill(node) if !standing.running.contains(&node) && standing.nodes.contains(&node) => {
+        Command::Kill(node) if !state.running.contains(&node) && state.nodes.contains(&node) => {
             return Err(Failure::usage(format!("{node} does not run; revive {node} starts it")));
         }
         Command::Kill(node) => (
@@ -166,7 +166,7 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
             format!("{node} is killed: only its store is left."),
             json!({ "killed": node }),
         ),
-        Command::Revive(node) if standing.running.contains(&node) => {
+        Command::Revive(node) if state.running.contains(&node) => {
             return Err(Failure::usage(format!("{node} is running already; kill {node} crashes it")));
         }
         Command::Revive(node) => {
@@ -175,7 +175,7 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
         }
         Command::Partition(mut groups) => {
             let is_named = |node: &NodeId| groups.iter().flatten().any(|named| named == node);
-            let rest: Vec<NodeId> = standing.nodes.iter().copied().filter(|node| !is_named(node)).collect();
+            let rest: Vec<NodeId> = state.nodes.iter().copied().filter(|node| !is_named(node)).collect();
             if !rest.is_empty() {
                 groups.push(rest);
             }
@@ -188,9 +188,9 @@ pub(super) async fn obey(orders: &Orders, command: Command) -> Result<Finished, 
         }
         Command::Heal => {
             let human = "The cut is healed: all nodes hear each other.".to_owned();
-            (cut_into(&[standing.nodes.into_iter().collect()]), human, json!({ "partition": null }))
+            (cut_into(&[state.nodes.into_iter().collect()]), human, json!({ "partition": null }))
         }
-        other => return Err(Failure::usage(format!("{other:?} is nothing that happens to nodes"))),
+        other => return Err(Failure::usage(format!("{other:?} is not a command for nodes"))),
     };
     for order in todo {
         orders.give(order).await.map_err(|error| failure(&error))?;

@@ -21,10 +21,10 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 A row is an account and its balance, such as alice@A,250. A header may name the columns account, home, balance and note,
-in any order; then the account is alice, and the home A. Commas, semicolons or tabs part the cells. Balances are sums in the unit
-of the bank, such as 12.50; without --unit they are whole numbers.
+in any order; then the account is alice, and the home A. Commas, semicolons or tabs separate cells. Balances are in
+the unit of the bank, such as 12.50; without --unit they are whole numbers.
 
-A name that an account cannot have is written in ASCII letters, and stderr tells which. What could mean two things is
+A name that an account cannot have is written in ASCII letters, and reported on stderr. Ambiguous input is
 refused, with its line: two rows for one account, 50 where there are decimals, an account without a home.
 
 Exit status: 0 printed, 2 wrong use, or a row that cannot be read.";
@@ -54,7 +54,7 @@ impl MakeGenesis {
         let nodes: BTreeSet<NodeId> = self.nodes.into_iter().collect();
         self.unit.unwrap_or_default().speak();
         if let Some(home) = self.home.filter(|home| !nodes.contains(home)) {
-            return Err(Failure::usage(format!("--home: {home} is none of the nodes that --nodes names")));
+            return Err(Failure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
         }
         let is_stdin = self.file.as_os_str() == "-";
         let name = if is_stdin { "stdin".to_owned() } else { self.file.display().to_string() };

@@ -26,8 +26,8 @@ pub(super) fn to_stderr(json: bool, level: Level) -> Result<(), Failure> {
     let text = std::env::var("RUST_LOG").unwrap_or_default();
     let wrong = |error| Failure::usage(format!("RUST_LOG={text} is no filter ({error}); give a level, such as debug"));
     // An empty filter would suppress all messages.
-    let said: Targets = if text.trim().is_empty() { Targets::new() } else { text.parse().map_err(wrong)? };
-    let filter = if said.default_level().is_some() { said } else { said.with_default(level) };
+    let targets: Targets = if text.trim().is_empty() { Targets::new() } else { text.parse().map_err(wrong)? };
+    let filter = if targets.default_level().is_some() { targets } else { targets.with_default(level) };
     // The client that sends a malformed request gets an answer. The log is for the operator.
     let filter = match text.contains("actix") {
         true => filter,

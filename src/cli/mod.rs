@@ -137,7 +137,7 @@ pub fn say(text: &str) {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(0),
         Err(error) => {
-            unwritten(&error);
+            report_write_error(&error);
             std::process::exit(2);
         }
     }
@@ -159,7 +159,7 @@ impl From<std::io::Result<()>> for Printed {
             Ok(()) => Self::Yes,
             Err(error) if error.kind() == ErrorKind::BrokenPipe => Self::Unread,
             Err(error) => {
-                unwritten(&error);
+                report_write_error(&error);
                 Self::Failed
             }
         }
@@ -182,7 +182,7 @@ fn write(text: &str) -> std::io::Result<()> {
     writeln!(stdout, "{text}").and_then(|()| stdout.flush())
 }
 
-fn unwritten(error: &std::io::Error) {
+fn report_write_error(error: &std::io::Error) {
     remark(format_args!("the result cannot be written: {error}"));
 }
 
@@ -204,11 +204,13 @@ fn remark_at(place: impl Display, what: impl Display) {
 /// Exit status 0: done, 1: refused by the bank, 2: wrong use or configuration, 3: no node reachable, 4: outcome
 /// unknown, 5: data damaged, lost or contradictory.
 pub fn main() -> ExitCode {
-    signals::outlive_file_limits();
+    signals::catch_file_size_signal();
     let wrong = match config::parse(std::env::args_os().collect()) {
         Ok(arguments) => return run(arguments),
-        Err(Wrong::Arguments(error)) => without_secrets(config::of_environment(error, std::env::args_os().collect())),
-        Err(Wrong::File(failure)) => {
+        Err(ArgumentsError::Arguments(error)) => {
+            without_secrets(config::of_environment(error, std::env::args_os().collect()))
+        }
+        Err(ArgumentsError::File(failure)) => {
             let json = asks_for_json(std::env::args().skip(1));
             return fail(failure, if json { Output::Json } else { Output::Human });
         }
@@ -223,12 +225,12 @@ pub fn main() -> ExitCode {
 }
 
 /// An error that occurred before there were arguments to run with.
-enum Wrong {
+enum ArgumentsError {
     Arguments(clap::Error),
     File(Failure),
 }
 
-impl From<clap::Error> for Wrong {
+impl From<clap::Error> for ArgumentsError {
     fn from(error: clap::Error) -> Self {
         Self::Arguments(error)
     }
@@ -270,7 +272,7 @@ fn run(arguments: Arguments) -> ExitCode {
 }
 
 fn execute(Arguments { command, output }: Arguments) -> ExitCode {
-    let tells = command.only_tells();
+    let is_read_only = command.only_tells();
     let result = match command {
         CliCommand::Node(node) => node.run().map(Finished::from),
         CliCommand::Config(config) => config.run(),
@@ -292,7 +294,7 @@ fn execute(Arguments { command, output }: Arguments) -> ExitCode {
         (Some(report), Output::Json) => conclude(&report.json.to_string()),
         _ => Printed::Yes,
     };
-    ExitCode::from(if status == 0 && tells && printed == Printed::Failed { 2 } else { status })
+    ExitCode::from(if status == 0 && is_read_only && printed == Printed::Failed { 2 } else { status })
 }
 
 fn fail(Failure { code, status, message }: Failure, output: Output) -> ExitCode {

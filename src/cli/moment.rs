@@ -16,7 +16,7 @@ pub(super) struct Moment {
     zone: Option<TimeZone>,
     /// The length of the time. Times without a fraction stand for their whole second, because they are printed that
     /// way.
-    lasts_ms: i64,
+    length_ms: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,10 +40,10 @@ pub(super) fn moment(text: &str) -> Result<Moment, String> {
     };
     // Rejects other forms of ISO 8601, which few programs read.
     let is_usual = text.as_bytes().get(4) == Some(&b'-') && text.as_bytes().get(7) == Some(&b'-');
-    let lasts_ms = if text.contains('.') { 1 } else { 1_000 };
+    let length_ms = if text.contains('.') { 1 } else { 1_000 };
     match parse(text).ok().filter(|(when, _)| is_usual && YEARS.contains(&year(when))) {
-        Some((when, zone)) => Ok(Moment { text: text.to_owned(), when, zone, lasts_ms }),
-        None => Err("give a day that there is, such as 2026-11-30, or a time, such as 2026-11-30T17:00:00 or \
+        Some((when, zone)) => Ok(Moment { text: text.to_owned(), when, zone, length_ms }),
+        None => Err("give a valid date, such as 2026-11-30, or a time, such as 2026-11-30T17:00:00 or \
                      2026-11-30T17:00:00+01:00"
             .to_owned()),
     }
@@ -52,12 +52,14 @@ pub(super) fn moment(text: &str) -> Result<Moment, String> {
 /// Parses a day or a time, and the zone in brackets after it: `2026-11-30T17:00:00[Europe/Berlin]`.
 fn parse(text: &str) -> Result<(When, Option<TimeZone>), jiff::Error> {
     let pieces = Pieces::parse(text)?;
-    let zone = pieces.to_time_zone_with(&tables())?;
+    let zone = pieces.to_time_zone_with(&zone_database())?;
     let when = match (pieces.time(), pieces.offset()) {
         (None, _) => When::Day(pieces.date()),
         (Some(time), None) => When::Time(pieces.date().to_datetime(time)),
         // This fails if the zone has another offset at that time.
-        _ if zone.is_some() => When::Exactly(DateTimeParser::new().parse_zoned_with(&tables(), text)?.timestamp()),
+        _ if zone.is_some() => {
+            When::Exactly(DateTimeParser::new().parse_zoned_with(&zone_database(), text)?.timestamp())
+        }
         _ => When::Exactly(text.parse()?),
     };
     Ok((when, zone))
@@ -72,7 +74,7 @@ pub(super) struct Zone {
 }
 
 /// Returns the time zone tables of this program. Those of the machine may be outdated or missing.
-fn tables() -> TimeZoneDatabase {
+fn zone_database() -> TimeZoneDatabase {
     TimeZoneDatabase::bundled()
 }
 
@@ -81,7 +83,7 @@ fn time_zone(name: &str) -> Result<TimeZone, String> {
         "" => Ok(TimeZone::UTC),
         "local" => local_zone(std::env::var("TZ").ok().as_deref()),
         // The machine may know a zone that is newer than this program.
-        name => tables()
+        name => zone_database()
             .get(name)
             .or_else(|_| TimeZone::get(name))
             .map_err(|_| "there is no such time zone; give one such as Europe/Berlin".to_owned()),
@@ -90,13 +92,13 @@ fn time_zone(name: &str) -> Result<TimeZone, String> {
 
 /// Returns the time zone of this machine. `variable` is the value of `TZ`, whose zone the machine's tables may lack.
 fn local_zone(variable: Option<&str>) -> Result<TimeZone, String> {
-    if let Some(zone) = variable.and_then(|name| tables().get(name.trim_start_matches(':')).ok()) {
+    if let Some(zone) = variable.and_then(|name| zone_database().get(name.trim_start_matches(':')).ok()) {
         return Ok(zone);
     }
     let system = TimeZone::try_system().map_err(|error| {
         format!("the time zone of this machine is unknown ({error}); give one such as Europe/Berlin")
     })?;
-    Ok(system.iana_name().and_then(|name| tables().get(name).ok()).unwrap_or(system))
+    Ok(system.iana_name().and_then(|name| zone_database().get(name).ok()).unwrap_or(system))
 }
 
 impl Zone {
@@ -115,8 +117,8 @@ impl Zone {
         let at = |time| first_at(moment.zone.as_ref().unwrap_or(&self.zone), time);
         let (begins, ends) = match moment.when {
             When::Day(day) => (at(day.to_datetime(Time::midnight())), at(day.saturating_add(1.day()).into())),
-            When::Time(time) => (at(time), at(time.saturating_add(moment.lasts_ms.milliseconds()))),
-            When::Exactly(time) => (time.as_millisecond(), time.as_millisecond().saturating_add(moment.lasts_ms)),
+            When::Time(time) => (at(time), at(time.saturating_add(moment.length_ms.milliseconds()))),
+            When::Exactly(time) => (time.as_millisecond(), time.as_millisecond().saturating_add(moment.length_ms)),
         };
         (u64::try_from(begins).unwrap_or_default(), u64::try_from(ends).unwrap_or_default())
     }
@@ -167,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_is_that_of_the_people_there_and_shorter_or_longer_where_clocks_are_changed() {
+    fn a_day_follows_its_zone_and_daylight_saving_time() {
         let hours = |day| (of("Europe/Berlin", day).1 - of("Europe/Berlin", day).0) / 3_600_000;
         assert_eq!([hours("2026-03-29"), hours("2026-07-01"), hours("2026-10-25")], [23, 24, 25]);
         assert_eq!(of("Europe/Berlin", "2026-11-30").0, of("UTC", "2026-11-29T23:00:00").0);
@@ -216,14 +218,14 @@ mod tests {
     }
 
     #[test]
-    fn what_lasts_until_a_time_ends_there_and_until_a_day_at_its_end() {
+    fn until_excludes_a_time_and_includes_a_whole_day() {
         let end = |text: &str| Zone::UTC.end(&moment(text).unwrap());
         assert_eq!(end("2026-11-30T12:00"), of("UTC", "2026-11-30T12:00:00Z").0);
         assert_eq!(end("2026-11-30"), of("UTC", "2026-12-01").0);
     }
 
     #[test]
-    fn what_is_no_day_is_refused_with_an_example() {
+    fn an_invalid_date_is_refused_with_an_example() {
         let wrong = [
             "",
             "2026",

@@ -20,10 +20,10 @@ use tracing::{Level, info, warn};
 pub(super) use self::flags::NodeFlags;
 use self::flags::{Excused, LogFormat, not_reachable};
 use self::http::Served;
-use self::room::watch_room;
-use self::sockets::warn_of_strangers;
+use self::room::watch_free_space;
+use self::sockets::warn_if_exposed;
 pub(super) use self::sockets::{listen, local_address};
-use self::supervisor::{SignsOfLife, Supervisor};
+use self::supervisor::{KeepAlive, Supervisor};
 use super::check::files;
 use super::signals::Signals;
 use super::{Failure, Report, log};
@@ -58,21 +58,21 @@ impl RunNode {
         abort_on_panic();
         let mut flags = self.flags;
         log::to_stderr(flags.log_format == LogFormat::Json, Level::INFO)?;
-        let (mut before, mut signs) = (Before::default(), None);
+        let (mut previous, mut keep_alive) = (PreviousRun::default(), None);
         loop {
-            let (system, at_once) = (actix_rt::System::new(), Cell::new(false));
-            let ended = system.block_on(serve(flags.clone(), before.clone(), signs.take(), &at_once));
-            if at_once.get() {
+            let (system, exit_at_once) = (actix_rt::System::new(), Cell::new(false));
+            let ended = system.block_on(serve(flags.clone(), previous.clone(), keep_alive.take(), &exit_at_once));
+            if exit_at_once.get() {
                 // Dropping the system would wait for the store.
                 std::mem::forget(system);
             }
             match ended? {
                 NodeEnd::Stopped(report) => return Ok(report),
                 // The actors and sockets of the node have ended with the system.
-                NodeEnd::Outdated { ports: [peers, clients], http, met, signs: given } => {
-                    signs = Some(given);
-                    before.met.extend(met);
-                    before.is_there = true;
+                NodeEnd::Outdated { ports: [peers, clients], http, met, keep_alive: given } => {
+                    keep_alive = Some(given);
+                    previous.met.extend(met);
+                    previous.was_running = true;
                     info!(node = %flags.id, "the bank has changed: starting again");
                     flags.peer_listen = at_port(&flags.peer_listen, peers);
                     flags.client_listen = at_port(&flags.client_listen, clients);
@@ -85,8 +85,8 @@ impl RunNode {
 
 /// State from an earlier run of the node in this process.
 #[derive(Clone, Default)]
-struct Before {
-    is_there: bool,
+struct PreviousRun {
+    was_running: bool,
     /// Nodes that connected, and knew this node with another store.
     met: BTreeSet<NodeId>,
 }
@@ -104,7 +104,7 @@ enum NodeEnd {
         /// Nodes that connected, and knew this node with another store.
         met: BTreeSet<NodeId>,
         /// Signs of life for the supervisor until the node serves clients again.
-        signs: SignsOfLife,
+        keep_alive: KeepAlive,
     },
 }
 
@@ -114,61 +114,61 @@ fn at_port(listen: &str, port: u16) -> String {
     listen.rsplit_once(':').map_or_else(|| listen.to_owned(), |(host, _)| format!("{host}:{port}"))
 }
 
-/// Runs a node until a signal arrives or it has to start again. Sets `at_once` if the process must not wait for its
+/// Runs a node until a signal arrives or it has to start again. Sets `exit_at_once` if the process must not wait for its
 /// store.
 async fn serve(
     flags: NodeFlags,
-    before: Before,
-    signs: Option<SignsOfLife>,
-    at_once: &Cell<bool>,
+    previous: PreviousRun,
+    keep_alive: Option<KeepAlive>,
+    exit_at_once: &Cell<bool>,
 ) -> Result<NodeEnd, Failure> {
     // Signals during the start also end the node.
     let mut signals = Signals::new()?;
     let id = flags.id;
-    let mut start = Box::pin(start(flags, before));
+    let mut start = Box::pin(start(flags, previous));
     let (server, http) = tokio::select! {
         biased;
         signal = signals.next() => {
             info!("{signal}: stopped before the start was over");
-            at_once.set(true);
+            exit_at_once.set(true);
             // The start may be reading a long chain. Abandoning it is safe.
             std::mem::forget(start);
             return Ok(NodeEnd::Stopped(Report { human: String::new(), json: json!({ "node": id, "state": null }) }));
         }
         started = &mut start => started?,
     };
-    drop(signs);
-    until_signal((server, http), signals, at_once).await
+    drop(keep_alive);
+    until_signal((server, http), signals, exit_at_once).await
 }
 
-async fn start(flags: NodeFlags, before: Before) -> Result<(Server, Option<Served>), Failure> {
+async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), Failure> {
     flags.check_addresses()?;
     let ((genesis, peers), store) = (flags.bank()?, flags.store()?);
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
     let mut peer_listeners = listen(&flags.peer_listen, "--peer-listen").await?;
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
-    let access = flags.known_by()?;
+    let access = flags.load_access()?;
     let http = flags.http_sockets(access.as_ref()).await?;
     if access.is_none() {
-        warn_of_strangers(&peer_listeners)?;
-        warn_of_strangers(&client_listeners)?;
+        warn_if_exposed(&peer_listeners)?;
+        warn_if_exposed(&client_listeners)?;
     }
     let (peer_listener, client_listener) = (peer_listeners.remove(0), client_listeners.remove(0));
     let client_address = flags.advertised(&client_listener)?;
     let address = flags.redis.log_in(store).map_err(Failure::usage)?;
     let (id, cluster) = (flags.id, genesis.id());
-    let meant = format!(
+    let configured_bank = format!(
         "nodes {}, {} in all in the beginning",
         nodes_text(genesis.nodes()),
         genesis.unit().show(genesis.total())
     );
-    let cannot_start = |error: &StoreError| of_another_bank(cannot_start(error), error, &meant);
+    let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let disk = address.directory().cloned();
-    let store = open_store(&address, id, cluster, before.is_there).await.map_err(|error| cannot_start(&error))?;
+    let store = open_store(&address, id, cluster, previous.was_running).await.map_err(|error| cannot_start(&error))?;
     let has_no_address = |node: &&NodeId| **node != id && !peers.contains_key(node);
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
     let strangers = peers.keys().copied().filter(|peer| !genesis.nodes().contains(peer));
-    let mut others = Others::new(strangers.collect(), before.met, LISTEN_FIRST);
+    let mut others = Others::new(strangers.collect(), previous.met, LISTEN_FIRST);
     others.never_came = flags.never_came();
     let mut timing = Timing::default();
     if flags.wait_for_peers {
@@ -192,7 +192,7 @@ async fn start(flags: NodeFlags, before: Before) -> Result<(Server, Option<Serve
         clients: client_listeners,
         others,
         access: access.clone(),
-        room: disk.clone().map(watch_room),
+        room: disk.clone().map(watch_free_space),
     };
     let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| cannot_start(&error))?;
     warn_of_missing_peers(&server, without_address);
@@ -228,7 +228,7 @@ async fn open_store(
 /// Warns if the node has no peers, or must wait until peers without a configured address connect.
 fn warn_of_missing_peers(server: &Server, mut without_address: Vec<NodeId>) {
     if server.node().links().is_empty() {
-        warn!("a bank of one node: nobody holds its chain but itself; name the others with --peer, or add some");
+        warn!("a bank of one node: its chain has no replica; name the others with --peer, or add some");
     }
     without_address.retain(|node| server.node().summary().nodes.contains(node));
     if !without_address.is_empty() {
@@ -253,11 +253,11 @@ impl NodeFlags {
 }
 
 /// Adds the configured bank to an error about a store of another bank.
-fn of_another_bank(failure: Failure, error: &StoreError, meant: &str) -> Failure {
+fn add_configured_bank(failure: Failure, error: &StoreError, configured_bank: &str) -> Failure {
     match error {
         StoreError::OtherBank { .. } => {
             let message = format!(
-                "{}. This node was to start with {meant}; a new bank needs a new place, given with --store",
+                "{}. This node was to start with {configured_bank}; a new bank needs a new place, given with --store",
                 failure.message
             );
             Failure { message, ..failure }
@@ -291,7 +291,7 @@ pub(super) fn cannot_start(error: &StoreError) -> Failure {
 async fn until_signal(
     (server, http): (Server, Option<Served>),
     mut signals: Signals,
-    at_once: &Cell<bool>,
+    exit_at_once: &Cell<bool>,
 ) -> Result<NodeEnd, Failure> {
     let supervisor = Supervisor::of_environment();
     let signal = tokio::select! {
@@ -300,22 +300,22 @@ async fn until_signal(
         never = supervisor.watch(&server) => match never {},
         () = server.overtaken() => "another process of this node took over",
         met = server.let_in() => {
-            let signs = supervisor.starting_again();
+            let keep_alive = supervisor.starting_again();
             let ports = [server.peer_address().port(), server.client_address().port()];
             let at = http.as_ref().map(|http| http.address().port());
             if let Some(http) = http {
                 http.stop(false).await;
             }
             server.stop_to_start_again().await;
-            return Ok(NodeEnd::Outdated { ports, http: at, met, signs });
+            return Ok(NodeEnd::Outdated { ports, http: at, met, keep_alive });
         }
     };
     supervisor.stopping();
     let Ok(status) = server.status().await else {
-        return Err(Failure::damage("the node is gone without having said why"));
+        return Err(Failure::damage("the node ended without reporting a reason"));
     };
     let Status { node, state, height, tip, reason, .. } = status;
-    info!("{signal}: stopping; once more ends this process at once");
+    info!("{signal}: stopping; a second signal ends this process at once");
     let stopped = async {
         // HTTP requests in progress still get their answers.
         if let Some(http) = http {
@@ -325,10 +325,10 @@ async fn until_signal(
     };
     tokio::select! {
         biased;
-        closed = stopped => at_once.set(!closed),
+        closed = stopped => exit_at_once.set(!closed),
         _ = signals.next() => {
             warn!("ended at once");
-            at_once.set(true);
+            exit_at_once.set(true);
         }
     }
     if state == State::Stopped {

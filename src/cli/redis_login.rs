@@ -47,7 +47,7 @@ impl RedisLogin {
         let StoreAddress::Redis(address) = &store else { return Ok(store) };
         let tls = match address.place {
             RedisPlace::Tls { .. } => self.tls()?,
-            RedisPlace::Tcp { .. } | RedisPlace::Unix(_) => self.no_tls(&store)?,
+            RedisPlace::Tcp { .. } | RedisPlace::Unix(_) => self.reject_tls_flags(&store)?,
         };
         Ok(store.with_credentials(self.credentials()?).with_tls(tls))
     }
@@ -58,7 +58,7 @@ impl RedisLogin {
     }
 
     /// Rejects certificates for an address without TLS. The user expects that they are checked.
-    fn no_tls(&self, store: &StoreAddress) -> Result<RedisTls, String> {
+    fn reject_tls_flags(&self, store: &StoreAddress) -> Result<RedisTls, String> {
         let given = [("ca", &self.redis_ca), ("cert", &self.redis_cert), ("key", &self.redis_key)];
         match given.into_iter().find(|(_, file)| file.is_some()) {
             Some((name, _)) => Err(format!(
@@ -140,8 +140,8 @@ mod tests {
             (b"\n", "is empty"),
             (b"s\xe9cret", "line 1: this is not UTF-8"),
         ] {
-            let told = read(wrong).unwrap_err();
-            assert!(told.contains(expected) && !told.contains("cret"), "{told}");
+            let message = read(wrong).unwrap_err();
+            assert!(message.contains(expected) && !message.contains("cret"), "{message}");
         }
     }
 }

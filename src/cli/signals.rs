@@ -58,7 +58,7 @@ fn ignores_hang_up() -> bool {
 /// Turns writes beyond the limit on file sizes (`ulimit -f`) into errors, like those of a full disk. By default, the
 /// signal SIGXFSZ ends the process.
 #[cfg(unix)]
-pub(super) fn outlive_file_limits() {
+pub(super) fn catch_file_size_signal() {
     use tokio::signal::unix::{SignalKind, signal};
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else { return };
     // The signal stays caught without a listener.
@@ -83,4 +83,4 @@ impl Signals {
 }
 
 #[cfg(not(unix))]
-pub(super) fn outlive_file_limits() {}
+pub(super) fn catch_file_size_signal() {}

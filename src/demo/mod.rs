@@ -32,10 +32,10 @@ use crate::types::NodeId;
 use crate::wire::client::State;
 
 /// Time for the nodes to connect. Normally they need a moment.
-const MEET_WITHIN: Duration = Duration::from_secs(60);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Pause between two checks whether the nodes are connected.
-const MEET_POLL: Duration = Duration::from_millis(10);
+const CONNECT_POLL: Duration = Duration::from_millis(10);
 
 /// Limit of waiting orders.
 const ORDERS_MAX: usize = 16;
@@ -49,7 +49,7 @@ pub(crate) enum DemoError {
     Port(#[from] io::Error),
     #[error("a node stopped: {0}")]
     Stopped(String),
-    #[error("the nodes did not meet in time; is this machine overloaded?")]
+    #[error("the nodes did not connect in time; is this machine overloaded?")]
     Late,
     #[error("there is no node {0}; this bank has {1}")]
     Unknown(NodeId, String),
@@ -94,9 +94,9 @@ pub(crate) struct Orders(mpsc::Sender<Ordered>);
 impl Orders {
     /// Gives an order, and returns the state after it.
     pub(crate) async fn give(&self, order: DemoOrder) -> Result<DemoState, DemoError> {
-        let (reply_to, standing) = oneshot::channel();
+        let (reply_to, state) = oneshot::channel();
         self.0.send((order, reply_to)).await.map_err(|_| DemoError::Over)?;
-        standing.await.unwrap_or(Err(DemoError::Over))
+        state.await.unwrap_or(Err(DemoError::Over))
     }
 }
 
@@ -104,7 +104,7 @@ impl Orders {
 struct Running {
     server: Server,
     monitor: Monitor,
-    life: Apart,
+    runtime: Apart,
 }
 
 /// Addresses of a node, which stay the same after restarts.
@@ -121,7 +121,7 @@ pub(crate) type Monitored = Arc<Mutex<Option<Monitor>>>;
 pub(crate) struct Demo {
     genesis: Genesis,
     store: StoreAddress,
-    places: BTreeMap<NodeId, NodeAddresses>,
+    addresses: BTreeMap<NodeId, NodeAddresses>,
     /// Each link has two wires, because either node can connect to the other.
     wires: BTreeMap<Link, TcpProxy>,
     running: BTreeMap<NodeId, Running>,
@@ -138,30 +138,30 @@ impl Demo {
         for node in genesis.nodes() {
             patiently(STORE_WAIT, || store.check(*node, genesis.id())).await?;
         }
-        let (mut places, mut sockets) = (BTreeMap::new(), Vec::new());
+        let (mut addresses, mut sockets) = (BTreeMap::new(), Vec::new());
         for node in genesis.nodes() {
             let [peers, clients] = [listen(None).await?, listen(None).await?];
-            places.insert(*node, NodeAddresses { peers: peers.local_addr()?, clients: clients.local_addr()? });
+            addresses.insert(*node, NodeAddresses { peers: peers.local_addr()?, clients: clients.local_addr()? });
             sockets.push((*node, [peers, clients]));
         }
         let mut wires = BTreeMap::new();
         for (one, other) in links(genesis.nodes()) {
             for (from, to) in [(one, other), (other, one)] {
-                wires.insert((from, to), TcpProxy::new(listen(None).await?, places[&to].peers, Duration::ZERO)?);
+                wires.insert((from, to), TcpProxy::new(listen(None).await?, addresses[&to].peers, Duration::ZERO)?);
             }
         }
         let (running, monitored, orders) = (BTreeMap::new(), Monitored::default(), mpsc::channel(ORDERS_MAX));
-        let mut demo = Self { genesis, store, places, wires, running, monitored, orders };
+        let mut demo = Self { genesis, store, addresses, wires, running, monitored, orders };
         for (node, sockets) in sockets {
             demo.run(node, sockets).await?;
         }
-        timeout(MEET_WITHIN, demo.all_met()).await.unwrap_or(Err(DemoError::Late))?;
+        timeout(CONNECT_TIMEOUT, demo.wait_until_connected()).await.unwrap_or(Err(DemoError::Late))?;
         Ok(demo)
     }
 
     /// Returns the addresses at which the nodes serve clients.
     pub(crate) fn client_addresses(&self) -> Vec<SocketAddr> {
-        self.places.values().map(|place| place.clients).collect()
+        self.addresses.values().map(|addresses| addresses.clients).collect()
     }
 
     /// Returns a sender for orders. [`Demo::obey`] executes them.
@@ -179,11 +179,11 @@ impl Demo {
     pub(crate) async fn obey(&mut self) {
         while let Some((order, reply_to)) = self.orders.1.recv().await {
             let done = self.execute(&order).await;
-            drop(reply_to.send(done.map(|()| self.standing())));
+            drop(reply_to.send(done.map(|()| self.state())));
         }
     }
 
-    fn turn_monitors(&self) {
+    fn update_monitored(&self) {
         if let Some(running) = self.running.values().next() {
             *self.monitored.lock().unwrap_or_else(PoisonError::into_inner) = Some(running.monitor.clone());
         }
@@ -192,16 +192,16 @@ impl Demo {
     /// Stops the nodes in order. Returns false if a store does not respond, so that the process must not wait for it.
     pub(crate) async fn stop(self) -> bool {
         let mut stopped = true;
-        for Running { server, life, .. } in self.running.into_values() {
+        for Running { server, runtime, .. } in self.running.into_values() {
             stopped &= server.stop().await;
             if stopped {
-                life.kill().await;
+                runtime.kill().await;
             }
         }
         stopped
     }
 
-    fn standing(&self) -> DemoState {
+    fn state(&self) -> DemoState {
         let (nodes, running) = (self.genesis.nodes().clone(), self.running.keys().copied().collect());
         let cut = links(&nodes).filter(|link| self.wires.get(link).is_some_and(TcpProxy::is_cut)).collect();
         DemoState { nodes, running, cut }
@@ -211,22 +211,22 @@ impl Demo {
         match order {
             DemoOrder::Look => {}
             DemoOrder::Kill(node) => {
-                self.place(*node)?;
+                self.addresses_of(*node)?;
                 if let Some(running) = self.running.remove(node) {
-                    running.life.kill().await;
-                    self.turn_monitors();
+                    running.runtime.kill().await;
+                    self.update_monitored();
                 }
             }
             DemoOrder::Revive(node) => {
-                let NodeAddresses { peers, clients } = self.place(*node)?;
+                let NodeAddresses { peers, clients } = self.addresses_of(*node)?;
                 if !self.running.contains_key(node) {
                     let sockets = [listen(Some(peers)).await?, listen(Some(clients)).await?];
                     self.run(*node, sockets).await?;
                 }
             }
             DemoOrder::Wire((one, other), cut) => {
-                self.place(*one)?;
-                self.place(*other)?;
+                self.addresses_of(*one)?;
+                self.addresses_of(*other)?;
                 let both = [(*one, *other), (*other, *one)];
                 both.iter().filter_map(|link| self.wires.get(link)).for_each(|wire| wire.cut(*cut));
             }
@@ -234,9 +234,9 @@ impl Demo {
         Ok(())
     }
 
-    fn place(&self, node: NodeId) -> Result<NodeAddresses, DemoError> {
-        let names = || self.places.keys().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
-        self.places.get(&node).copied().ok_or_else(|| DemoError::Unknown(node, names()))
+    fn addresses_of(&self, node: NodeId) -> Result<NodeAddresses, DemoError> {
+        let names = || self.addresses.keys().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
+        self.addresses.get(&node).copied().ok_or_else(|| DemoError::Unknown(node, names()))
     }
 
     async fn run(&mut self, node: NodeId, [peer_listener, client_listener]: [TcpListener; 2]) -> Result<(), DemoError> {
@@ -249,21 +249,21 @@ impl Demo {
             peers: wires.map(|((_, to), wire)| (*to, wire.address().to_string())).collect(),
             network: NetworkTiming::default(),
         };
-        let (server, life) = Apart::start(Server::start(config, Entropy::from_os())).await?;
-        self.running.insert(node, Running { monitor: server.monitor(), server, life });
-        self.turn_monitors();
+        let (server, runtime) = Apart::start(Server::start(config, Entropy::from_os())).await?;
+        self.running.insert(node, Running { monitor: server.monitor(), server, runtime });
+        self.update_monitored();
         Ok(())
     }
 
-    async fn all_met(&self) -> Result<(), DemoError> {
+    async fn wait_until_connected(&self) -> Result<(), DemoError> {
         for Running { server, .. } in self.running.values() {
             loop {
-                let gone = |_| DemoError::Stopped("it is gone without having said why".to_owned());
+                let gone = |_| DemoError::Stopped("it ended without reporting a reason".to_owned());
                 let status = server.status().await.map_err(gone)?;
                 match status.state {
                     State::Stopped => return Err(DemoError::Stopped(status.reason.unwrap_or_default())),
                     State::Ready if status.peers_up.len() + 1 == self.running.len() => break,
-                    _ => sleep(MEET_POLL).await,
+                    _ => sleep(CONNECT_POLL).await,
                 }
             }
         }

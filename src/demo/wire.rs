@@ -26,7 +26,11 @@ impl TcpProxy {
     /// Forwards connections at `listener` to `other`. All data is delayed by `delay`.
     pub(crate) fn new(listener: TcpListener, other: SocketAddr, delay: Duration) -> io::Result<Self> {
         let (cut, is_cut) = watch::channel(false);
-        Ok(Self { at: listener.local_addr()?, cut, _task: Task::spawn(carry(listener, (other, delay), is_cut)) })
+        Ok(Self {
+            at: listener.local_addr()?,
+            cut,
+            _task: Task::spawn(accept_connections(listener, (other, delay), is_cut)),
+        })
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
@@ -43,7 +47,7 @@ impl TcpProxy {
     }
 }
 
-async fn carry(listener: TcpListener, other: (SocketAddr, Duration), cut: watch::Receiver<bool>) {
+async fn accept_connections(listener: TcpListener, other: (SocketAddr, Duration), cut: watch::Receiver<bool>) {
     let (mut connections, mut lines) = (JoinSet::new(), LogLimiter::default());
     loop {
         let (from, _) = tokio::select! {
@@ -56,13 +60,13 @@ async fn carry(listener: TcpListener, other: (SocketAddr, Duration), cut: watch:
             tokio::select! {
                 biased;
                 _ = cut.wait_for(|cut| *cut) => {}
-                _ = lead(from, other) => {}
+                _ = forward(from, other) => {}
             }
         });
     }
 }
 
-async fn lead(mut from: TcpStream, (other, delay): (SocketAddr, Duration)) -> io::Result<()> {
+async fn forward(mut from: TcpStream, (other, delay): (SocketAddr, Duration)) -> io::Result<()> {
     let mut to = TcpStream::connect(other).await?;
     // Messages must not wait for each other.
     from.set_nodelay(true)?;
@@ -71,14 +75,14 @@ async fn lead(mut from: TcpStream, (other, delay): (SocketAddr, Duration)) -> io
         return copy_bidirectional(&mut from, &mut to).await.map(|_| ());
     }
     let ((from_read, from_write), (to_read, to_write)) = (from.split(), to.split());
-    try_join!(later(from_read, to_write, delay), later(to_read, from_write, delay)).map(|_| ())
+    try_join!(copy_delayed(from_read, to_write, delay), copy_delayed(to_read, from_write, delay)).map(|_| ())
 }
 
 /// Limit of delayed pieces of data in each direction.
 const PIECES_MAX: usize = 1_024;
 
 /// Forwards data with a delay.
-async fn later(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, delay: Duration) -> io::Result<()> {
+async fn copy_delayed(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, delay: Duration) -> io::Result<()> {
     let (sent, mut arriving) = mpsc::channel::<(Instant, Vec<u8>)>(PIECES_MAX);
     let read = async move {
         loop {

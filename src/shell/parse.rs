@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
-use super::words::{Word, anywhere, in_unit};
+use super::words::{Word, find_word, in_unit};
 use super::{Command, Grammar};
 use crate::triplets::{Triplet, TripletFault, parse_line};
 use crate::types::{Height, NodeId, Unit};
@@ -43,7 +43,7 @@ pub enum ParseError {
 
 impl ParseError {
     /// Adds a hint that the first word may be a misspelt command, because a command can look like a transfer.
-    fn or_meant(self, command: Option<&'static str>) -> Self {
+    fn suggest_command(self, command: Option<&'static str>) -> Self {
         match (self, command) {
             (Self::Arguments { fault, usage, example }, Some(command)) => {
                 Self::Arguments { fault: format!("{fault}; or did you mean the command {command}?"), usage, example }
@@ -75,10 +75,10 @@ fn command(text: &str, grammar: Grammar) -> Result<Command, ParseError> {
     let Some((first, rest)) = words.split_first() else { return Err(unknown("", grammar)) };
     let first = if *first == "exit" { "quit" } else { first };
     let Some(word) = grammar.word(first) else {
-        return match anywhere(first) {
+        return match find_word(first) {
             Some(word) => Err(ParseError::NotHere(word.name)),
             None if is_bare_triplet(&words) => transfer(CommandArguments::new("transfer", &words))
-                .map_err(|error| error.or_meant(nearest(first, grammar))),
+                .map_err(|error| error.suggest_command(nearest(first, grammar))),
             None => Err(unknown(first, grammar)),
         };
     };
@@ -90,16 +90,16 @@ fn with_word(word: &'static Word, words: &[&str], text: &str, grammar: Grammar) 
     let command = match word.name {
         "transfer" => return transfer(rest),
         "partition" => return rest.partition(text.strip_prefix(word.name).unwrap_or_default()),
-        "open" => Command::Open(rest.needed("the new account")?),
-        "balance" => Command::Balance(rest.needed("the account")?),
-        "log" => Command::Log(rest.needed("the node")?),
+        "open" => Command::Open(rest.required("the new account")?),
+        "balance" => Command::Balance(rest.required("the account")?),
+        "log" => Command::Log(rest.required("the node")?),
         "chain" => rest.chain()?,
-        "outcome" => Command::Outcome(rest.needed("the id")?),
+        "outcome" => Command::Outcome(rest.required("the id")?),
         "settle" => Command::Settle,
         "status" => Command::Status,
         "verify" => Command::Verify,
-        "kill" => Command::Kill(rest.needed("the node")?),
-        "revive" => Command::Revive(rest.needed("the node")?),
+        "kill" => Command::Kill(rest.required("the node")?),
+        "revive" => Command::Revive(rest.required("the node")?),
         "heal" => Command::Heal,
         "help" => match rest.next() {
             Some(name) => Command::Help(Some(grammar.word(name).ok_or_else(|| unknown(name, grammar))?)),
@@ -118,9 +118,9 @@ fn is_bare_triplet(words: &[&str]) -> bool {
 }
 
 fn transfer(mut rest: CommandArguments<'_>) -> Result<Command, ParseError> {
-    let from = rest.needed("the account to debit")?;
-    let to = rest.needed("the account to credit")?;
-    let amount: String = rest.needed("the amount")?;
+    let from = rest.required("the account to debit")?;
+    let to = rest.required("the account to credit")?;
+    let amount: String = rest.required("the amount")?;
     let amount = Unit::spoken().read(&amount).map_err(|error| rest.wrong(error.to_string()))?;
     let settled = rest.settled();
     rest.end()?;
@@ -145,7 +145,7 @@ struct CommandArguments<'a> {
 
 impl<'a> CommandArguments<'a> {
     fn new(word: &str, words: &'a [&'a str]) -> Self {
-        let word = anywhere(word).expect("it is one of the words");
+        let word = find_word(word).expect("it is one of the words");
         Self { word, words, at: 0 }
     }
 
@@ -155,7 +155,7 @@ impl<'a> CommandArguments<'a> {
         next
     }
 
-    fn needed<T: FromStr<Err: Display>>(&mut self, what: &str) -> Result<T, ParseError> {
+    fn required<T: FromStr<Err: Display>>(&mut self, what: &str) -> Result<T, ParseError> {
         let Some(text) = self.next() else { return Err(self.wrong(format!("{what} is missing"))) };
         text.parse().map_err(|error: T::Err| self.wrong(error.to_string()))
     }
@@ -176,7 +176,7 @@ impl<'a> CommandArguments<'a> {
         let from = self.height()?.unwrap_or_default();
         let to = self.height()?;
         match to {
-            Some(to) if to < from => Err(self.wrong(format!("{from} lies behind {to}: the lower height comes first"))),
+            Some(to) if to < from => Err(self.wrong(format!("{from} is above {to}: the lower height comes first"))),
             to => Ok(Command::Chain { from, to }),
         }
     }

@@ -17,7 +17,7 @@ fn one(line: &str) -> Command {
     commands.remove(0)
 }
 
-fn wrong(line: &str) -> String {
+fn error_of(line: &str) -> String {
     parse(line, Grammar::Bank).unwrap_err().to_string()
 }
 
@@ -69,7 +69,7 @@ fn a_line_can_contain_several_commands_or_none() {
     for nothing in ["", "  ", "# a comment", ";", "\r"] {
         assert_eq!(parse(nothing, Grammar::Bank), Ok(Vec::new()));
     }
-    assert!(wrong("balance A; balanc B").contains("did you mean balance?"));
+    assert!(error_of("balance A; balanc B").contains("did you mean balance?"));
     let each = parse_each("settle; balanc B; exit", Grammar::Bank);
     assert!(matches!(&each[..], [Ok(Command::Settle), Err(_), Ok(Command::Quit)]), "{each:?}");
 }
@@ -86,13 +86,13 @@ fn unknown_commands_get_a_suggestion_if_one_is_similar() {
         ("blance A", "balance"),
         ("lgo A", "log"),
     ] {
-        assert!(wrong(written).contains(&format!("did you mean {meant}?")), "{}", wrong(written));
+        assert!(error_of(written).contains(&format!("did you mean {meant}?")), "{}", error_of(written));
     }
     for far in ["rm -rf /", "x", "withdraw 5 A"] {
-        let told = wrong(far);
-        assert!(told.contains("is no command; help lists all, and a transfer is FROM TO AMOUNT"), "{told}");
+        let message = error_of(far);
+        assert!(message.contains("is no command; help lists all, and a transfer is FROM TO AMOUNT"), "{message}");
     }
-    assert!(wrong(&"x".repeat(10_000)).len() < 200, "what is told stays readable");
+    assert!(error_of(&"x".repeat(10_000)).len() < 200, "what is told stays readable");
 }
 
 #[test]
@@ -115,13 +115,13 @@ fn errors_show_the_expected_syntax() {
         ("balance a!b", "names are made of ASCII letters"),
         ("log", "the node is missing; write log NODE, such as: log A"),
         ("chain x", "\"x\" is no height: the blocks are counted from 0; write chain [FROM [TO]], such as: chain"),
-        ("chain 5 3", "5 lies behind 3: the lower height comes first"),
+        ("chain 5 3", "5 is above 3: the lower height comes first"),
         ("outcome 7", "is not a transfer id"),
         ("settle A", "settle does not take \"A\" here; write settle"),
         ("kill C", "kill is only for nodes that are all in this process"),
     ];
     for (line, fault) in expected {
-        assert!(wrong(line).contains(fault), "{line:?}: {}", wrong(line));
+        assert!(error_of(line).contains(fault), "{line:?}: {}", error_of(line));
     }
     for (line, fault) in [
         ("partition", "a group has no node; write partition NODE ... | NODE ... [| ...], such as: partition A | B C"),
@@ -129,8 +129,8 @@ fn errors_show_the_expected_syntax() {
         ("partition A | B A", "A is named twice"),
         ("kill", "the node is missing"),
     ] {
-        let told = parse(line, Grammar::Cluster).unwrap_err().to_string();
-        assert!(told.contains(fault), "{line:?}: {told}");
+        let message = parse(line, Grammar::Cluster).unwrap_err().to_string();
+        assert!(message.contains(fault), "{line:?}: {message}");
     }
 }
 
@@ -141,8 +141,8 @@ fn every_example_in_the_help_is_valid() {
             for example in word.examples {
                 assert_eq!(parse(example, grammar).unwrap().len(), 1, "{example:?}");
             }
-            let told = help(Some(word), grammar);
-            assert!(told.starts_with(word.usage) && told.contains("Examples:\n  "), "{told}");
+            let message = help(Some(word), grammar);
+            assert!(message.starts_with(word.usage) && message.contains("Examples:\n  "), "{message}");
             assert!(help(None, grammar).contains(word.usage));
         }
         let overview = help(None, grammar);

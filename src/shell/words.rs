@@ -44,9 +44,9 @@ static WORDS: [Word; 15] = [
             "(A, B, 30)                  # the same, as files of transfers have it",
         ],
     ),
-    word("open", "open NAME@NODE", "opens an account with nothing on it, and waits for its block", &["open alice@A"]),
-    word("balance", "balance ACCOUNT", "tells what an account has", &["balance A", "balance alice@A"]),
-    word("log", "log NODE", "shows what a node approved and no block holds yet", &["log A"]),
+    word("open", "open NAME@NODE", "opens an empty account, and waits for its block", &["open alice@A"]),
+    word("balance", "balance ACCOUNT", "shows the balance of an account", &["balance A", "balance alice@A"]),
+    word("log", "log NODE", "shows the unsettled entries of a node", &["log A"]),
     word(
         "chain",
         "chain [FROM [TO]]",
@@ -56,24 +56,24 @@ static WORDS: [Word; 15] = [
     word(
         "outcome",
         "outcome ID",
-        "tells what became of a transfer or an opening, by its id",
+        "shows the outcome of a transfer or an opening, by its id",
         &["outcome 01ARZ3NDEKTSV4RRFFQ69G5FAV"],
     ),
-    word("settle", "settle", "makes a block now of what is unsettled", &["settle"]),
-    word("status", "status", "tells how the nodes are", &["status"]),
+    word("settle", "settle", "settles all unsettled entries now", &["settle"]),
+    word("status", "status", "shows the state of all nodes", &["status"]),
     word("verify", "verify", "computes every node's chain again, and compares them", &["verify"]),
     of_cluster("kill", "kill NODE", "crashes a node: only its store is left", &["kill C"]),
     of_cluster("revive", "revive NODE", "starts a killed node on its store", &["revive C"]),
     of_cluster(
         "partition",
         "partition NODE ... | NODE ... [| ...]",
-        "cuts the nodes into groups that do not hear each other",
+        "splits the nodes into groups that cannot reach each other",
         &[
             "partition A | B C       # nodes that are not named are a group of their own",
             "partition A             # the same",
         ],
     ),
-    of_cluster("heal", "heal", "ends the cut", &["heal"]),
+    of_cluster("heal", "heal", "ends the partition", &["heal"]),
     word("help", "help [COMMAND]", "explains a command, or lists all", &["help", "help transfer"]),
     word("quit", "quit", "ends the session, as Ctrl-D and exit do", &["quit"]),
 ];
@@ -91,7 +91,7 @@ impl Grammar {
 }
 
 /// Returns the word with a name from any grammar.
-pub(super) fn anywhere(name: &str) -> Option<&'static Word> {
+pub(super) fn find_word(name: &str) -> Option<&'static Word> {
     Grammar::Cluster.word(name)
 }
 

@@ -114,7 +114,7 @@ async fn a_script_ends_at_its_first_error_with_its_line_unless_it_is_to_go_on() 
         lines.len() == 3 && lines[0].starts_with("A→B 5  unknown: ") && lines[1].contains("outcome 0"),
         "{lines:?}"
     );
-    assert!(stderr.contains("paxbank: line 1: the script ends here; --keep-going goes on"), "{stderr}");
+    assert!(stderr.contains("paxbank: line 1: the script ends here; use --keep-going to continue"), "{stderr}");
 }
 
 #[tokio::test]

@@ -255,7 +255,7 @@ async fn whoever_was_withdrawn_stays_so_until_a_file_without_mistakes_says_other
     let warned = async |times: usize| {
         for name in NAMES {
             let began = Instant::now();
-            while known.bank.nodes[name].log().matches("the rights of before stay in force").count() < times {
+            while known.bank.nodes[name].log().matches("the previous rights stay in force").count() < times {
                 assert!(began.elapsed() < PATIENCE, "{}", known.bank.nodes[name].log());
                 tokio::task::yield_now().await;
             }

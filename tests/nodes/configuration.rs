@@ -160,7 +160,7 @@ async fn what_a_node_would_not_start_with_is_shown_and_told() {
         (&["--id", "A", "--peer", "B=h:1"][..], "an odd number of nodes"),
         (&["--id", "A", "--peer", "B=h:1", "--peer", "D=h:2", "--genesis", &genesis], "nodes are A, B, C, but"),
         (&["--peer", "B=h:1", "--peer", "C=h:2"], "--id must be given"),
-        (&["--id", "A", "--client-advertise", "0.0.0.0:8"], "nothing that a client can connect to"),
+        (&["--id", "A", "--client-advertise", "0.0.0.0:8"], "not an address that a client can connect to"),
         (&["--id", "A", "--store", "redis://h:1/0", "--redis-ca", "ca.pem"], "speaks no TLS"),
         (&["--id", "A", "--store", "redis://h:1/0", "--redis-password-file", "gone"], "gone cannot be read"),
     ] {
@@ -170,7 +170,10 @@ async fn what_a_node_would_not_start_with_is_shown_and_told() {
         assert_eq!(told["settings"]["client-listen"]["value"], "h:8", "the table is there all the same");
         let table = config(&[&listens, arguments].concat(), &[]).await;
         let text = String::from_utf8(table.stdout).unwrap();
-        assert!(table.status.code() == Some(2) && text.contains("A node would not start so: "), "{text}");
+        assert!(
+            table.status.code() == Some(2) && text.contains("A node would not start with these settings: "),
+            "{text}"
+        );
     }
     let twice = ["--id", "A", "--peer-listen", "h:7", "--client-listen", "h:7"];
     let table = String::from_utf8(config(&twice, &[]).await.stdout).unwrap();

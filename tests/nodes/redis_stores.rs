@@ -80,7 +80,7 @@ async fn a_second_signal_ends_a_node_at_once_whatever_its_redis_does() {
     // Wait until the write is in progress. Before that, the node has nothing to wait for.
     tokio::time::sleep(Duration::from_millis(500)).await;
     node.signal("-TERM");
-    node.logged("once more ends this process at once").await;
+    node.logged("a second signal ends this process at once").await;
     let began = tokio::time::Instant::now();
     let (status, log) = node.terminate().await;
     assert_eq!(status.code(), Some(0), "{log}");

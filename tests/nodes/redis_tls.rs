@@ -180,7 +180,7 @@ async fn files_that_are_missing_or_hold_something_else_are_named() {
         (with(&cert, "/nowhere/k.pem"), "the key /nowhere/k.pem cannot be read"),
         (with(&key, &key), "it holds no certificate in PEM"),
         (with(&cert, &cert), "it holds no key in PEM"),
-        (with(&cert, &locked), "it is encrypted, and a node has nobody to ask"),
+        (with(&cert, &locked), "it is encrypted, and a node cannot prompt for it"),
         (with(&cert, &server_key), "does not match the certificate in"),
         (with(&cert, &key)[..2].to_vec(), "give both --redis-cert and --redis-key, or none"),
         (with(&cert, &key)[2..].to_vec(), "give both --redis-cert and --redis-key, or none"),

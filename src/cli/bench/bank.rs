@@ -23,7 +23,7 @@ use crate::wire::client::{State, Status};
 const OPENING: u64 = 1_000_000_000_000;
 
 /// Time for nodes to start, stop or catch up.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Pause between two status queries while a node starts, stops or catches up.
 const POLL: Duration = Duration::from_millis(2);
@@ -103,7 +103,7 @@ impl LocalBank {
         for index in 0..ids.len() {
             bank.launch(index)?;
         }
-        bank.until_all(|status| status.state == State::Ready && status.peers_up.len() + 1 == ids.len()).await?;
+        bank.wait_for_all(|status| status.state == State::Ready && status.peers_up.len() + 1 == ids.len()).await?;
         Ok(bank)
     }
 
@@ -246,7 +246,7 @@ impl LocalBank {
     pub(super) async fn stop(&mut self, index: usize) -> Result<(), Failure> {
         let Some(mut process) = self.members[index].process.take() else { return Ok(()) };
         terminate(&process);
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         while Instant::now() < until {
             if process.try_wait().is_ok_and(|ended| ended.is_some()) {
                 return Ok(());
@@ -254,11 +254,11 @@ impl LocalBank {
             sleep(POLL).await;
         }
         let _ = process.kill();
-        Err(self.log_of(index, "does not stop"))
+        Err(self.failure_with_log(index, "does not stop"))
     }
 
     /// Waits until each running node has had the wanted status once. Returns these statuses.
-    pub(super) async fn until_all(&mut self, wanted: impl Fn(&Status) -> bool) -> Result<Vec<Status>, Failure> {
+    pub(super) async fn wait_for_all(&mut self, wanted: impl Fn(&Status) -> bool) -> Result<Vec<Status>, Failure> {
         let mut statuses = Vec::new();
         for index in 0..self.members.len() {
             if self.members[index].process.is_some() {
@@ -270,21 +270,21 @@ impl LocalBank {
 
     /// Waits until a node has the wanted status.
     pub(super) async fn until(&mut self, index: usize, wanted: impl Fn(&Status) -> bool) -> Result<Status, Failure> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         let client = self.client_of(index)?;
         while Instant::now() < until {
             let member = &mut self.members[index];
             if let Some(process) = &mut member.process
                 && process.try_wait().is_ok_and(|ended| ended.is_some())
             {
-                return Err(self.log_of(index, "ended"));
+                return Err(self.failure_with_log(index, "ended"));
             }
             if let Some(status) = self.status_by(&client, index).await.filter(&wanted) {
                 return Ok(status);
             }
             sleep(POLL).await;
         }
-        Err(self.log_of(index, "is not as far as it should be"))
+        Err(self.failure_with_log(index, "did not reach the expected state"))
     }
 
     /// Returns the status of a node, if it answers.
@@ -296,7 +296,7 @@ impl LocalBank {
         client.status().await.ok()?.nodes.remove(&self.members[index].id)?
     }
 
-    fn log_of(&self, index: usize, what: &str) -> Failure {
+    fn failure_with_log(&self, index: usize, what: &str) -> Failure {
         let id = self.members[index].id;
         let log = fs::read_to_string(self.path().join(format!("{id}.log"))).unwrap_or_default();
         let last = log.lines().last().unwrap_or("it logged nothing").to_owned();

@@ -49,12 +49,12 @@ impl CoinAccounts {
             Client::known_by(addresses, ClientOptions::default(), identity.clone())
         };
         let (client, first) = (client_at(usize::MAX)?, client_at(1)?);
-        let heard = first.genesis(None, WITHIN).await?;
-        let rich = heard
+        let response = first.genesis(None, WITHIN).await?;
+        let rich = response
             .told
             .opening()
             .iter()
-            .find(|(account, amount)| account.home() != heard.node && **amount > Amount::ZERO);
+            .find(|(account, amount)| account.home() != response.node && **amount > Amount::ZERO);
         let Some((rich, _)) = rich else {
             return Err(Failure::usage("no other node than the first has an account with an opening balance"));
         };
@@ -68,8 +68,8 @@ impl CoinAccounts {
                 other => Err(Failure::usage(format!("{account} was not opened: {other:?}"))),
             }
         };
-        let (here, there) = (open(heard.node).await?, open(rich.home()).await?);
-        let nodes = heard.told.nodes().len();
+        let (here, there) = (open(response.node).await?, open(rich.home()).await?);
+        let nodes = response.told.nodes().len();
         Ok(Self { bank: None, here, there, rich: *rich, nodes, client })
     }
 }

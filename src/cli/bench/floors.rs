@@ -1,4 +1,6 @@
 //! Measures the disk and the network of this machine. No bank that makes each answer durable can be faster.
+//!
+//! These lower bounds for the time of a call are called floors.
 
 use std::io::Write as _;
 use std::path::Path;

@@ -16,7 +16,7 @@ const WITHIN: Duration = Duration::from_secs(60);
 
 /// Description of a load.
 #[derive(Clone, Debug)]
-pub(super) struct Demand {
+pub(super) struct LoadSpec {
     /// Transfers in each call.
     pub(super) batch: usize,
     /// Number of concurrent calls over all sockets.
@@ -99,7 +99,7 @@ pub(super) struct Frames {
 }
 
 impl Frames {
-    pub(super) fn new(demand: &Demand, ids: IdSequence, entropy: Entropy) -> Self {
+    pub(super) fn new(demand: &LoadSpec, ids: IdSequence, entropy: Entropy) -> Self {
         Self {
             batch: demand.batch.min(TRANSFERS_MAX),
             wait: demand.wait,
@@ -141,13 +141,13 @@ impl Frames {
 
     fn two_accounts(&mut self) -> (usize, usize) {
         let count = self.accounts.len();
-        let (from, to) = (self.place(self.debits), self.place(count));
+        let (from, to) = (self.random_index(self.debits), self.random_index(count));
         (from, if from == to { (to + 1) % count } else { to })
     }
 
     /// Returns a random index below `count`.
     #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "an index")]
-    fn place(&mut self, count: usize) -> usize {
+    fn random_index(&mut self, count: usize) -> usize {
         if !self.skewed {
             return self.entropy.below(count as u64) as usize;
         }
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn encoded_calls_are_equal_to_those_of_the_client_library() {
         let accounts = ["a@A", "b@A", "a-longer-name@B"].map(|name| name.parse().unwrap());
-        let demand = Demand {
+        let demand = LoadSpec {
             batch: 20,
             callers: 1,
             wait: Wait::Settled,

@@ -68,7 +68,7 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
     });
     #[expect(clippy::cast_precision_loss, reason = "a figure")]
     let ratio = over_http as f64 / port.max(1) as f64;
-    report.tell(
+    report.add_result(
         &format!(
             "http      {:<7} 1×{callers}: {} transfers/s over HTTP, {} over the port for clients: {ratio:.2} of it",
             bench.store.name(),
@@ -97,8 +97,8 @@ async fn call(at: &str, request: &str, callers: usize, phase: &Rc<Cell<LoadPhase
     }
     let mut paid = 0;
     for task in tasks {
-        let told = task.await.map_err(|error| Failure::usage(format!("a caller ended badly: {error}")))?;
-        paid += told.map_err(|error| Failure::usage(format!("{at} cannot be used: {error}")))?;
+        let result = task.await.map_err(|error| Failure::usage(format!("a caller ended badly: {error}")))?;
+        paid += result.map_err(|error| Failure::usage(format!("{at} cannot be used: {error}")))?;
     }
     Ok(paid)
 }
@@ -111,7 +111,7 @@ async fn pay(at: &str, request: &[u8], phase: &Cell<LoadPhase>) -> io::Result<u6
         let began = phase.get();
         stream.write_all(request).await?;
         answer.clear();
-        while !is_whole(&answer) {
+        while !is_complete(&answer) {
             if stream.read_buf(&mut answer).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
@@ -125,7 +125,7 @@ async fn pay(at: &str, request: &[u8], phase: &Cell<LoadPhase>) -> io::Result<u6
 }
 
 /// Returns true if the answer has the length that its head states.
-fn is_whole(answer: &[u8]) -> bool {
+fn is_complete(answer: &[u8]) -> bool {
     let Some(end) = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n") else { return false };
     let head = String::from_utf8_lossy(&answer[..end]).to_ascii_lowercase();
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.trim().parse::<usize>().ok());

@@ -11,7 +11,7 @@ use hdrhistogram::Histogram;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use super::frames::{Demand, Frames, IdSequence};
+use super::frames::{Frames, IdSequence, LoadSpec};
 use crate::access::{Identity, tls};
 use crate::cli::Failure;
 use crate::codec;
@@ -22,7 +22,7 @@ use crate::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, REPLY_BYTES_MAX, R
 use crate::wire::frame::frame_of;
 
 /// Pause before a call is repeated after the answer `busy`.
-const PUSHED_BACK: Duration = Duration::from_millis(1);
+const BUSY_RETRY_DELAY: Duration = Duration::from_millis(1);
 
 /// Largest number of sockets for all callers. A node accepts 512.
 const SOCKETS_MAX: usize = 250;
@@ -49,7 +49,7 @@ pub(super) struct Tally {
     /// Number of calls that were repeated because the node was busy.
     pub(super) pushed_back: u64,
     /// The answer to one of the transfers that were not approved.
-    pub(super) why: Option<Answer>,
+    pub(super) sample_refusal: Option<Answer>,
     /// Ids of approved transfers: the first id of each call, and their number. Contains only calls of which all
     /// transfers were approved.
     pub(super) approved_ids: Vec<(u128, u64)>,
@@ -61,7 +61,7 @@ impl Tally {
     pub(super) fn new() -> Self {
         let calls = Histogram::new_with_bounds(1_000, 120_000_000_000, 3).expect("these bounds are good");
         let (approved_ids, unknown_ids) = (Vec::new(), Vec::new());
-        Self { calls, approved: 0, not_approved: 0, pushed_back: 0, why: None, approved_ids, unknown_ids }
+        Self { calls, approved: 0, not_approved: 0, pushed_back: 0, sample_refusal: None, approved_ids, unknown_ids }
     }
 
     pub(super) fn add(&mut self, other: Self) {
@@ -69,7 +69,7 @@ impl Tally {
         self.approved += other.approved;
         self.not_approved += other.not_approved;
         self.pushed_back += other.pushed_back;
-        self.why = self.why.take().or(other.why);
+        self.sample_refusal = self.sample_refusal.take().or(other.sample_refusal);
         self.approved_ids.extend(other.approved_ids);
         self.unknown_ids.extend(other.unknown_ids);
     }
@@ -78,7 +78,7 @@ impl Tally {
 /// Runs a load at one node. Ends when the phase is over, and each call is answered or has lost its connection.
 pub(super) async fn run(
     address: &str,
-    demand: &Demand,
+    demand: &LoadSpec,
     ids: &IdSequence,
     entropy: &mut Entropy,
     phase: &Rc<Cell<LoadPhase>>,
@@ -131,7 +131,7 @@ async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(S
         replies.fill(&mut stream).await?;
         match replies.next()? {
             Some(Reply { told: Told::Welcome(welcome), .. }) => return Ok((stream, welcome.node)),
-            Some(other) => return Err(std::io::Error::other(format!("it does not say who it is: {other:?}"))),
+            Some(other) => return Err(std::io::Error::other(format!("unexpected reply to the greeting: {other:?}"))),
             None => {}
         }
     }
@@ -174,8 +174,8 @@ impl CallerSocket {
     async fn drive(mut self) -> Tally {
         // A broken connection only affects the calls on it.
         let _ = self.exchange().await;
-        for asked in self.calls.into_iter().flatten() {
-            self.tally.unknown_ids.push((asked.first_id, self.batch as u64));
+        for pending in self.calls.into_iter().flatten() {
+            self.tally.unknown_ids.push((pending.first_id, self.batch as u64));
         }
         self.tally
     }
@@ -194,16 +194,16 @@ impl CallerSocket {
             while let Some(Reply { tag, told }) = replies.next()? {
                 let tag = usize::try_from(tag).unwrap_or(usize::MAX);
                 match self.take(tag, told)? {
-                    Taken::Part => {}
-                    Taken::All => open -= usize::from(!self.ask(tag, &mut out)),
-                    Taken::Busy(frame) => {
+                    CallProgress::Part => {}
+                    CallProgress::All => open -= usize::from(!self.ask(tag, &mut out)),
+                    CallProgress::Busy(frame) => {
                         busy = true;
                         out.extend(frame);
                     }
                 }
             }
             if busy {
-                tokio::time::sleep(PUSHED_BACK).await;
+                tokio::time::sleep(BUSY_RETRY_DELAY).await;
             }
         }
         Ok(())
@@ -221,59 +221,59 @@ impl CallerSocket {
         let first_id = self.frames.append(tag as u64, &mut frame);
         out.extend(&frame);
         let (began, phase, open) = (Instant::now(), self.phase.get(), self.batch);
-        let asked = PendingCall { first_id, frame, began, phase, open, busy: false, all_approved: true };
-        self.calls[tag] = Some(asked);
+        let pending = PendingCall { first_id, frame, began, phase, open, busy: false, all_approved: true };
+        self.calls[tag] = Some(pending);
         true
     }
 
-    fn take(&mut self, tag: usize, told: Told) -> std::io::Result<Taken<'_>> {
+    fn take(&mut self, tag: usize, told: Told) -> std::io::Result<CallProgress<'_>> {
         let outcomes = match told {
             Told::Outcomes(outcomes) => outcomes,
             other => return Err(std::io::Error::other(format!("not outcomes: {other:?}"))),
         };
-        let Some(asked) = self.calls.get_mut(tag).and_then(Option::as_mut) else {
+        let Some(pending) = self.calls.get_mut(tag).and_then(Option::as_mut) else {
             return Err(std::io::Error::other("an answer to no call"));
         };
-        asked.open = asked.open.saturating_sub(outcomes.len());
+        pending.open = pending.open.saturating_sub(outcomes.len());
         let wait = self.frames.wait;
         for outcome in outcomes.into_iter().filter(|outcome| !outcome.is_done(wait)) {
             match outcome.answer(self.home) {
                 // The transfer is approved, but the node has no room to wait for its settlement.
-                Some(Answer::Busy | Answer::Approved(_)) => asked.busy = true,
+                Some(Answer::Busy | Answer::Approved(_)) => pending.busy = true,
                 answer => {
-                    asked.all_approved = false;
+                    pending.all_approved = false;
                     self.tally.not_approved += 1;
-                    self.tally.why = self.tally.why.take().or(answer);
+                    self.tally.sample_refusal = self.tally.sample_refusal.take().or(answer);
                 }
             }
         }
-        if asked.open > 0 {
-            return Ok(Taken::Part);
+        if pending.open > 0 {
+            return Ok(CallProgress::Part);
         }
-        if asked.busy {
-            (asked.open, asked.busy) = (self.batch, false);
+        if pending.busy {
+            (pending.open, pending.busy) = (self.batch, false);
             self.tally.pushed_back += 1;
             return Ok(match &self.calls[tag] {
-                Some(asked) => Taken::Busy(&asked.frame),
-                None => Taken::Part,
+                Some(pending) => CallProgress::Busy(&pending.frame),
+                None => CallProgress::Part,
             });
         }
-        let Some(asked) = self.calls[tag].take() else { return Ok(Taken::All) };
-        if asked.all_approved {
-            self.tally.approved_ids.push((asked.first_id, self.batch as u64));
-            if asked.phase == LoadPhase::Measured && self.phase.get() == LoadPhase::Measured {
+        let Some(pending) = self.calls[tag].take() else { return Ok(CallProgress::All) };
+        if pending.all_approved {
+            self.tally.approved_ids.push((pending.first_id, self.batch as u64));
+            if pending.phase == LoadPhase::Measured && self.phase.get() == LoadPhase::Measured {
                 self.tally.approved += self.batch as u64;
-                let nanoseconds = u64::try_from(asked.began.elapsed().as_nanos()).unwrap_or(u64::MAX);
+                let nanoseconds = u64::try_from(pending.began.elapsed().as_nanos()).unwrap_or(u64::MAX);
                 self.tally.calls.saturating_record(nanoseconds);
             }
         }
-        self.spare = asked.frame;
-        Ok(Taken::All)
+        self.spare = pending.frame;
+        Ok(CallProgress::All)
     }
 }
 
 /// Progress of a call after an answer.
-enum Taken<'a> {
+enum CallProgress<'a> {
     Part,
     All,
     /// All transfers are answered, but some have to be sent again.

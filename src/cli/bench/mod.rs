@@ -29,22 +29,22 @@ use super::{Failure, Finished, Output, count};
 const EXAMPLES: &str = "Examples:
   paxbank bench                                          one node, a few seconds for each of four batch sizes
   paxbank bench settled                                  three processes, until a block holds the transfers
-  paxbank bench local --batch 100 --connections 16       one of them
+  paxbank bench local --batch 100 --connections 16       one batch size only
   paxbank bench local settled --store redis
   paxbank bench local --beside --batch 8190 --connections 4      does a small call wait behind large ones?
   paxbank bench settled --everywhere                     all three homes settle at the same time
   paxbank bench shortage takeover                        each transfer needs a Paxos run
-  paxbank bench shared --processes 5 --seconds 20        customers shop everywhere: who has to ask another site?
+  paxbank bench shared --processes 5 --seconds 20        how often does a payment need another site?
   paxbank bench restart catch-up growth --transfers 10000000
-  paxbank bench growth --store archive                   a Redis that holds only what is not settled for long
-  paxbank bench local --nodes 127.0.0.1:8001             nodes that run already; moves real money, a unit each time
+  paxbank bench growth --store archive                   a Redis whose settled blocks move to an archive
+  paxbank bench local --nodes 127.0.0.1:8001             running nodes; moves real money, one unit per transfer
   paxbank bench --beside-tigerbeetle ./tigerbeetle       the same load there, in turns
-  paxbank bench local --verify --kill                    afterwards, is everything there that was acknowledged?";
+  paxbank bench local --verify --kill                    kill the nodes, then check all acknowledged transfers";
 
 const NOTES: &str = "\
 It starts the nodes that it measures, as processes of this machine with stores in a temporary directory, and removes both
-in the end. Nodes, callers and disk share the machine: leave it alone meanwhile. A call is one batch; callers wait for
-its last answer before they send the next. `floor` is what the machine alone takes for the same in the same run: a round
+in the end. Nodes, callers and disk share the machine: keep it otherwise idle. A call is one batch; callers wait for
+its last answer before they send the next. `floor` is the machine's minimum time, measured in the same run: a round
 trip over loopback, and an append with fdatasync (local: one of each for all callers together; settled: two round trips).
 The larger the ratio to it the better; 1 is never reached.
 
@@ -210,7 +210,7 @@ impl RunBench {
         // Check this before the head of the table is printed.
         if let Some(place) = self.directory.as_ref().filter(|place| !place.is_dir()) {
             let shown = place.display();
-            return Err(Failure::usage(format!("{shown} is no directory; give --directory one that is there")));
+            return Err(Failure::usage(format!("{shown} is no directory; give --directory an existing one")));
         }
         if let Some(program) = &self.beside_tigerbeetle {
             let mut report = report::BenchReport::beside_tigerbeetle(output);

@@ -143,11 +143,11 @@ impl BenchReport {
             "workload": "beside", "of": workload, "transfers": calls.len(), "seconds": during.as_secs_f64(),
             "transfers_per_second": rate, "call_us": call_us,
         });
-        self.tell(&text, json);
+        self.add_result(&text, json);
     }
 
     /// Adds any other result.
-    pub(super) fn tell(&mut self, text: &str, json: Value) {
+    pub(super) fn add_result(&mut self, text: &str, json: Value) {
         if self.output == Output::Human {
             say(text);
         }

@@ -40,7 +40,7 @@ const WAGE: u64 = 3_000;
 /// Average number of consecutive payments at the first site, and then at another one.
 const STAYS_AT_HOME: f64 = 30.0;
 const STAYS_AWAY: f64 = 5.0;
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The system that decides payments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,17 +72,17 @@ pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Res
     if sites < 3 {
         return Err(Failure::usage("shared needs --processes 3 or 5"));
     }
-    let mut whats = vec![Decider::Sites, Decider::OneHome];
+    let mut deciders = vec![Decider::Sites, Decider::OneHome];
     match std::process::Command::new("redis-server").arg("--version").output() {
-        Ok(_) => whats.push(Decider::Redis),
+        Ok(_) => deciders.push(Decider::Redis),
         Err(_) => remark("there is no redis-server here to compare with"),
     }
-    for by in whats {
+    for by in deciders {
         let store = if by == Decider::Redis { BenchStore::Redis } else { bench.store };
         let settings = BankSettings { accounts: 2, store, round_trip: ROUND_TRIP, ..bench.bank_settings(sites) };
         let bank = LocalBank::start(settings).await?;
         let tally = shop(bench, &bank, by).await?;
-        tell(report, (by, sites), &tally);
+        report_tally(report, (by, sites), &tally);
     }
     Ok(())
 }
@@ -95,14 +95,14 @@ async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Payment
     let accounts: Vec<_> = accounts.collect();
     let opened = accounts
         .iter()
-        .map(|account| client.open(Opening { id: client.new_id(), account: *account, wait: Wait::Settled }, PATIENCE));
+        .map(|account| client.open(Opening { id: client.new_id(), account: *account, wait: Wait::Settled }, TIMEOUT));
     for opened in join_all(opened).await {
         opened?;
     }
     let shop = Rc::new(Shop { by, sites, redis: bank.redis_socket(), counts: RefCell::new(None) });
     let mut entropy = Entropy::from_seed(1);
     let customers: Vec<_> =
-        accounts.into_iter().map(|account| spawn_local(life(shop.clone(), account, entropy.split()))).collect();
+        accounts.into_iter().map(|account| spawn_local(run_customer(shop.clone(), account, entropy.split()))).collect();
     sleep(PAUSE * PAYMENTS_A_MONTH).await;
     let answers = Histogram::new_with_bounds(1_000, 120_000_000_000, 3).expect("these bounds are good");
     *shop.counts.borrow_mut() = Some(PaymentTally { answers, refused: 0 });
@@ -120,14 +120,14 @@ async fn shop(bench: &RunBench, bank: &LocalBank, by: Decider) -> Result<Payment
 }
 
 /// Simulates a customer until the task is aborted.
-async fn life(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) -> Result<(), Failure> {
+async fn run_customer(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) -> Result<(), Failure> {
     let mut redis = match &shop.redis {
         Some(socket) if shop.by == Decider::Redis => {
-            Some(BufReader::new(UnixStream::connect(socket).await.map_err(gone)?))
+            Some(BufReader::new(UnixStream::connect(socket).await.map_err(redis_failure)?))
         }
         _ => None,
     };
-    let (mut place, mut stays) = (0, exponential(&mut entropy, STAYS_AT_HOME));
+    let (mut site_index, mut stays) = (0, exponential(&mut entropy, STAYS_AT_HOME));
     // Customers begin at different days of the month.
     let mut month = u32::try_from(entropy.below(PAYMENTS_A_MONTH.into())).unwrap_or_default();
     let first = WAGE * u64::from(PAYMENTS_A_MONTH - month) / u64::from(PAYMENTS_A_MONTH);
@@ -142,11 +142,12 @@ async fn life(shop: Rc<Shop>, account: AccountId, mut entropy: Entropy) -> Resul
         stays -= 1.0;
         if stays < 0.0 {
             let others = shop.sites.len() as u64 - 1;
-            place = if place == 0 { 1 + usize::try_from(entropy.below(others)).unwrap_or_default() } else { 0 };
-            stays = exponential(&mut entropy, if place == 0 { STAYS_AT_HOME } else { STAYS_AWAY });
+            site_index =
+                if site_index == 0 { 1 + usize::try_from(entropy.below(others)).unwrap_or_default() } else { 0 };
+            stays = exponential(&mut entropy, if site_index == 0 { STAYS_AT_HOME } else { STAYS_AWAY });
         }
         let began = Instant::now();
-        let approved = shop.pay(account, place, price(&mut entropy), &mut redis).await?;
+        let approved = shop.pay(account, site_index, price(&mut entropy), &mut redis).await?;
         let took = began.elapsed();
         if let Some(tally) = shop.counts.borrow_mut().as_mut() {
             match approved {
@@ -167,15 +168,21 @@ impl Shop {
         }
         let (client, treasury) = &self.sites[0];
         let payment = Payment::new(client.new_id(), *treasury, account, Amount::new(amount));
-        client.pay(&payment, Wait::Local, PATIENCE).await?;
+        client.pay(&payment, Wait::Local, TIMEOUT).await?;
         Ok(())
     }
 
     /// Pays in a shop. Returns true if the payment was approved. If another site decides, this simulates the time for
     /// the way there and back.
-    async fn pay(&self, account: AccountId, place: usize, amount: u64, redis: &mut Redis) -> Result<bool, Failure> {
-        let (client, shop) = &self.sites[if self.by == Decider::Sites { place } else { 0 }];
-        let way = if self.by == Decider::Sites || place == 0 { Duration::ZERO } else { ROUND_TRIP / 2 };
+    async fn pay(
+        &self,
+        account: AccountId,
+        site_index: usize,
+        amount: u64,
+        redis: &mut Redis,
+    ) -> Result<bool, Failure> {
+        let (client, shop) = &self.sites[if self.by == Decider::Sites { site_index } else { 0 }];
+        let way = if self.by == Decider::Sites || site_index == 0 { Duration::ZERO } else { ROUND_TRIP / 2 };
         sleep(way).await;
         let approved = if redis.is_some() {
             let covers = count(redis, &format!("DECRBY {account} {amount}\r\n")).await? >= 0;
@@ -186,7 +193,7 @@ impl Shop {
         } else {
             let from = account.at(shop.home()).map_err(|error| Failure::usage(error.to_string()))?;
             let payment = Payment::new(client.new_id_for(from), from, *shop, Amount::new(amount));
-            matches!(client.pay(&payment, Wait::Local, PATIENCE).await?.outcome, Outcome::Approved(_))
+            matches!(client.pay(&payment, Wait::Local, TIMEOUT).await?.outcome, Outcome::Approved(_))
         };
         sleep(way).await;
         Ok(approved)
@@ -196,13 +203,13 @@ impl Shop {
 /// Changes a counter in the Redis, and returns its new value.
 async fn count(redis: &mut Redis, command: &str) -> Result<i64, Failure> {
     let Some(stream) = redis else { return Ok(0) };
-    stream.write_all(command.as_bytes()).await.map_err(gone)?;
+    stream.write_all(command.as_bytes()).await.map_err(redis_failure)?;
     let mut line = String::new();
-    stream.read_line(&mut line).await.map_err(gone)?;
+    stream.read_line(&mut line).await.map_err(redis_failure)?;
     line.trim_start_matches(':').trim().parse().map_err(|_| Failure::usage(format!("the Redis says {line:?}")))
 }
 
-fn gone(error: std::io::Error) -> Failure {
+fn redis_failure(error: std::io::Error) -> Failure {
     Failure::usage(format!("the Redis is gone: {error}"))
 }
 
@@ -223,7 +230,11 @@ fn price(entropy: &mut Entropy) -> u64 {
 }
 
 #[allow(clippy::cast_precision_loss, reason = "figures for people")]
-fn tell(report: &mut BenchReport, (by, sites): (Decider, usize), PaymentTally { answers, refused }: &PaymentTally) {
+fn report_tally(
+    report: &mut BenchReport,
+    (by, sites): (Decider, usize),
+    PaymentTally { answers, refused }: &PaymentTally,
+) {
     let limit = u64::try_from(ROUND_TRIP.as_nanos()).unwrap_or(u64::MAX);
     let alone = answers.count_between(0, limit - 1) as f64 / answers.len() as f64;
     let at = |quantile| Duration::from_nanos(answers.value_at_quantile(quantile));
@@ -246,5 +257,5 @@ fn tell(report: &mut BenchReport, (by, sites): (Decider, usize), PaymentTally { 
         "workload": "shared", "by": name, "sites": sites, "round_trip_ms": ROUND_TRIP.as_millis(), "approved": answers.len(),
         "refused": refused, "alone": alone, "call_us": { "p50": micros(0.5), "p90": micros(0.9), "p99": micros(0.99) },
     });
-    report.tell(&text, json);
+    report.add_result(&text, json);
 }

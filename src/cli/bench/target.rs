@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::RunBench;
 use super::bank::{self, LocalBank};
-use super::frames::{Demand, Encoded};
+use super::frames::{Encoded, LoadSpec};
 use crate::access::Identity;
 use crate::cli::Failure;
 use crate::client::{Client, ClientOptions};
@@ -36,10 +36,10 @@ pub(super) struct TargetHome {
 }
 
 impl TargetHome {
-    pub(super) fn demand(&self, bench: &RunBench, wait: Wait, (batch, callers): (usize, usize)) -> Demand {
+    pub(super) fn demand(&self, bench: &RunBench, wait: Wait, (batch, callers): (usize, usize)) -> LoadSpec {
         let (accounts, debits) = (self.accounts.clone(), self.debits);
         let calls_left = Rc::new(Cell::new(u64::MAX));
-        Demand {
+        LoadSpec {
             batch,
             callers,
             wait,
@@ -72,16 +72,17 @@ impl Target {
     pub(super) async fn of_nodes(text: &str, identity: Option<Identity>) -> Result<Self, Failure> {
         let address = text.split(',').next().unwrap_or_default().trim().to_owned();
         let client = Client::known_by([address.clone()], ClientOptions::default(), identity.clone())?;
-        let heard = client.genesis(None, WITHIN).await?;
-        let opening = heard.told.opening();
-        let rich = |(account, amount): &(&AccountId, &Amount)| account.home() == heard.node && **amount > Amount::ZERO;
+        let response = client.genesis(None, WITHIN).await?;
+        let opening = response.told.opening();
+        let rich =
+            |(account, amount): &(&AccountId, &Amount)| account.home() == response.node && **amount > Amount::ZERO;
         let mut accounts: Vec<AccountId> = opening.iter().filter(rich).map(|(account, _)| *account).collect();
         let debits = accounts.len();
         accounts.extend(opening.iter().filter(|entry| !rich(entry)).map(|(account, _)| *account));
         if debits == 0 || accounts.len() < 2 {
             return Err(Failure::usage(format!("{address} has no account with an opening balance to take from")));
         }
-        let nodes = heard.told.nodes().len();
+        let nodes = response.told.nodes().len();
         let homes = vec![TargetHome { address, accounts: Rc::new(Encoded::new(&accounts)), debits, identity }];
         Ok(Self { bank: None, client, homes, nodes })
     }

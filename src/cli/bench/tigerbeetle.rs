@@ -66,7 +66,7 @@ pub(super) async fn compare(
         #[expect(clippy::cast_precision_loss, reason = "a figure")]
         let ratio = ours as f64 / theirs.max(1) as f64;
         let size = format!("{batch}×{callers}");
-        report.tell(
+        report.add_result(
             &format!("{:<9} {size:>12} {:>12} {:>12} {ratio:>7.2}", workload.name(), grouped(ours), grouped(theirs)),
             json!({
                 "workload": workload.name(), "replicas": replicas, "batch": batch, "callers": callers,
@@ -137,7 +137,7 @@ impl TigerBeetle {
             let file = directory.path().join(format!("{replica}.tigerbeetle"));
             let mut format = Command::new(program);
             format.args(["format", "--cluster=0", &format!("--replica={replica}")]);
-            finished(format.arg(format!("--replica-count={replicas}")).arg(&file), directory.path()).await?;
+            run_to_end(format.arg(format!("--replica-count={replicas}")).arg(&file), directory.path()).await?;
             let mut start = Command::new(program);
             start.args(["start", &format!("--addresses={addresses}")]).arg(&file);
             start.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -153,14 +153,15 @@ impl TigerBeetle {
         benchmark.arg(format!("--account-count={}", self.accounts));
         benchmark.arg(format!("--transfer-count={transfers}"));
         benchmark.arg(format!("--transfer-batch-count={batch}"));
-        let told = finished(benchmark.arg(format!("--clients={callers}")), self.directory.path()).await?;
-        let rate = told.lines().find_map(|line| line.strip_prefix("load accepted = ")?.split(' ').next()?.parse().ok());
-        rate.ok_or_else(|| Failure::usage(format!("TigerBeetle's benchmark does not say its rate: {told}")))
+        let output = run_to_end(benchmark.arg(format!("--clients={callers}")), self.directory.path()).await?;
+        let rate =
+            output.lines().find_map(|line| line.strip_prefix("load accepted = ")?.split(' ').next()?.parse().ok());
+        rate.ok_or_else(|| Failure::usage(format!("TigerBeetle's benchmark does not say its rate: {output}")))
     }
 }
 
 /// Runs a command of TigerBeetle, and returns its output.
-async fn finished(command: &mut Command, directory: &Path) -> Result<String, Failure> {
+async fn run_to_end(command: &mut Command, directory: &Path) -> Result<String, Failure> {
     let cannot = |error: io::Error| Failure::usage(format!("TigerBeetle cannot be run: {error}"));
     let printed = directory.join("printed");
     let file = File::create(&printed).map_err(cannot)?;
@@ -172,9 +173,9 @@ async fn finished(command: &mut Command, directory: &Path) -> Result<String, Fai
             None => sleep(POLL).await,
         }
     };
-    let told = fs::read_to_string(&printed).map_err(cannot)?;
+    let output = fs::read_to_string(&printed).map_err(cannot)?;
     match status.success() {
-        true => Ok(told),
-        false => Err(Failure::usage(format!("TigerBeetle failed: {}", told.lines().last().unwrap_or_default()))),
+        true => Ok(output),
+        false => Err(Failure::usage(format!("TigerBeetle failed: {}", output.lines().last().unwrap_or_default()))),
     }
 }

@@ -35,7 +35,7 @@ impl Executed {
         Self { calls, bits: vec![0; bits.div_ceil(64)], found: 0 }
     }
 
-    fn place(&self, id: u128) -> Option<usize> {
+    fn bit_index(&self, id: u128) -> Option<usize> {
         let (first, (count, start)) = self.calls.range(..=id).next_back()?;
         let index = u64::try_from(id - first).ok().filter(|index| index < count)?;
         Some(start + usize::try_from(index).ok()?)
@@ -43,8 +43,9 @@ impl Executed {
 
     /// Adds the id of an entry. Returns an error if no caller has sent it, or if it occurs twice.
     fn add(&mut self, id: u128) -> Result<(), Failure> {
-        let place = self.place(id).ok_or_else(|| Failure::damage(format!("an entry {id:032x} nobody asked for")))?;
-        let (word, bit) = (&mut self.bits[place / 64], 1 << (place % 64));
+        let bit_index =
+            self.bit_index(id).ok_or_else(|| Failure::damage(format!("no caller sent the entry {id:032x}")))?;
+        let (word, bit) = (&mut self.bits[bit_index / 64], 1 << (bit_index % 64));
         if *word & bit != 0 {
             return Err(Failure::damage(format!("the id {id:032x} is executed twice")));
         }
@@ -53,8 +54,8 @@ impl Executed {
         Ok(())
     }
 
-    fn holds(&self, id: u128) -> bool {
-        self.place(id).is_some_and(|place| self.bits[place / 64] & (1 << (place % 64)) != 0)
+    fn contains(&self, id: u128) -> bool {
+        self.bit_index(id).is_some_and(|bit_index| self.bits[bit_index / 64] & (1 << (bit_index % 64)) != 0)
     }
 }
 
@@ -71,13 +72,13 @@ pub(super) async fn verify(
         }
     }
     let peers = bank.len() - 1;
-    bank.until_all(|status| status.state == State::Ready && status.peers_up.len() == peers).await?;
+    bank.wait_for_all(|status| status.state == State::Ready && status.peers_up.len() == peers).await?;
     let client = bank.client()?;
     client.settle(None, PAGE_WITHIN).await?;
     // A single settlement may not be enough: the last block may miss a home that does not know it yet.
-    let emptied = bank.until_all(|status| status.log == Some(0)).await?;
+    let emptied = bank.wait_for_all(|status| status.log == Some(0)).await?;
     let settled = emptied.into_iter().max_by_key(|status| status.height).expect("a bank has nodes");
-    bank.until_all(|status| status.height >= settled.height && status.tip == settled.tip).await?;
+    bank.wait_for_all(|status| status.height >= settled.height && status.tip == settled.tip).await?;
     let mut executed = Executed::new(tally);
     let mut tips = Vec::new();
     for index in 0..bank.len() {
@@ -92,12 +93,12 @@ pub(super) async fn verify(
         return Err(Failure::damage("the nodes hold different chains"));
     }
     let missing = tally.approved_ids.iter().flat_map(|(first, count)| *first..*first + u128::from(*count));
-    if let Some(id) = missing.into_iter().find(|id| !executed.holds(*id)) {
+    if let Some(id) = missing.into_iter().find(|id| !executed.contains(*id)) {
         return Err(Failure::damage(format!("the id {id:032x} was approved, and is in no block")));
     }
     let acknowledged: u64 = tally.approved_ids.iter().map(|(_, count)| count).sum();
     let unknown: u64 = tally.unknown_ids.iter().map(|(_, count)| count).sum();
-    report.tell(
+    report.add_result(
         &format!(
             "verified: {} acknowledged transfers are in {} equal chains, each once; of {} whose answer was cut off {} are",
             grouped(acknowledged),

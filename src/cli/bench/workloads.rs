@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::bank::{BankSettings, LocalBank};
 use super::floors::Floors;
-use super::frames::{Demand, Encoded, IdSequence};
+use super::frames::{Encoded, IdSequence, LoadSpec};
 use super::load::{self, LoadPhase, Tally};
 use super::report::{BenchReport, Measured, grouped, micros, time};
 use super::target::{Target, TargetHome};
@@ -187,24 +187,24 @@ impl Callers {
         self.phase.set(LoadPhase::Over);
         let mut tally = Tally::new();
         for calls in self.of_homes {
-            tally.add(ended(calls).await?);
+            tally.add(join_callers(calls).await?);
         }
         match self.beside {
-            Some(beside) => Ok((tally, Some(ended(beside).await?))),
+            Some(beside) => Ok((tally, Some(join_callers(beside).await?))),
             None => Ok((tally, None)),
         }
     }
 }
 
 /// Waits until callers have ended, and returns their results.
-async fn ended(calls: JoinHandle<Result<Tally, Failure>>) -> Result<Tally, Failure> {
+async fn join_callers(calls: JoinHandle<Result<Tally, Failure>>) -> Result<Tally, Failure> {
     let tally = calls.await.map_err(|error| Failure::usage(format!("the callers ended badly: {error}")))??;
     check(&tally)?;
     Ok(tally)
 }
 
 fn check(tally: &Tally) -> Result<(), Failure> {
-    match &tally.why {
+    match &tally.sample_refusal {
         Some(answer) => {
             let count = tally.not_approved;
             Err(Failure::usage(format!("{count} transfers were not approved, one of them: {answer:?}")))
@@ -221,8 +221,16 @@ async fn fill(bench: &RunBench, bank: &LocalBank, (calls, batch): (usize, usize)
     let accounts = Rc::new(Encoded::new(&super::bank::accounts(bank.id(0), bench.accounts.get().max(2))));
     let (wait, debits, callers) = (Wait::Settled, accounts.len(), BULK.1);
     let calls_left = Rc::new(Cell::new(calls as u64));
-    let demand =
-        Demand { batch, callers, wait, accounts, debits, skewed: bench.skewed, calls_left, identity: bank.identity() };
+    let demand = LoadSpec {
+        batch,
+        callers,
+        wait,
+        accounts,
+        debits,
+        skewed: bench.skewed,
+        calls_left,
+        identity: bank.identity(),
+    };
     let tally = load::run(bank.address(0), &demand, &ids, &mut entropy, &phase).await?;
     check(&tally)?;
     Ok(tally)
@@ -240,14 +248,14 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
     bank.until(0, |status| status.state == State::Ready).await?;
     let (took, transfers) = (began.elapsed(), tally.approved);
     let memory = Usage::of(&bank.processes()).memory_bytes;
-    report.tell(
+    report.add_result(
         &format!(
             "restart   {:<7} ready {} after its start, with {} transfers behind it; {} MB of memory{}, {} MB of disk",
             bench.store.name(),
             time(took),
             grouped(transfers),
             memory >> 20,
-            of_redis(redis),
+            redis_memory_text(redis),
             disk >> 20
         ),
         json!({
@@ -275,7 +283,7 @@ pub(super) async fn catch_up(bench: &RunBench, report: &mut BenchReport) -> Resu
     let (took, transfers) = (began.elapsed(), tally.approved);
     #[allow(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a figure")]
     let rate = (transfers as f64 / took.as_secs_f64()) as u64;
-    report.tell(
+    report.add_result(
         &format!(
             "catch-up  {:<7} {} transfers in {} blocks, in {}: {} transfers/s",
             bench.store.name(),
@@ -314,14 +322,14 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
     let (memory, redis) = (Usage::of(&bank.processes()).memory_bytes, bank.redis_memory());
     let (part, disk) = (all.approved / PARTS as u64, directory_bytes(bank.path()));
     let each: Vec<String> = cpu.iter().map(|micros| format!("{micros:.2}")).collect();
-    report.tell(
+    report.add_result(
         &format!(
             "growth    {:<7} µs of CPU for a transfer, in parts of {}: {}; {} MB of memory{}, {} MB of disk ({} bytes each)",
             bench.store.name(),
             grouped(part),
             each.join(" "),
             memory >> 20,
-            of_redis(redis),
+            redis_memory_text(redis),
             disk >> 20,
             disk / all.approved,
         ),
@@ -337,7 +345,7 @@ pub(super) async fn growth(bench: &RunBench, report: &mut BenchReport) -> Result
 }
 
 /// Describes the memory of a Redis.
-fn of_redis(bytes: Option<u64>) -> String {
+fn redis_memory_text(bytes: Option<u64>) -> String {
     bytes.map_or_else(String::new, |bytes| format!(" (the Redis holds {} MB)", bytes >> 20))
 }
 

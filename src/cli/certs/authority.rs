@@ -36,7 +36,7 @@ pub(super) struct Signed {
 }
 
 /// Sets the validity. It begins a day ago, because clocks may be slow. Returns the last day as text.
-fn dated(mut params: CertificateParams, days: u64) -> (CertificateParams, String) {
+fn with_validity(mut params: CertificateParams, days: u64) -> (CertificateParams, String) {
     let now = wall_clock_ms() / 1_000;
     let moment = |seconds: u64| UNIX_EPOCH + Duration::from_secs(seconds);
     params.not_before = moment(now - DAY).into();
@@ -45,7 +45,7 @@ fn dated(mut params: CertificateParams, days: u64) -> (CertificateParams, String
 }
 
 fn params() -> Result<CertificateParams, String> {
-    let mut params = CertificateParams::new(Vec::new()).map_err(wrong)?;
+    let mut params = CertificateParams::new(Vec::new()).map_err(error_text)?;
     params.distinguished_name.push(DnType::CommonName, "paxbank authority");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
@@ -53,15 +53,15 @@ fn params() -> Result<CertificateParams, String> {
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "for map_err")]
-fn wrong(error: rcgen::Error) -> String {
+fn error_text(error: rcgen::Error) -> String {
     format!("a certificate cannot be made: {error}")
 }
 
 impl Authority {
     pub(super) fn new() -> Result<Self, String> {
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(wrong)?;
-        let (params, _) = dated(params()?, AUTHORITY_DAYS);
-        let certificate = params.self_signed(&key).map_err(wrong)?.pem();
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(error_text)?;
+        let (params, _) = with_validity(params()?, AUTHORITY_DAYS);
+        let certificate = params.self_signed(&key).map_err(error_text)?.pem();
         Ok(Self { key, certificate })
     }
 
@@ -77,10 +77,10 @@ impl Authority {
 
     /// Creates a key for a party, and signs its certificate. Nodes do not check `hosts`, but browsers and curl do.
     pub(super) fn sign(&self, party: Party, hosts: &[String]) -> Result<Signed, String> {
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(wrong)?;
-        let mut params = CertificateParams::new(hosts.to_vec()).map_err(wrong)?;
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(error_text)?;
+        let mut params = CertificateParams::new(hosts.to_vec()).map_err(error_text)?;
         params.distinguished_name.push(DnType::CommonName, party.to_string());
-        params.subject_alt_names.push(SanType::URI(party.to_string().try_into().map_err(wrong)?));
+        params.subject_alt_names.push(SanType::URI(party.to_string().try_into().map_err(error_text)?));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         params.use_authority_key_identifier_extension = true;
@@ -90,9 +90,9 @@ impl Authority {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
             days = NODE_DAYS;
         }
-        let (params, ends) = dated(params, days);
+        let (params, ends) = with_validity(params, days);
         let issuer = Issuer::new(self::params()?, &self.key);
-        let certificate: Certificate = params.signed_by(&key, &issuer).map_err(wrong)?;
+        let certificate: Certificate = params.signed_by(&key, &issuer).map_err(error_text)?;
         let der = certificate.der().clone();
         Ok(Signed { key: key.serialize_pem(), certificate: certificate.pem(), der, ends })
     }

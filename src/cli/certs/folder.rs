@@ -24,9 +24,10 @@ const ISSUED: &str = "issued.txt";
 /// Prefix of the line with the hosts in an identity file. `certs renew` reads it.
 const HOSTS: &str = "Hosts: ";
 
-const RIGHTS: &str = "\
-# What clients may do at a node that is started with --access and this file; the same file at all nodes. Who is not named
-# has no right. Accounts are NAME@HOME; each side may be *, and a name may end in it. A change counts within seconds.
+const ACCESS_FILE_HEADER: &str = "\
+# What clients may do at a node that is started with --access and this file; the same file at all nodes. Clients that are
+# not named have no rights. Accounts are NAME@HOME; each side may be *, and a name may end in *. Changes apply in
+# seconds.
 ";
 
 /// An open folder.
@@ -58,7 +59,7 @@ impl Folder {
         let signer = Authority::new()?;
         let trusted = vec![signer.certificate.clone()];
         let folder = Self { path: path.to_owned(), signer, trusted, next: None, is_new: true };
-        folder.keep()?;
+        folder.save()?;
         Ok(folder)
     }
 
@@ -85,7 +86,7 @@ impl Folder {
     ///
     /// Parties with the files of one step trust parties with the files of the next step.
     pub(super) fn next_authority(&mut self) -> Result<&'static str, String> {
-        let told = match self.next.take() {
+        let next_step = match self.next.take() {
             None if self.trusted.len() == 1 => {
                 let next = Authority::new()?;
                 self.trusted.push(next.certificate.clone());
@@ -102,11 +103,11 @@ impl Folder {
                 "Step 3 of 3: the old authority is not trusted any more once each file is at its machine"
             }
         };
-        self.keep()?;
-        Ok(told)
+        self.save()?;
+        Ok(next_step)
     }
 
-    fn keep(&self) -> Result<(), String> {
+    fn save(&self) -> Result<(), String> {
         let next = self.next.as_ref().map(Authority::pem).unwrap_or_default();
         // Only keep the certificate of a former authority, and not its key.
         let former = if self.next.is_none() { self.trusted[1..].concat() } else { String::new() };
@@ -131,7 +132,9 @@ impl Folder {
             None if self.is_new => {}
             None => {
                 let access = access.display();
-                return Err(format!("{access} is missing, which says who was withdrawn; copy it back from a node"));
+                return Err(format!(
+                    "{access} is missing, and it lists the withdrawn certificates; copy it back from a node"
+                ));
             }
         }
         let mut names = Vec::new();
@@ -139,10 +142,10 @@ impl Folder {
             let name = name(*party);
             let file = self.file(&name);
             if [AUTHORITY, TRUSTED].contains(&format!("{}.pem", name.to_lowercase()).as_str()) || name == PLAIN {
-                return Err(format!("the name {name} is taken for something else; give another"));
+                return Err(format!("the name {name} is reserved; give another"));
             }
             if names.contains(&name.to_lowercase()) {
-                return Err(format!("two parties are called {name}; their files would be one"));
+                return Err(format!("two parties are called {name}; they would share one file"));
             }
             if file.exists() {
                 let folder = self.path.display();
@@ -182,7 +185,7 @@ impl Folder {
     pub(super) fn parties(&self, names: &[String]) -> Result<BTreeMap<Party, Vec<String>>, String> {
         let mut parties = BTreeMap::new();
         let wanted: Vec<PathBuf> = match names.is_empty() {
-            false => names.iter().map(|name| self.file(bare(name))).collect(),
+            false => names.iter().map(|name| self.file(party_name(name))).collect(),
             true => {
                 let entries = fs::read_dir(&self.path).map_err(|error| format!("{}: {error}", self.path.display()))?;
                 let files = entries.filter_map(|entry| Some(entry.ok()?.path()));
@@ -209,7 +212,7 @@ impl Folder {
         let before = read(&file)?;
         let rights =
             access_file::parse(&file, before.as_deref().unwrap_or_default()).map_err(|error| error.to_string())?;
-        let mut text = before.unwrap_or_else(|| format!("{RIGHTS}\nwithdrawn = []\n"));
+        let mut text = before.unwrap_or_else(|| format!("{ACCESS_FILE_HEADER}\nwithdrawn = []\n"));
         for party in parties {
             let Party::Client(name) = party else { continue };
             if rights.clients.contains_key(name) {
@@ -247,7 +250,7 @@ impl Folder {
         let rights = access_file::parse(&file, &text).map_err(|error| error.to_string())?;
         let mut lines = Vec::new();
         for name in names {
-            let name = bare(name);
+            let name = party_name(name);
             let is_its = |party: &str| party.split_once('/').is_some_and(|(_, of)| of == name);
             let fingerprints = issued.lines().filter_map(|line| {
                 let mut words = line.split(' ');
@@ -256,7 +259,7 @@ impl Folder {
             });
             let found: Vec<_> = fingerprints.collect();
             if found.is_empty() {
-                return Err(format!("{} tells of no certificate of {name}", self.path.join(ISSUED).display()));
+                return Err(format!("{} lists no certificate of {name}", self.path.join(ISSUED).display()));
             }
             let new = found.into_iter().filter(|fingerprint| !rights.withdrawn.contains(fingerprint));
             lines.extend(new.map(|fingerprint| format!("{name} {fingerprint}")));
@@ -267,7 +270,7 @@ impl Folder {
             let grants = name.parse().ok().and_then(|name: ClientName| rights.clients.get(&name));
             grants.is_some_and(|grants| !grants.tokens.is_empty())
         };
-        let with_tokens = names.iter().map(|name| bare(name)).filter(has_tokens).map(str::to_owned).collect();
+        let with_tokens = names.iter().map(|name| party_name(name)).filter(has_tokens).map(str::to_owned).collect();
         Ok((lines.len(), with_tokens))
     }
 }
@@ -289,7 +292,7 @@ fn name(party: Party) -> String {
 }
 
 /// Returns the name of a party. Also accepts the name of its file.
-fn bare(name: &str) -> &str {
+fn party_name(name: &str) -> &str {
     name.strip_suffix(".pem").unwrap_or(name)
 }
 
@@ -307,20 +310,20 @@ fn write(file: &Path, text: &str, mode: u32) -> Result<(), String> {
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut new = tempfile::NamedTempFile::new_in(folder).map_err(wrong)?;
     new.write_all(text.as_bytes()).map_err(wrong)?;
-    allow(new.as_file(), mode).map_err(wrong)?;
+    set_mode(new.as_file(), mode).map_err(wrong)?;
     new.as_file().sync_all().map_err(wrong)?;
     new.persist(file).map_err(|error| wrong(error.error))?;
     sync_name(file).map_err(wrong)
 }
 
 #[cfg(unix)]
-fn allow(file: &fs::File, mode: u32) -> std::io::Result<()> {
+fn set_mode(file: &fs::File, mode: u32) -> std::io::Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
     file.set_permissions(fs::Permissions::from_mode(mode))
 }
 
 #[cfg(not(unix))]
-fn allow(_: &fs::File, _: u32) -> std::io::Result<()> {
+fn set_mode(_: &fs::File, _: u32) -> std::io::Result<()> {
     Ok(())
 }
 

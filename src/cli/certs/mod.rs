@@ -23,7 +23,7 @@ const EXAMPLES: &str = "Examples:
   PAXBANK_IDENTITY=keys/admin.pem paxbank status --nodes 10.0.0.1:8001";
 
 const NOTES: &str = "\
-The folder holds authority.pem, with which everybody is made: whoever has that file can be anybody. Keep the folder off
+The folder holds authority.pem, which signs all certificates: it can create any identity. Keep the folder off
 the nodes, with a copy somewhere safe, and take to each machine only its own file and access.toml.
 
 Exit status: 0 done, 2 wrong use, or a file that cannot be read or written.";
@@ -33,11 +33,11 @@ Exit status: 0 done, 2 wrong use, or a file that cannot be read or written.";
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(super) struct Certificates {
     #[command(subcommand)]
-    what: What,
+    what: CertsCommand,
 }
 
 #[derive(Subcommand)]
-enum What {
+enum CertsCommand {
     New(New),
     Renew(Renew),
     Withdraw(Withdraw),
@@ -89,7 +89,7 @@ fn node(text: &str) -> Result<(NodeId, Vec<String>), String> {
         return Err(wrong());
     }
     if let Some(host) = hosts.iter().find(|host| host.contains('=')) {
-        return Err(format!("a space stands between two nodes: {name}=... {host}"));
+        return Err(format!("separate nodes with a space: {name}=... {host}"));
     }
     if let Some(host) = hosts.iter().find(|host| !host.is_ascii()) {
         return Err(format!(
@@ -114,12 +114,12 @@ pub(super) fn make(folder: &Path, nodes: &[NodeId], client: &str) -> Result<Iden
 impl Certificates {
     pub(super) fn run(self) -> Result<Report, Failure> {
         match self.what {
-            What::New(new) => new.run(),
-            What::Renew(renew) => renew.run(),
-            What::Withdraw(withdraw) => withdraw.run(),
-            What::Show(show) => show.run(),
-            What::Access(check) => check.run(),
-            What::Token(token) => token.run(),
+            CertsCommand::New(new) => new.run(),
+            CertsCommand::Renew(renew) => renew.run(),
+            CertsCommand::Withdraw(withdraw) => withdraw.run(),
+            CertsCommand::Show(show) => show.run(),
+            CertsCommand::Access(check) => check.run(),
+            CertsCommand::Token(token) => token.run(),
         }
         .map_err(Failure::usage)
     }
@@ -136,7 +136,7 @@ impl New {
             }
         }
         if parties.is_empty() {
-            return Err("say for whom: NODE=HOST, such as A=10.0.0.1, or --client NAME".to_owned());
+            return Err("name a node or client: NODE=HOST, such as A=10.0.0.1, or --client NAME".to_owned());
         }
         for (party, host) in parties.iter().flat_map(|(party, hosts)| hosts.iter().map(move |host| (party, host))) {
             if bare_host(host) != host {
@@ -148,9 +148,12 @@ impl New {
         let made = parties.iter().map(|(party, hosts)| folder.issue(*party, hosts)).collect::<Result<Vec<_>, _>>()?;
         folder.grant(parties.keys())?;
         if folder.is_new {
-            remark(format_args!("{} has a new authority: it begins a bank of its own", self.folder.display()));
+            remark(format_args!(
+                "{} has a new authority: its certificates belong to a new bank",
+                self.folder.display()
+            ));
         }
-        let next = "Take each node its own file and access.toml, each client its own, and authority.pem nowhere";
+        let next = "Copy to each node its own file and access.toml, and to each client its own file. Do not distribute authority.pem";
         Ok(report(&made, next))
     }
 }
@@ -162,12 +165,12 @@ impl Renew {
         let parties = folder.parties(&self.names)?;
         let next = match self.authority {
             true => folder.next_authority()?,
-            false => "Take each file to its machine; a node takes it without a restart",
+            false => "Copy each file to its machine; a node reloads it without a restart",
         };
         let made = parties.iter().map(|(party, hosts)| folder.issue(*party, hosts)).collect::<Result<Vec<_>, _>>();
         let made = made.map_err(|why| {
             let folder = self.folder.display();
-            format!("{why}; once that is mended, run paxbank certs renew {folder}, without --authority, for the rest of this step")
+            format!("{why}; after fixing that, run paxbank certs renew {folder}, without --authority, for the rest of this step")
         })?;
         Ok(report(&made, next))
     }
@@ -179,7 +182,7 @@ impl Withdraw {
         let (withdrawn, with_tokens) = folder.withdraw(&self.names)?;
         let access = folder.access();
         let mut human = format!(
-            "{withdrawn} certificates of {} count no more once each node has {}. For a new one: paxbank certs renew {} {}",
+            "{withdrawn} certificates of {} are rejected once each node has {}. For a new one: paxbank certs renew {} {}",
             self.names.join(", "),
             access.display(),
             self.folder.display(),

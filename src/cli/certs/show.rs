@@ -118,7 +118,11 @@ fn sentence(grants: &Grants) -> String {
         [] => String::new(),
         except => format!("; nothing of this for {}", texts(except).join(", ")),
     };
-    if parts.is_empty() { "see how the nodes are, and nothing else".to_owned() } else { parts.join("; ") + &except }
+    if parts.is_empty() {
+        "see the status of the nodes, and nothing else".to_owned()
+    } else {
+        parts.join("; ") + &except
+    }
 }
 
 fn json_of(grants: &Grants) -> Value {

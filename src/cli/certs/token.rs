@@ -20,7 +20,7 @@ impl MakeToken {
         let token = format!("pxb_{digits}");
         let fingerprint = Fingerprint::of(token.as_bytes());
         let human = format!(
-            "{token}\n# keep it to the client, as PAXBANK_TOKEN; the access file has, below [client.NAME]:\ntokens = \
+            "{token}\n# give it only to the client, as PAXBANK_TOKEN; add to the access file, below [client.NAME]:\ntokens = \
              [\"{fingerprint}\"]"
         );
         Ok(Report { human, json: json!({ "token": token, "fingerprint": fingerprint.to_string() }) })

@@ -159,9 +159,9 @@ mod tests {
             ("peer = [\n1]", "line 2: each of peer must be a text in quotes"),
             ("[node]\nid = \"A\"", "there is no key \"node\""),
         ] {
-            let told = parse(text).err().unwrap();
-            assert!(told.contains(expected), "{expected:?} is not in {told:?}");
-            assert!(!told.contains("hunter2"), "{told}");
+            let message = parse(text).err().unwrap();
+            assert!(message.contains(expected), "{expected:?} is not in {message:?}");
+            assert!(!message.contains("hunter2"), "{message}");
         }
     }
 }

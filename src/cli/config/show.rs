@@ -18,7 +18,7 @@ use crate::render::set_amount;
 
 const EXAMPLES: &str = "Examples:
   paxbank config --config a.toml                   what a node would be run with, and where each value comes from
-  paxbank config --config a.toml --store memory    the same with a flag, which goes before environment and file
+  paxbank config --config a.toml --store memory    the same with a flag, which overrides environment and file
   paxbank config --config a.toml --output json     for programs";
 const NOTES: &str = "Exit status: 0 a node would start with these settings, 2 it would not.";
 const ABOUT: &str =
@@ -112,7 +112,7 @@ impl FromArgMatches for ShowConfig {
 
 impl ShowConfig {
     /// Marks the settings of the file. Its values were parsed as defaults.
-    pub(super) fn found_in(&mut self, file: &ConfigFile) {
+    pub(super) fn mark_file_settings(&mut self, file: &ConfigFile) {
         let keys: BTreeSet<&String> = file.settings.keys().collect();
         for row in self.rows.iter_mut().filter(|row| keys.contains(&row.name)) {
             if row.source == SettingSource::Default {
@@ -135,8 +135,8 @@ impl ShowConfig {
             report.json["bank"] = json!({ "id": id, "nodes": bank.nodes(), "accounts": accounts });
             set_amount(&mut report.json["bank"], "total", total);
         }
-        let Err(message) = self.node.and_then(|node| would_start(&node)) else { return Ok(report.into()) };
-        let line = write!(report.human, "\n\nA node would not start so: {message}");
+        let Err(message) = self.node.and_then(|node| check_startup(&node)) else { return Ok(report.into()) };
+        let line = write!(report.human, "\n\nA node would not start with these settings: {message}");
         line.expect("writing to a String does not fail");
         report.json["error"] = json!({ "code": "usage", "message": message });
         Ok(Finished { report: Some(report), status: 2 })
@@ -156,10 +156,10 @@ impl ShowConfig {
 }
 
 /// Does the checks that a node does before it listens and opens its store.
-fn would_start(node: &NodeFlags) -> Result<(), String> {
-    let looked = node.check_addresses().and_then(|()| node.bank()).and_then(|_| node.store());
-    let looked = looked.and_then(|store| node.check_access().map(|()| store));
-    node.redis.log_in(looked.map_err(|failure| failure.message)?).map(drop)
+fn check_startup(node: &NodeFlags) -> Result<(), String> {
+    let checked = node.check_addresses().and_then(|()| node.bank()).and_then(|_| node.store());
+    let checked = checked.and_then(|store| node.check_access().map(|()| store));
+    node.redis.log_in(checked.map_err(|failure| failure.message)?).map(drop)
 }
 
 impl SettingRow {

@@ -20,19 +20,19 @@ const WAITING_BYTES_MAX: usize = 4 << 20;
 const LINE_BYTES: usize = 64;
 
 /// Time that a process waits at its end until its last lines are written.
-const FAREWELL: Duration = Duration::from_secs(2);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Pause before another attempt if stderr is a full pipe in non-blocking mode. Another process may have set this mode.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Pause of the thread after it has written all lines. Waking it for each line would need more processor time than
 /// deciding a payment.
-const LULL: Duration = Duration::from_millis(10);
+const IDLE_PAUSE: Duration = Duration::from_millis(10);
 
 /// The log of this process on stderr.
 pub struct LogWriter {
     jobs: Sender<LogJob>,
-    load: Arc<Load>,
+    backlog: Arc<Backlog>,
     /// True if the process has already waited for the log's reader in vain.
     given_up: AtomicBool,
 }
@@ -44,7 +44,7 @@ enum LogJob {
 }
 
 #[derive(Default)]
-struct Load {
+struct Backlog {
     waiting_bytes: AtomicUsize,
     dropped: AtomicU64,
 }
@@ -70,11 +70,11 @@ impl LogWriter {
 
     fn to(sink: impl Write + Send + 'static) -> Self {
         let (jobs, queue) = mpsc::channel();
-        let load = Arc::new(Load::default());
-        let worker = LogThread { sink, load: load.clone(), torn: false };
+        let backlog = Arc::new(Backlog::default());
+        let worker = LogThread { sink, backlog: backlog.clone(), is_mid_line: false };
         // If the system has no thread, each line is written by the thread that logs it.
         drop(std::thread::Builder::new().name("log".to_owned()).spawn(move || worker.run(&queue)));
-        Self { jobs, load, given_up: AtomicBool::new(false) }
+        Self { jobs, backlog, given_up: AtomicBool::new(false) }
     }
 
     /// Waits until all lines are written, for two seconds at most. Returns false if the reader of the log has stopped
@@ -84,7 +84,7 @@ impl LogWriter {
         if self.given_up.load(Ordering::Relaxed) || self.jobs.send(LogJob::Written(written)).is_err() {
             return false;
         }
-        let finished = all_written.recv_timeout(FAREWELL).is_ok();
+        let finished = all_written.recv_timeout(FLUSH_TIMEOUT).is_ok();
         self.given_up.store(!finished, Ordering::Relaxed);
         finished
     }
@@ -94,11 +94,11 @@ impl LogWriter {
 impl Write for &LogWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let bytes = line.len() + LINE_BYTES;
-        if self.load.waiting_bytes.fetch_add(bytes, Ordering::Relaxed) > WAITING_BYTES_MAX {
-            self.load.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
-            self.load.dropped.fetch_add(1, Ordering::Relaxed);
+        if self.backlog.waiting_bytes.fetch_add(bytes, Ordering::Relaxed) > WAITING_BYTES_MAX {
+            self.backlog.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+            self.backlog.dropped.fetch_add(1, Ordering::Relaxed);
         } else if self.jobs.send(LogJob::Line(line.to_vec())).is_err() {
-            self.load.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+            self.backlog.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
             io::stderr().write_all(line)?;
         }
         Ok(line.len())
@@ -112,9 +112,9 @@ impl Write for &LogWriter {
 /// The thread that writes lines.
 struct LogThread<W> {
     sink: W,
-    load: Arc<Load>,
+    backlog: Arc<Backlog>,
     /// True if the last line is incomplete.
-    torn: bool,
+    is_mid_line: bool,
 }
 
 impl<W: Write> LogThread<W> {
@@ -122,7 +122,7 @@ impl<W: Write> LogThread<W> {
         while let Ok(job) = queue.recv() {
             self.take(job);
             queue.try_iter().for_each(|job| self.take(job));
-            std::thread::park_timeout(LULL);
+            std::thread::park_timeout(IDLE_PAUSE);
         }
     }
 
@@ -130,11 +130,11 @@ impl<W: Write> LogThread<W> {
         match job {
             LogJob::Line(line) => {
                 let written = self.write(&line);
-                let waiting = self.load.waiting_bytes.fetch_sub(line.len() + LINE_BYTES, Ordering::Relaxed);
+                let waiting = self.backlog.waiting_bytes.fetch_sub(line.len() + LINE_BYTES, Ordering::Relaxed);
                 if written.is_err() {
-                    self.load.dropped.fetch_add(1, Ordering::Relaxed);
+                    self.backlog.dropped.fetch_add(1, Ordering::Relaxed);
                 } else if waiting < WAITING_BYTES_MAX / 2 {
-                    self.tell_dropped();
+                    self.report_dropped();
                 }
             }
             // The caller may have stopped waiting.
@@ -143,17 +143,17 @@ impl<W: Write> LogThread<W> {
     }
 
     /// Logs the number of dropped lines.
-    fn tell_dropped(&self) {
-        let lines = self.load.dropped.swap(0, Ordering::Relaxed);
+    fn report_dropped(&self) {
+        let lines = self.backlog.dropped.swap(0, Ordering::Relaxed);
         if lines > 0 {
             warn!(lines, "log lines were dropped: they were not read in time, or could not be written");
         }
     }
 
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
-        if self.torn {
+        if self.is_mid_line {
             self.write_all(b"\n")?;
-            self.torn = false;
+            self.is_mid_line = false;
         }
         self.write_all(line)
     }
@@ -164,7 +164,7 @@ impl<W: Write> LogThread<W> {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(count) => {
                     bytes = &bytes[count..];
-                    self.torn = !bytes.is_empty();
+                    self.is_mid_line = !bytes.is_empty();
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => std::thread::park_timeout(PAUSE),
@@ -199,7 +199,7 @@ fn report_panics_behind_lines() {
             LogWriter::in_use().map(LogWriter::finish);
             let (reporting, reported) = mpsc::channel::<()>();
             let watch = move || {
-                if reported.recv_timeout(FAREWELL) == Err(RecvTimeoutError::Timeout) {
+                if reported.recv_timeout(FLUSH_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
                     std::process::abort();
                 }
             };
@@ -241,13 +241,13 @@ mod tests {
         for _ in 0..count {
             (&log).write_all(&line).unwrap();
         }
-        let dropped = log.load.dropped.load(Ordering::Relaxed);
-        assert!(dropped > 0 && log.load.waiting_bytes.load(Ordering::Relaxed) <= 2 * WAITING_BYTES_MAX);
+        let dropped = log.backlog.dropped.load(Ordering::Relaxed);
+        assert!(dropped > 0 && log.backlog.waiting_bytes.load(Ordering::Relaxed) <= 2 * WAITING_BYTES_MAX);
         // All lines are read from now on.
         drop(answer);
         assert!(log.finish());
         assert_eq!(lines.try_iter().count() as u64 + dropped, count as u64);
-        assert_eq!(log.load.dropped.load(Ordering::Relaxed), 0, "it was told");
+        assert_eq!(log.backlog.dropped.load(Ordering::Relaxed), 0, "it was told");
     }
 
     #[test]
@@ -255,8 +255,8 @@ mod tests {
         let ((answer, answers), (taken, lines)) = (mpsc::channel(), mpsc::channel());
         let log = LogWriter::to(Reader { answers, taken });
         let full = || Err(io::Error::from(ErrorKind::StorageFull));
-        for told in [Ok(3), full(), full(), Ok(100), Ok(100)] {
-            answer.send(told).unwrap();
+        for result in [Ok(3), full(), full(), Ok(100), Ok(100)] {
+            answer.send(result).unwrap();
         }
         drop(answer);
         for line in ["first\n", "second\n", "third\n"] {
@@ -284,9 +284,9 @@ mod tests {
         let test = "cli::log::writer::tests::a_process_that_panics";
         let mut process = std::process::Command::new(std::env::current_exe().unwrap());
         let output = process.args(["--exact", test, "--nocapture"]).env(PANICS, "1").output().unwrap();
-        let told = String::from_utf8(output.stderr).unwrap();
-        let (line, reason) = (told.find("the last line"), told.find("the reason"));
-        assert!(!output.status.success() && line.is_some() && line < reason, "{told}");
+        let result = String::from_utf8(output.stderr).unwrap();
+        let (line, reason) = (result.find("the last line"), result.find("the reason"));
+        assert!(!output.status.success() && line.is_some() && line < reason, "{result}");
     }
 
     #[test]

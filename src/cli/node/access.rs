@@ -22,14 +22,14 @@ use crate::types::NodeId;
 
 /// Pause between two checks of the files. A change counts after two equal checks, because the file may still be
 /// written.
-const LOOK_EACH: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Number of checks without a TLS connection to a peer after which this node counts as shut out. A restart of the peers
 /// takes less time.
-const SHUT_OUT_LOOKS: u32 = 10;
+const SHUT_OUT_CHECKS: u32 = 10;
 
 /// Number of checks between two warnings about the same problem: a day.
-const SAY_EACH: u32 = 24 * 3_600;
+const CHECKS_PER_WARNING: u32 = 24 * 3_600;
 
 /// Paths of the files.
 struct CredentialFiles {
@@ -40,17 +40,17 @@ struct CredentialFiles {
 
 impl NodeFlags {
     /// Reads the credentials, and updates them while the node runs. Returns `None` if none are configured.
-    pub(super) fn known_by(&self) -> Result<Option<Access>, Failure> {
+    pub(super) fn load_access(&self) -> Result<Option<Access>, Failure> {
         let Some(files) = self.files()? else { return Ok(None) };
-        let seen = files.check_files();
+        let seen = files.read_state();
         let rights = files.rights();
         if let Err(why) = &rights {
-            warn!("{why}; until that is mended, this node votes, and serves no clients");
+            warn!("{why}; until that is fixed, this node votes, and serves no clients");
         }
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
         let identity = files.identity().map_err(Failure::usage)?;
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| why.place()));
-        let credentials = credentials.map_err(Failure::usage)?.without(withdrawn).troubled(files.authority_here());
+        let credentials = credentials.map_err(Failure::usage)?.without(withdrawn).troubled(files.authority_warning());
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
         }
@@ -60,9 +60,9 @@ impl NodeFlags {
         let access = Access::new(receiver);
         let secured_peers = access.secured_peers().clone();
         // Use a separate thread, because the disk of the files may not respond.
-        let keeper = std::thread::Builder::new().name("credentials".to_owned());
-        let keeper = keeper.spawn(move || files.keep(seen, &sender, &secured_peers));
-        keeper.map_err(|error| Failure::usage(format!("no thread can be started: {error}")))?;
+        let watcher = std::thread::Builder::new().name("credentials".to_owned());
+        let watcher = watcher.spawn(move || files.watch_files(seen, &sender, &secured_peers));
+        watcher.map_err(|error| Failure::usage(format!("no thread can be started: {error}")))?;
         Ok(Some(access))
     }
 
@@ -115,29 +115,37 @@ impl CredentialFiles {
 
     /// Returns a warning if the authority's key is on this machine. A person who takes the machine over could create
     /// identities with it.
-    fn authority_here(&self) -> Option<String> {
+    fn authority_warning(&self) -> Option<String> {
         let key = self.identity.with_file_name(AUTHORITY);
         let advice = "makes an identity for anybody: keep it on a machine that is no node, and delete it here";
         key.exists().then(|| format!("{} {advice}", key.display()))
     }
 
-    fn check_files(&self) -> FilesState {
+    fn read_state(&self) -> FilesState {
         let read = |path: &Path| Some((std::fs::read(path).ok()?, std::fs::metadata(path).ok()?.permissions()));
-        FilesState { files: [read(&self.identity), read(&self.access)], has_authority: self.authority_here().is_some() }
+        FilesState {
+            files: [read(&self.identity), read(&self.access)],
+            has_authority: self.authority_warning().is_some(),
+        }
     }
 
     /// Updates the credentials after each change, until the node ends.
-    fn keep(&self, mut taken: FilesState, sender: &watch::Sender<Arc<Credentials>>, secured_peers: &SecuredPeers) {
-        let (mut before, mut looks, mut looks_alone, mut is_foreign) = (taken.clone(), 0, 0, false);
+    fn watch_files(
+        &self,
+        mut loaded: FilesState,
+        sender: &watch::Sender<Arc<Credentials>>,
+        secured_peers: &SecuredPeers,
+    ) {
+        let (mut before, mut checks, mut checks_alone, mut is_foreign) = (loaded.clone(), 0, 0, false);
         while !sender.is_closed() {
-            std::thread::park_timeout(LOOK_EACH);
-            let now = self.check_files();
-            looks_alone = if secured_peers.is_zero() { looks_alone + 1 } else { 0 };
-            let is_shut_out = looks_alone >= SHUT_OUT_LOOKS;
-            if (now != taken || is_foreign && is_shut_out) && now == before {
-                let read = self.take(&sender.borrow().clone(), is_shut_out);
+            std::thread::park_timeout(CHECK_INTERVAL);
+            let now = self.read_state();
+            checks_alone = if secured_peers.is_zero() { checks_alone + 1 } else { 0 };
+            let is_shut_out = checks_alone >= SHUT_OUT_CHECKS;
+            if (now != loaded || is_foreign && is_shut_out) && now == before {
+                let read = self.reload(&sender.borrow().clone(), is_shut_out);
                 // The files may have changed while they were read.
-                if self.check_files() == now {
+                if self.read_state() == now {
                     if read.is_all_good {
                         info!("new credentials are in force");
                     }
@@ -146,13 +154,13 @@ impl CredentialFiles {
                     }
                     is_foreign = read.is_foreign;
                     sender.send_replace(Arc::new(read.credentials));
-                    taken.clone_from(&now);
+                    loaded.clone_from(&now);
                 }
             }
             before = now;
-            looks += 1;
-            if looks == SAY_EACH {
-                looks = 0;
+            checks += 1;
+            if checks == CHECKS_PER_WARNING {
+                checks = 0;
                 if let Some(trouble) = sender.borrow().trouble() {
                     warn!("{trouble}");
                 }
@@ -164,7 +172,7 @@ impl CredentialFiles {
     ///
     /// The identity must follow the previous one, or it is probably of another bank. But a node that is shut out
     /// accepts any identity with its name, because the bank may have changed its authority while the node was away.
-    fn take(&self, before: &Credentials, is_shut_out: bool) -> CredentialsRead {
+    fn reload(&self, before: &Credentials, is_shut_out: bool) -> CredentialsRead {
         let mut troubles = Vec::new();
         let read = self.rights();
         let withdrawn = self.withdrawn(&read, before.withdrawn());
@@ -172,7 +180,7 @@ impl CredentialFiles {
             // Clients only get the position of the error, and not the text of the file.
             warn!("{why}");
             let rights = before.rights().cloned().map_err(|_| why.place())?;
-            troubles.push(format!("{}; the rights of before stay in force", why.place()));
+            troubles.push(format!("{}; the previous rights stay in force", why.place()));
             Ok::<_, String>(rights)
         });
         let own = |identity: Identity| Credentials::new(self.node, identity, rights.clone());
@@ -188,13 +196,13 @@ impl CredentialFiles {
             }
         });
         let credentials = credentials.or_else(|why| {
-            troubles.push(format!("{why}; the identity of before stays in force"));
+            troubles.push(format!("{why}; the previous identity stays in force"));
             own(before.identity().clone())
         });
         // The previous credentials were valid, so they are valid again.
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
         let is_all_good = troubles.is_empty() && rights.is_ok();
-        troubles.extend(self.authority_here());
+        troubles.extend(self.authority_warning());
         let credentials = credentials.troubled((!troubles.is_empty()).then(|| troubles.join("; ")));
         CredentialsRead { credentials, is_all_good, is_foreign }
     }

@@ -15,21 +15,21 @@ use crate::store::StoreAddress;
 use crate::types::{Amount, NodeId};
 
 pub(in crate::cli) const EXAMPLES: &str = "Examples:
-  A node whose flags stand in a file (docs/configuration.md has one):
+  A node whose flags are in a file (docs/configuration.md has one):
     paxbank node --config a.toml
   A bank of three nodes on one machine, each line in a terminal of its own:
     paxbank node --id A --peer-listen 127.0.0.1:7001 --client-listen 127.0.0.1:8001 --peer B=127.0.0.1:7002 --peer C=127.0.0.1:7003
     paxbank node --id B --peer-listen 127.0.0.1:7002 --client-listen 127.0.0.1:8002 --peer A=127.0.0.1:7001 --peer C=127.0.0.1:7003
     paxbank node --id C --peer-listen 127.0.0.1:7003 --client-listen 127.0.0.1:8003 --peer A=127.0.0.1:7001 --peer B=127.0.0.1:7002
-  With more accounts than those of the nodes, at all nodes the same:
+  With more accounts than those of the nodes, using the same file at all nodes:
     paxbank node --config a.toml --genesis genesis.toml";
 
 pub(in crate::cli) const NOTES: &str = "\
-Each flag has an environment variable, and a key of its name in the file of --config. A flag goes before the
-environment, that before the file; `paxbank config` shows what comes of it. SIGTERM, SIGHUP or Ctrl-C stops the node in
-order; its data stays. RUST_LOG=debug logs each transfer by its id.
+Each flag has an environment variable, and a key of its name in the file of --config. Flags override the
+environment, which overrides the file; `paxbank config` shows the result. SIGTERM, SIGHUP or Ctrl-C stops the node
+cleanly; its data stays. RUST_LOG=debug logs each transfer by its id.
 
-Exit status: 0 stopped in order, 2 it cannot start with these settings, 5 its store is damaged, lost or another's.";
+Exit status: 0 stopped cleanly, 2 it cannot start with these settings, 5 its store is damaged, lost or not its own.";
 
 /// The settings of one node.
 #[derive(Args, Clone)]
@@ -176,8 +176,8 @@ impl NodeFlags {
             let message = format!("--peer-listen and --client-listen are both {}; give each its own", self.peer_listen);
             return Err(Failure::usage(message));
         }
-        let told = self.client_advertise.as_ref().unwrap_or(&self.client_listen);
-        match told.parse::<SocketAddr>() {
+        let configured = self.client_advertise.as_ref().unwrap_or(&self.client_listen);
+        match configured.parse::<SocketAddr>() {
             Ok(at) if at.ip().is_unspecified() => Err(not_reachable(at)),
             _ => Ok(()),
         }
@@ -215,7 +215,7 @@ impl NodeFlags {
             Some(file) => {
                 let genesis = genesis_file::read(file).map_err(|error| Failure::usage(error.to_string()))?;
                 if *genesis.nodes() != nodes {
-                    return Err(other_nodes(file, &genesis, &nodes));
+                    return Err(node_mismatch(file, &genesis, &nodes));
                 }
                 genesis
             }
@@ -231,7 +231,7 @@ impl NodeFlags {
             }
         };
         if let Excused::These(names) = &self.force_admission {
-            may_be_excused(names, &genesis, self.id)?;
+            check_excused(names, &genesis, self.id)?;
         }
         Ok((genesis, peers))
     }
@@ -245,10 +245,10 @@ impl NodeFlags {
     }
 }
 
-fn may_be_excused(names: &BTreeSet<NodeId>, genesis: &Genesis, id: NodeId) -> Result<(), Failure> {
+fn check_excused(names: &BTreeSet<NodeId>, genesis: &Genesis, id: NodeId) -> Result<(), Failure> {
     let wrong = |what: String| Err(Failure::usage(format!("--force-admission names {what}")));
     if let Some(stranger) = names.iter().find(|name| **name == id || !genesis.nodes().contains(name)) {
-        return wrong(format!("{stranger}, which is no other node with which the bank begins"));
+        return wrong(format!("{stranger}, which is not another founder of the bank"));
     }
     match names.len() + genesis.majority() > genesis.nodes().len() {
         true => wrong("so many nodes that no majority is left, and a bank settles nothing without one".to_owned()),
@@ -258,16 +258,16 @@ fn may_be_excused(names: &BTreeSet<NodeId>, genesis: &Genesis, id: NodeId) -> Re
 
 /// Returns the error for an address such as `0.0.0.0`, to which clients cannot connect.
 pub(in crate::cli) fn not_reachable(at: SocketAddr) -> Failure {
-    Failure::usage(format!("{at} is nothing that a client can connect to; give --client-advertise HOST:PORT"))
+    Failure::usage(format!("{at} is not an address that a client can connect to; give --client-advertise HOST:PORT"))
 }
 
-fn other_nodes(file: &std::path::Path, genesis: &Genesis, told: &BTreeSet<NodeId>) -> Failure {
+fn node_mismatch(file: &std::path::Path, genesis: &Genesis, configured: &BTreeSet<NodeId>) -> Failure {
     let names = |nodes: &BTreeSet<NodeId>| nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
     Failure::usage(format!(
         "{}: nodes are {}, but --id and --peer name {}; give --peer for each of the others, and no more, or --founders where \
          nodes were added since",
         file.display(),
         names(genesis.nodes()),
-        names(told)
+        names(configured)
     ))
 }

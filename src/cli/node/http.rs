@@ -62,7 +62,7 @@ mod served {
             let scheme = if access.is_some() { "https" } else { "http" };
             let (clients_at, monitor) = (vec![server.client_address()], server.monitor());
             let monitor = Arc::new(move || monitor.clone());
-            let http = self.show(Front { clients_at, access, monitor, disks, demo: None })?;
+            let http = self.start_server(Front { clients_at, access, monitor, disks, demo: None })?;
             info!(node = %server.node().id(), "HTTP is served at {scheme}://{}", http.address());
             Ok(http)
         }
@@ -73,11 +73,11 @@ mod served {
             let now = move || monitored.lock().unwrap_or_else(PoisonError::into_inner).clone();
             let monitor = Arc::new(move || now().expect("a demo begins with all its nodes"));
             let (clients_at, disks) = (demo.client_addresses(), vec![directory.to_owned()]);
-            self.show(Front { clients_at, access: None, monitor, disks, demo: Some(demo.orders()) })
+            self.start_server(Front { clients_at, access: None, monitor, disks, demo: Some(demo.orders()) })
         }
 
         /// Starts the HTTP server.
-        fn show(self, front: Front) -> Result<Served, Failure> {
+        fn start_server(self, front: Front) -> Result<Served, Failure> {
             let failed = |error| Failure::usage(format!("HTTP is not served: {error}"));
             Http::start(self.0, front).map(Served).map_err(failed)
         }

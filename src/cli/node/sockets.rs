@@ -58,7 +58,7 @@ async fn listen_at_all(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>>
     if listeners.is_empty() { Err(not_here) } else { Ok(listeners) }
 }
 
-pub(super) fn warn_of_strangers(listeners: &[TcpListener]) -> Result<(), Failure> {
+pub(super) fn warn_if_exposed(listeners: &[TcpListener]) -> Result<(), Failure> {
     for listener in listeners {
         let at = local_address(listener)?;
         if !at.ip().is_loopback() {

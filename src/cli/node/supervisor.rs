@@ -14,12 +14,12 @@ use tracing::debug;
 use crate::node::server::Server;
 
 /// Pause between two reports, unless systemd's watchdog needs more.
-const TELL_EACH: Duration = Duration::from_secs(10);
+const NOTIFY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The connection to systemd.
 pub(super) struct Supervisor {
     to: Option<SystemdSocket>,
-    each: Duration,
+    interval: Duration,
 }
 
 impl Supervisor {
@@ -35,10 +35,10 @@ impl Supervisor {
         // Report twice in the time after which systemd kills a silent process.
         let watchdog = std::env::var("WATCHDOG_USEC").ok().and_then(|text| text.parse().ok());
         let half = watchdog.map(|micros: u64| Duration::from_micros(micros / 2)).filter(|half| !half.is_zero());
-        Self { to, each: half.map_or(TELL_EACH, |half| half.min(TELL_EACH)) }
+        Self { to, interval: half.map_or(NOTIFY_INTERVAL, |half| half.min(NOTIFY_INTERVAL)) }
     }
 
-    fn tell(&self, what: &str) {
+    fn notify(&self, what: &str) {
         if let Some(to) = &self.to {
             // An error does not affect the node.
             drop(to.send(what.as_bytes()));
@@ -51,42 +51,42 @@ impl Supervisor {
         if self.to.is_none() {
             return std::future::pending().await;
         }
-        // A baby may have to wait for other nodes for hours. This is not a failed start.
-        self.tell("READY=1");
-        let mut ticks = interval_at(Instant::now(), self.each);
+        // A baby (a node with a new store) may have to wait for other nodes for hours. This is not a failed start.
+        self.notify("READY=1");
+        let mut ticks = interval_at(Instant::now(), self.interval);
         loop {
             ticks.tick().await;
             if let Ok(status) = server.status().await {
-                self.tell(&format!("WATCHDOG=1\nSTATUS={} at height {}", status.state.name(), status.height));
+                self.notify(&format!("WATCHDOG=1\nSTATUS={} at height {}", status.state.name(), status.height));
             }
         }
     }
 
     /// Reports that the process is alive while the node restarts in it. This can take long, because the node closes and
     /// opens its store, and no other part of it can report meanwhile.
-    pub(super) fn starting_again(self) -> SignsOfLife {
+    pub(super) fn starting_again(self) -> KeepAlive {
         let (over, is_over) = mpsc::channel();
-        let tell = move || {
+        let notify = move || {
             loop {
-                self.tell("WATCHDOG=1\nSTATUS=starting again, because the bank has changed");
-                if is_over.recv_timeout(self.each) != Err(RecvTimeoutError::Timeout) {
+                self.notify("WATCHDOG=1\nSTATUS=starting again, because the bank has changed");
+                if is_over.recv_timeout(self.interval) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
             }
         };
-        if let Err(error) = std::thread::Builder::new().name("supervisor".to_owned()).spawn(tell) {
-            debug!(%error, "nobody tells that the process lives");
+        if let Err(error) = std::thread::Builder::new().name("supervisor".to_owned()).spawn(notify) {
+            debug!(%error, "cannot start the watchdog thread");
         }
-        SignsOfLife(over)
+        KeepAlive(over)
     }
 
     pub(super) fn stopping(&self) {
-        self.tell("STOPPING=1");
+        self.notify("STOPPING=1");
     }
 }
 
 /// Signs of life, which are sent until this value is dropped.
-pub(super) struct SignsOfLife(#[expect(dead_code, reason = "its end is what counts")] mpsc::Sender<Infallible>);
+pub(super) struct KeepAlive(#[expect(dead_code, reason = "its end is what counts")] mpsc::Sender<Infallible>);
 
 #[cfg(unix)]
 type SystemdSocket = UnixDatagram;

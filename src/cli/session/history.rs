@@ -50,7 +50,8 @@ impl History {
             return;
         }
         let directory = file.parent().unwrap_or(file);
-        let added = make(directory).and_then(|()| open(file, true)).and_then(|mut file| writeln!(file, "{line}"));
+        let added =
+            create_directory(directory).and_then(|()| open(file, true)).and_then(|mut file| writeln!(file, "{line}"));
         if added.is_err() {
             // The next line would have the same error.
             self.file = None;
@@ -105,13 +106,13 @@ fn open(file: &Path, append: bool) -> std::io::Result<File> {
 }
 
 #[cfg(unix)]
-fn make(directory: &Path) -> std::io::Result<()> {
+fn create_directory(directory: &Path) -> std::io::Result<()> {
     use std::os::unix::fs::DirBuilderExt as _;
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)
 }
 
 #[cfg(not(unix))]
-fn make(directory: &Path) -> std::io::Result<()> {
+fn create_directory(directory: &Path) -> std::io::Result<()> {
     std::fs::create_dir_all(directory)
 }
 

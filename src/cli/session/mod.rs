@@ -85,8 +85,8 @@ pub struct Session {
 
 /// Tells if the session continues after a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Then {
-    GoOn,
+enum Flow {
+    Continue,
     End,
 }
 
@@ -165,20 +165,20 @@ impl Session {
             position.command = None;
             let then = match read {
                 ReadLine::Line(line) => self.line(&line, &mut position, executor, &mut signals).await,
-                ReadLine::Cleared => Then::GoOn,
+                ReadLine::Cleared => Flow::Continue,
                 ReadLine::End if may_stay => {
                     signals.next().await;
-                    Then::End
+                    Flow::End
                 }
-                ReadLine::End => Then::End,
+                ReadLine::End => Flow::End,
                 ReadLine::Failed(message) => {
                     // The input has failed. This is also an error at a prompt.
                     position.prompt = false;
-                    self.tell(Err(Failure::usage(message)), &mut position);
-                    Then::End
+                    self.print_result(Err(Failure::usage(message)), &mut position);
+                    Flow::End
                 }
             };
-            if then == Then::End {
+            if then == Flow::End {
                 break;
             }
         }
@@ -193,7 +193,7 @@ impl Session {
         position: &mut Position,
         executor: &mut impl Executor,
         signals: &mut Signals,
-    ) -> Then {
+    ) -> Flow {
         let mut commands = parse_each(line, self.grammar);
         let has_amount = |command: &Result<Command, _>| matches!(command, Ok(Command::Transfer { .. }) | Err(_));
         let mut unit = Ok(());
@@ -209,23 +209,23 @@ impl Session {
         for (index, command) in commands.into_iter().enumerate() {
             position.command = several.then_some(index + 1);
             let then = match command {
-                Err(error) => self.tell(Err(Failure::usage(error.to_string())), position),
-                Ok(Command::Quit) => Then::End,
+                Err(error) => self.print_result(Err(Failure::usage(error.to_string())), position),
+                Ok(Command::Quit) => Flow::End,
                 Ok(Command::Help(word)) => {
                     let human = help(word, self.grammar);
                     let json = json!({ "help": human });
-                    self.tell(Ok(Report { human, json }.into()), position)
+                    self.print_result(Ok(Report { human, json }.into()), position)
                 }
                 Ok(command) => match (&unit, &command) {
-                    (Err(failure), Command::Transfer { .. }) => self.tell(Err(failure.clone()), position),
+                    (Err(failure), Command::Transfer { .. }) => self.print_result(Err(failure.clone()), position),
                     _ => self.execute(command, position, executor, signals).await,
                 },
             };
-            if then == Then::End {
-                return Then::End;
+            if then == Flow::End {
+                return Flow::End;
             }
         }
-        Then::GoOn
+        Flow::Continue
     }
 
     async fn execute(
@@ -234,16 +234,16 @@ impl Session {
         position: &mut Position,
         executor: &mut impl Executor,
         signals: &mut Signals,
-    ) -> Then {
+    ) -> Flow {
         let stop = Notify::new();
         let mut signal = None;
         let (named, debit) = (command.accounts(), command.debit());
-        let mut told = {
-            let mut told = pin!(executor.execute(command, &stop));
+        let mut result = {
+            let mut result = pin!(executor.execute(command, &stop));
             loop {
                 tokio::select! {
                     biased;
-                    told = &mut told => break told,
+                    result = &mut result => break result,
                     name = signals.next() => {
                         // A second signal ends the command without a report.
                         if signal.replace(name).is_some() {
@@ -254,23 +254,23 @@ impl Session {
                 }
             }
         };
-        match (&mut told, debit) {
+        match (&mut result, debit) {
             // The account exists, so the prompt can complete its name from now on.
             (Ok(Finished { status: 0, .. }), _) if position.prompt => self.names.lock().accounts.extend(named),
-            (Err(failure), Some(debit)) => self.or_meant(failure, debit),
+            (Err(failure), Some(debit)) => self.suggest_command(failure, debit),
             _ => {}
         }
-        let then = self.tell(told, position);
+        let then = self.print_result(result, position);
         match signal {
             // At a prompt, Ctrl-C only ends the command.
             None => then,
             Some("Ctrl-C") if position.prompt => then,
-            Some(_) => Then::End,
+            Some(_) => Flow::End,
         }
     }
 
     /// Adds a hint if a command was misspelt: `chian 3 5` is parsed as a transfer of an account at a missing home.
-    fn or_meant(&self, failure: &mut Failure, debit: AccountId) {
+    fn suggest_command(&self, failure: &mut Failure, debit: AccountId) {
         let command = nearest(debit.home().as_str(), self.grammar).filter(|_| failure.code == "unknown_node");
         if let Some(command) = command {
             failure.message.push_str(&format!("; did you mean the command {command}?"));
@@ -278,9 +278,9 @@ impl Session {
     }
 
     /// Prints the result of a command, and decides if the session continues.
-    fn tell(&self, told: Result<Finished, Failure>, position: &mut Position) -> Then {
-        let failed = told.is_err();
-        let status = match told {
+    fn print_result(&self, result: Result<Finished, Failure>, position: &mut Position) -> Flow {
+        let failed = result.is_err();
+        let status = match result {
             Ok(Finished { report, status }) => {
                 match (report, self.output) {
                     (Some(report), Output::Human) if !report.human.is_empty() => {
@@ -294,7 +294,7 @@ impl Session {
                 status
             }
             Err(failure) => {
-                self.tell_failure(&failure, position);
+                self.print_failure(&failure, position);
                 failure.status
             }
         };
@@ -303,15 +303,15 @@ impl Session {
         }
         // A refusal by the bank is a result. After an error, the rest of a script may lack what it needs.
         if (status <= 1 && !failed) || position.prompt || self.arguments.keep_going {
-            return Then::GoOn;
+            return Flow::Continue;
         }
         if !failed && self.output == Output::Human {
-            remark_at(self.place(position), "the script ends here; --keep-going goes on");
+            remark_at(self.place(position), "the script ends here; use --keep-going to continue");
         }
-        Then::End
+        Flow::End
     }
 
-    fn tell_failure(&self, failure: &Failure, position: &Position) {
+    fn print_failure(&self, failure: &Failure, position: &Position) {
         let Failure { code, message, .. } = failure;
         if self.output == Output::Human {
             return remark_at(self.place(position), message);
