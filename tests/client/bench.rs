@@ -36,7 +36,7 @@ async fn a_load_is_measured_against_its_floor_and_verified_after_a_kill() {
 }
 
 #[tokio::test]
-async fn a_caller_beside_a_load_is_measured_by_itself_and_what_it_was_told_is_verified() {
+async fn a_caller_beside_a_load_is_measured_separately_and_its_approvals_are_verified() {
     let measured = bench(&["local", "--batch", "2000", "--connections", "2", "--beside", "--verify"]).await;
     let [load, beside, verified] = &measured[..] else { panic!("{measured:?}") };
     assert_eq!((&beside["workload"], &beside["of"]), (&"beside".into(), &"local".into()));
@@ -79,7 +79,7 @@ async fn a_redis_is_measured_with_an_archive_and_without() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_measured_is_wrong_use() {
+async fn invalid_benchmark_arguments_are_usage_errors() {
     let wrong: [(&[&str], &str); 4] = [
         (&["bench", "local", "--batch", "5"], "--connections"),
         (&["bench", "shortage", "--processes", "1"], "--processes 3"),

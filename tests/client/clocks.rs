@@ -32,10 +32,10 @@ fn start(bank: &mut Bank, name: &'static str, ahead: i64, mut lost: usize) -> No
         }
     };
     bank.start_bare(name, move |call| match &call.ask {
-        Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
+        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
         Ask::Status => {
             let clock_ms = Some(wall_clock_ms().saturating_add_signed(ahead * 1_000));
-            vec![Act::Tell(Told::Status(Status { clock_ms, ..good.clone() }))]
+            vec![Act::Send(Told::Status(Status { clock_ms, ..good.clone() }))]
         }
         Ask::Transfers { .. } if lost > 0 => {
             lost -= 1;
@@ -43,7 +43,7 @@ fn start(bank: &mut Bank, name: &'static str, ahead: i64, mut lost: usize) -> No
         }
         Ask::Transfers { transfers, .. } => vec![take(call, transfers[0].0)],
         Ask::Open { id, .. } => vec![take(call, *id)],
-        Ask::Trace { .. } => vec![Act::Tell(Told::Traces { height: Height(1), traces: Vec::new() })],
+        Ask::Trace { .. } => vec![Act::Send(Told::Traces { height: Height(1), traces: Vec::new() })],
         _ => panic!("{call:?}"),
     })
 }
@@ -53,7 +53,7 @@ fn text(bytes: &[u8]) -> &str {
 }
 
 /// Returns the ids that stderr announces before they are used, in their order.
-fn told_ids(output: &Output) -> Vec<TransferId> {
+fn announced_ids(output: &Output) -> Vec<TransferId> {
     let lines = text(&output.stderr).lines().filter(|line| line.starts_with("paxbank: sending "));
     lines.map(|line| line.rsplit(' ').nth(1).unwrap().parse().unwrap()).collect()
 }
@@ -73,11 +73,11 @@ async fn r10_a_payment_goes_on_with_a_new_id_whichever_clock_is_wrong() {
         let asked = [&["transfer", "A", "B", "5"][..], &["open", "x@A"]];
         for command in asked {
             let output = paxbank(&[command, &["--nodes", &a.address, "--output", "json"]].concat()).await;
-            let (told, value): (_, Value) = (text(&output.stderr), serde_json::from_slice(&output.stdout).unwrap());
-            assert_eq!((output.status.code(), &value["outcome"]), (Some(0), &json!("approved")), "{told}");
-            let ids = told_ids(&output);
-            assert_eq!((ids.len(), &value["id"]), (2, &json!(ids[1])), "{told}");
-            assert!(told.contains(clock) && told.contains(&format!("{side}{}", ids[0])), "{told}");
+            let (reply, value): (_, Value) = (text(&output.stderr), serde_json::from_slice(&output.stdout).unwrap());
+            assert_eq!((output.status.code(), &value["outcome"]), (Some(0), &json!("approved")), "{reply}");
+            let ids = announced_ids(&output);
+            assert_eq!((ids.len(), &value["id"]), (2, &json!(ids[1])), "{reply}");
+            assert!(reply.contains(clock) && reply.contains(&format!("{side}{}", ids[0])), "{reply}");
         }
         drop((b, c));
     }
@@ -111,7 +111,7 @@ async fn r10_an_id_that_may_have_been_used_before_is_never_replaced() {
 }
 
 #[tokio::test]
-async fn r10_the_library_says_that_nothing_was_executed_and_draws_by_the_home_s_clock_from_then_on() {
+async fn r10_the_library_reports_an_id_out_of_range_and_then_uses_the_clock_of_the_home() {
     for ahead in [300, -300] {
         let mut bank = Bank::new().await;
         let home = start(&mut bank, "A", ahead, 0);
@@ -138,14 +138,14 @@ async fn r10_the_library_says_that_nothing_was_executed_and_draws_by_the_home_s_
 }
 
 #[tokio::test]
-async fn the_status_is_5_where_a_named_node_has_stopped_and_peers_that_it_lists_do_not_count() {
+async fn the_exit_status_is_5_only_if_a_node_given_in_nodes_has_stopped() {
     let mut bank = Bank::new().await;
     let mut of = |name: &'static str, state: State| {
         let welcome = bank.welcome(name);
-        let told = Status { state, ..status(node(name), &welcome) };
+        let reply = Status { state, ..status(node(name), &welcome) };
         bank.start_bare(name, move |call| match call.ask {
-            Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
-            _ => vec![Act::Tell(Told::Status(told.clone()))],
+            Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
+            _ => vec![Act::Send(Told::Status(reply.clone()))],
         })
     };
     let (a, b) = (of("A", State::Stopped), of("B", State::Ready));

@@ -92,22 +92,22 @@ fn with_variable(arguments: &[&str], (name, value): (&str, &str), stdout: Stdio)
 fn a_wrong_value_of_the_environment_is_named_by_its_variable() {
     let variable = ("PAXBANK_NODE_OPENING", "abc");
     let node = ["node", "--id", "A", "--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0"];
-    let (status, told) = with_variable(&node, variable, Stdio::null());
-    assert!(status == 2 && told.contains("for 'PAXBANK_NODE_OPENING'") && !told.contains("--opening"), "{told}");
-    let (status, told) = with_variable(&[&node[..], &["--opening", "x"]].concat(), variable, Stdio::null());
-    assert!(status == 2 && told.contains("'--opening <AMOUNT>'"), "{told}");
-    let (status, told) = with_variable(&["status"], ("PAXBANK_NODES", ""), Stdio::null());
-    assert!(status == 2 && told.contains("no node is given; say where nodes listen"), "{told}");
+    let (status, output) = with_variable(&node, variable, Stdio::null());
+    assert!(status == 2 && output.contains("for 'PAXBANK_NODE_OPENING'") && !output.contains("--opening"), "{output}");
+    let (status, output) = with_variable(&[&node[..], &["--opening", "x"]].concat(), variable, Stdio::null());
+    assert!(status == 2 && output.contains("'--opening <AMOUNT>'"), "{output}");
+    let (status, output) = with_variable(&["status"], ("PAXBANK_NODES", ""), Stdio::null());
+    assert!(status == 2 && output.contains("no node is given; say where nodes listen"), "{output}");
 }
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn what_cannot_be_written_is_status_2_where_a_command_only_tells_and_else_what_was_done() {
+async fn unwritable_output_is_status_2_for_queries_and_keeps_the_status_of_a_transfer() {
     let blocks = chain(2);
     let (mut bank, full) = (Bank::new().await, || Stdio::from(std::fs::File::create("/dev/full").unwrap()));
     let node = bank.start("A", move |call| match &call.ask {
         Ask::Transfers { .. } => vec![all(call, &approved("A", 1, None))],
-        Ask::Genesis { after } => vec![Act::Tell(Told::Genesis(GenesisPage::of(&genesis(), *after)))],
+        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis(), *after)))],
         _ => vec![page(&blocks, call)],
     });
     for (arguments, expected) in [
@@ -120,9 +120,9 @@ async fn what_cannot_be_written_is_status_2_where_a_command_only_tells_and_else_
         let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
         command.args(arguments).env("PAXBANK_NODES", &node.address).stdout(full()).stderr(Stdio::piped());
         let output = command.spawn().unwrap().wait_with_output().await.unwrap();
-        let told = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(output.status.code(), Some(expected), "{arguments:?}: {told}");
-        assert!(told.contains("the result cannot be written"), "{told}");
+        let reply = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(expected), "{arguments:?}: {reply}");
+        assert!(reply.contains("the result cannot be written"), "{reply}");
         let silenced = command.stderr(full()).status().await.unwrap();
         assert_eq!(silenced.code(), Some(expected), "{arguments:?}: nothing can be said of it either");
     }
@@ -130,8 +130,8 @@ async fn what_cannot_be_written_is_status_2_where_a_command_only_tells_and_else_
 
 /// Checks the error for an address where something else listens than a node for clients.
 #[tokio::test]
-async fn something_that_is_no_node_for_clients_is_told_with_what_it_may_be() {
-    for (says, expected) in [
+async fn a_server_that_is_not_a_client_port_is_reported_with_a_hint() {
+    for (greeting, expected) in [
         (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "the server at this address is not a paxbank node"),
         (b"", "is this the port for peers? give the port of --client-listen"),
     ] {
@@ -142,7 +142,7 @@ async fn something_that_is_no_node_for_clients_is_told_with_what_it_may_be() {
                 // Read the whole request first. Otherwise the connection would end with a reset.
                 let mut asked = [0; 1024];
                 drop(tokio::io::AsyncReadExt::read(&mut stream, &mut asked).await);
-                drop(tokio::io::AsyncWriteExt::write_all(&mut stream, says).await);
+                drop(tokio::io::AsyncWriteExt::write_all(&mut stream, greeting).await);
             }
         });
         let (status, value) = json_of(&["balance", "A", "--nodes", &address, "--deadline", "500ms"]).await;
@@ -164,8 +164,8 @@ async fn ctrl_c_before_a_node_was_reached_says_that_nothing_was_sent() {
     let process = child.id().unwrap().to_string();
     assert!(std::process::Command::new("kill").args(["-s", "INT", &process]).status().unwrap().success());
     let output = child.wait_with_output().await.unwrap();
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert!(output.status.code() == Some(3) && told.contains("nothing was sent"), "{told}");
+    let reply = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.code() == Some(3) && reply.contains("nothing was sent"), "{reply}");
 }
 
 #[tokio::test]
@@ -186,7 +186,7 @@ async fn the_help_of_every_command_begins_with_examples_and_its_short_form_has_n
 }
 
 #[tokio::test]
-async fn who_is_refused_for_an_account_that_is_not_there_is_told_what_can_be_done() {
+async fn a_refusal_for_an_unknown_account_comes_with_advice() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
         let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
@@ -198,19 +198,19 @@ async fn who_is_refused_for_an_account_that_is_not_there_is_told_what_can_be_don
         ("bob@Q", "No node has the name Q; this bank has A, B, C."),
     ] {
         let (status, text) = text_of(&["transfer", "A", to, "1", "--id", ID, "--nodes", &home.address]).await;
-        let told = format!("A→{to} 1  refused: there is no account {to} after block 3\nid {ID}\n{advice}\n");
-        assert_eq!((status, text), (1, told));
+        let output = format!("A→{to} 1  refused: there is no account {to} after block 3\nid {ID}\n{advice}\n");
+        assert_eq!((status, text), (1, output));
     }
 }
 
 #[tokio::test]
-async fn a_transfer_tells_its_outcome_in_both_forms_and_by_its_status() {
+async fn a_transfer_reports_its_outcome_as_text_json_and_exit_status() {
     let mut bank = Bank::new().await;
     let refusal =
         Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(20), not_heard: [node("C")].into() };
     let home = bank.start("A", move |call| {
         let Ask::Transfers { transfers, .. } = &call.ask else {
-            return vec![Act::Tell(Told::Traces { height: Height(3), traces: Vec::new() })];
+            return vec![Act::Send(Told::Traces { height: Height(3), traces: Vec::new() })];
         };
         match transfers[0].3.units() {
             1 => vec![all(call, &approved("A", 5, Some(2)))],
@@ -283,11 +283,11 @@ async fn an_opening_is_asked_for_until_it_is_settled_under_one_id() {
     });
     let nodes = home.address.as_str();
     let open = |account| ["open", account, "--id", ID, "--nodes", nodes, "--deadline", "5s"];
-    let told = text_of(&open("new@A")).await;
-    assert_eq!(told, (0, format!("open new@A  approved as entry A:5, settled in block 2\nid {ID}\n")));
-    let told = text_of(&open("old@A")).await;
+    let reply = text_of(&open("new@A")).await;
+    assert_eq!(reply, (0, format!("open new@A  approved as entry A:5, settled in block 2\nid {ID}\n")));
+    let reply = text_of(&open("old@A")).await;
     assert_eq!(
-        told,
+        reply,
         (
             1,
             format!(
@@ -373,7 +373,7 @@ async fn a_signal_ends_a_transfer_at_once_and_its_id_is_told() {
 
 #[cfg(unix)]
 #[tokio::test]
-async fn a_signal_stops_a_run_which_tells_what_it_knows_and_how_to_go_on() {
+async fn a_signal_stops_a_run_which_prints_its_outcomes_and_how_to_resume() {
     let mut bank = Bank::new().await;
     let home = bank.start("B", |call| {
         let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
@@ -408,12 +408,12 @@ async fn lines_whose_home_is_not_reached_were_not_sent() {
     std::fs::write(&file, "(B, A, 1)\n(A, B, 4)\n(B, A, 2)\n").unwrap();
     let run = ["run", file.to_str().unwrap(), "--nodes", &other.address, "--deadline", "1s"];
     let (status, value) = json_of(&run).await;
-    let told: Vec<_> = value["transfers"].as_array().unwrap().iter().map(|t| (&t["outcome"], &t["reason"])).collect();
+    let output: Vec<_> = value["transfers"].as_array().unwrap().iter().map(|t| (&t["outcome"], &t["reason"])).collect();
     assert_eq!(
-        (status, told[0].0, told[1].0, told[2].0),
+        (status, output[0].0, output[1].0, output[2].0),
         (3, &json!("approved"), &json!("not_sent"), &json!("not_sent"))
     );
-    assert_eq!((&told[1].1["code"], &told[2].1["code"]), (&json!("no_node"), &json!("not_sent")));
+    assert_eq!((&output[1].1["code"], &output[2].1["code"]), (&json!("no_node"), &json!("not_sent")));
     assert_eq!((&value["approved"], &value["unknown"], &value["not_sent"]), (&json!(1), &json!(0), &json!(2)));
     assert_eq!(other.transfers().len(), 1);
 }
@@ -422,7 +422,7 @@ fn trace(call: &Call, verdict: Option<Verdict>) -> Act {
     let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
     let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
     let traces = verdict.map(|verdict| Trace { id, from, to, amount, verdict }.into());
-    Act::Tell(Told::Traces { height: Height(4), traces: traces.into_iter().collect() })
+    Act::Send(Told::Traces { height: Height(4), traces: traces.into_iter().collect() })
 }
 
 #[tokio::test]
@@ -450,16 +450,16 @@ async fn an_outcome_is_put_together_from_all_nodes_and_says_who_was_not_heard() 
 }
 
 #[tokio::test]
-async fn the_outcome_of_an_opening_is_told_as_one() {
+async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
     let mut bank = Bank::new().await;
     let exists = || Reason::AccountExists { height: Height(4), account: "A".parse().unwrap() };
-    let tell = move |call: &Call| {
+    let respond = move |call: &Call| {
         let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
         let (account, amount, verdict) = ("A".parse().unwrap(), Amount::ZERO, Verdict::Refused(exists()));
         let traces = vec![Trace { id, from: account, to: account, amount, verdict }.into()];
-        vec![Act::Tell(Told::Traces { height: Height(4), traces })]
+        vec![Act::Send(Told::Traces { height: Height(4), traces })]
     };
-    let a = bank.start("A", tell);
+    let a = bank.start("A", respond);
     let ask = ["outcome", ID, "--nodes", &a.address, "--deadline", "2s"];
     let (status, value) = json_of(&ask).await;
     let message = "the account A exists after block 4, or will as soon as its opening is settled";
@@ -471,7 +471,7 @@ async fn the_outcome_of_an_opening_is_told_as_one() {
 }
 
 #[tokio::test]
-async fn balances_settlements_and_the_state_of_nodes_are_told_in_both_forms() {
+async fn balances_settlements_and_the_state_of_nodes_are_shown_as_text_and_json() {
     let mut bank = Bank::new().await;
     let a = bank.start("A", |call| match &call.ask {
         Ask::Balance { account, .. } if account.name() == "x" || account.is_share() => {
@@ -480,7 +480,7 @@ async fn balances_settlements_and_the_state_of_nodes_are_told_in_both_forms() {
         Ask::Balance { account, .. } => {
             let (spendable, settled) = (Some(Amount::new(70)), Amount::new(80));
             let not_heard = [node("C")].into();
-            vec![Act::Tell(Told::Balance(Balance {
+            vec![Act::Send(Told::Balance(Balance {
                 account: *account,
                 spendable,
                 settled,
@@ -489,7 +489,7 @@ async fn balances_settlements_and_the_state_of_nodes_are_told_in_both_forms() {
                 state: AccountState::Open,
             }))]
         }
-        _ => vec![Act::Tell(Told::Settled { height: Height(3), not_heard: [node("C")].into() })],
+        _ => vec![Act::Send(Told::Settled { height: Height(3), not_heard: [node("C")].into() })],
     });
     bank.close("B");
     bank.close("C");
@@ -527,10 +527,10 @@ async fn chains_and_logs_of_many_pages_are_one_json_value_also_where_a_page_is_m
     let script = move |broken: bool| {
         let (served, genesis) = (served.clone(), genesis.clone());
         move |call: &Call| match call.ask {
-            Ask::Genesis { after } => vec![Act::Tell(Told::Genesis(GenesisPage::of(&genesis, after)))],
+            Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, after)))],
             Ask::Log { from } => {
                 let seqs = [3, 4, 7].into_iter().map(Seq).filter(|seq| *seq >= from).take(2);
-                vec![Act::Tell(Told::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
+                vec![Act::Send(Told::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
             }
             Ask::Chain { from, .. } if broken && from > Height(2) => vec![failed(FailureCode::Store)],
             _ => vec![page(&served, call)],
@@ -554,9 +554,10 @@ async fn chains_and_logs_of_many_pages_are_one_json_value_also_where_a_page_is_m
 }
 
 #[tokio::test]
-async fn a_file_runs_in_order_goes_on_under_its_run_id_and_stops_at_what_is_unknown() {
+async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_run_id() {
     let mut bank = Bank::new().await;
-    let (silent, told) = (std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true)), "01ARZ3NDEKTSV4RRFFQ69G5FAV");
+    let (silent, run_id) =
+        (std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true)), "01ARZ3NDEKTSV4RRFFQ69G5FAV");
     let quiet = silent.clone();
     let home = bank.start("A", move |call| {
         let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
@@ -568,7 +569,7 @@ async fn a_file_runs_in_order_goes_on_under_its_run_id_and_stops_at_what_is_unkn
     });
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
-    let nodes = ["--nodes", home.address.as_str(), "--deadline", "2s", "--run-id", told];
+    let nodes = ["--nodes", home.address.as_str(), "--deadline", "2s", "--run-id", run_id];
     let run = [&["run", file.to_str().unwrap()][..], &nodes].concat();
     std::fs::write(&file, "(A, B, 1)\n(A, B, -1)\n").unwrap();
     assert_eq!(json_of(&run).await.0, 2);
@@ -615,7 +616,7 @@ async fn verify_waits_once_for_all_silent_nodes_and_names_where_each_may_be() {
     welcome.homes.insert(node("B"), None);
     welcome.homes.insert(node("C"), None);
     let a = bank.start_as("A", welcome, move |call| match call.ask {
-        Ask::Genesis { after } => vec![Act::Tell(Told::Genesis(GenesisPage::of(&genesis, after)))],
+        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, after)))],
         _ => vec![page(&blocks, call)],
     });
     let nodes = [a.address.as_str(), &b, &c].join(",");
@@ -635,7 +636,7 @@ async fn verify_finds_two_histories_and_damage_and_names_who_was_not_heard() {
     let serve = |genesis: &paxos_banking::ledger::Genesis, blocks: &[std::sync::Arc<paxos_banking::ledger::Block>]| {
         let (genesis, blocks) = (genesis.clone(), blocks.to_vec());
         move |call: &Call| match call.ask {
-            Ask::Genesis { after } => vec![Act::Tell(Told::Genesis(GenesisPage::of(&genesis, after)))],
+            Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, after)))],
             _ => vec![page(&blocks, call)],
         }
     };
@@ -675,12 +676,12 @@ async fn verify_finds_two_histories_and_damage_and_names_who_was_not_heard() {
 
 /// The nodes answer an unknown call like version 0.1.0.
 #[tokio::test]
-async fn a_bank_that_is_too_old_for_statements_is_told_from_one_that_is_away() {
+async fn a_bank_too_old_for_statements_gives_a_version_error() {
     let mut bank = Bank::new().await;
     let old = |_: &Call| {
         let message = "it does not decode: unknown variant `statement`, expected one of `hello`, `transfers`";
         let failure = Failure { code: FailureCode::BadCall, message: message.to_owned() };
-        vec![Act::TellTo(0, Told::Failed(failure)), Act::Close]
+        vec![Act::SendTo(0, Told::Failed(failure)), Act::Close]
     };
     let nodes = ["A", "B", "C"].map(|name| bank.start(name, old));
     let (status, value) = json_of(&["balance", "A", "--at", "2026-11-30", "--nodes", &nodes[0].address]).await;

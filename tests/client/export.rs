@@ -26,14 +26,14 @@ pub fn answer(
     call: &Call,
 ) -> Vec<Act> {
     match call.ask {
-        Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
+        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
         Ask::Status => {
             let mut status = status(welcome.node, welcome);
             status.height = Height(blocks.len() as u64);
             status.log = Some(2);
-            vec![Act::Tell(Told::Status(status))]
+            vec![Act::Send(Told::Status(status))]
         }
-        Ask::Genesis { after } => vec![Act::Tell(Told::Genesis(GenesisPage::of(genesis, after)))],
+        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(genesis, after)))],
         _ => vec![page(blocks, call)],
     }
 }
@@ -86,7 +86,7 @@ async fn a_chain_is_written_by_one_command_and_read_by_the_other() {
 }
 
 #[tokio::test]
-async fn nothing_is_written_over_and_half_a_chain_gets_no_name() {
+async fn an_export_overwrites_no_file_and_leaves_no_partial_one() {
     let blocks = chain(5);
     let mut bank = Bank::new().await;
     let a = start(&mut bank, "A", &blocks);
@@ -151,8 +151,8 @@ async fn a_damaged_file_is_named_by_its_line_and_another_history_by_its_height()
     let (status, value) = json_of(&compare).await;
     assert_eq!((status, &value["nodes"]["A"]), (5, &json!({ "chain": "different", "height": 3 })), "{value}");
     assert_eq!(value["nodes"]["B"], json!({ "chain": "longer", "blocks": 2 }));
-    let (status, told) = text_of(&compare).await;
-    assert!(status == 5 && told.contains("A  holds another block at height 3: two histories"), "{told}");
+    let (status, output) = text_of(&compare).await;
+    assert!(status == 5 && output.contains("A  holds another block at height 3: two histories"), "{output}");
 
     std::fs::write(&path, text.replacen("\"amount\":1}", "\"amount\":7}", 3)).unwrap();
     let (status, value) = json_of(&["import", file]).await;

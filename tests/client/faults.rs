@@ -117,15 +117,15 @@ async fn is_dropped_and_retried(nonsense: impl Fn(&Call) -> Act + Send + 'static
 }
 
 #[tokio::test]
-async fn what_cannot_be_an_answer_ends_the_connection_and_the_transfer_is_retried() {
+async fn an_invalid_response_closes_the_connection_and_the_transfer_is_retried() {
     let outcome = || WireOutcome::new(0, Answer::Busy);
-    is_dropped_and_retried(|call| Act::TellTo(call.tag + 1, Told::Outcomes(Vec::new()))).await;
-    is_dropped_and_retried(|_| Act::TellTo(0, Told::Outcomes(Vec::new()))).await;
+    is_dropped_and_retried(|call| Act::SendTo(call.tag + 1, Told::Outcomes(Vec::new()))).await;
+    is_dropped_and_retried(|_| Act::SendTo(0, Told::Outcomes(Vec::new()))).await;
     is_dropped_and_retried(|_| Act::Raw(b"\x00\x00\x00\x05hello".to_vec())).await;
     is_dropped_and_retried(|_| Act::Raw(u32::try_from(REPLY_BYTES_MAX + 1).unwrap().to_be_bytes().to_vec())).await;
-    is_dropped_and_retried(|_| Act::Tell(Told::Outcomes(vec![WireOutcome::new(1, Answer::Busy)]))).await;
-    is_dropped_and_retried(move |_| Act::Tell(Told::Outcomes(vec![outcome(), outcome()]))).await;
-    is_dropped_and_retried(|_| Act::Tell(Told::Log(Vec::new()))).await;
+    is_dropped_and_retried(|_| Act::Send(Told::Outcomes(vec![WireOutcome::new(1, Answer::Busy)]))).await;
+    is_dropped_and_retried(move |_| Act::Send(Told::Outcomes(vec![outcome(), outcome()]))).await;
+    is_dropped_and_retried(|_| Act::Send(Told::Log(Vec::new()))).await;
 }
 
 #[tokio::test]
@@ -133,13 +133,13 @@ async fn an_answer_that_comes_too_late_harms_nobody() {
     let mut bank = Bank::new().await;
     let mut late = None;
     let home = bank.start("A", move |call| {
-        let busy = |tag| Act::TellTo(tag, Told::Outcomes(vec![WireOutcome::new(0, Answer::Busy)]));
+        let busy = |tag| Act::SendTo(tag, Told::Outcomes(vec![WireOutcome::new(0, Answer::Busy)]));
         match late.take() {
             // This response has no outcome of any transfer. It only shows that the connection works, so that the client
             // keeps it.
             None => {
                 late = Some(call.tag);
-                vec![Act::Tell(Told::Outcomes(Vec::new()))]
+                vec![Act::Send(Told::Outcomes(Vec::new()))]
             }
             Some(tag) => vec![busy(tag), all(call, &approved("A", 1, None))],
         }
@@ -151,16 +151,16 @@ async fn an_answer_that_comes_too_late_harms_nobody() {
 }
 
 #[tokio::test]
-async fn what_a_node_says_in_words_is_shown_without_what_a_terminal_would_obey() {
+async fn control_characters_in_texts_from_a_node_are_escaped() {
     let mut bank = Bank::new().await;
     let words = "\u{1b}[2J\u{9b}31m\r\nB  ready\u{202e}";
     let mut welcome = bank.welcome("A");
     welcome.homes.insert(node("B"), Some(format!("{words}:1")));
     let status = Status { reason: Some(words.to_owned()), store: words.to_owned(), ..status(node("A"), &welcome) };
     let a = bank.start_bare("A", move |call| match &call.ask {
-        Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
-        Ask::Status => vec![Act::Tell(Told::Status(status.clone()))],
-        _ => vec![Act::Tell(Told::Failed(Failure { code: FailureCode::BadCall, message: words.to_owned() }))],
+        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
+        Ask::Status => vec![Act::Send(Told::Status(status.clone()))],
+        _ => vec![Act::Send(Told::Failed(Failure { code: FailureCode::BadCall, message: words.to_owned() }))],
     });
     for command in [&["status"][..], &["transfer", "A", "B", "1"], &["log", "A"]] {
         let output = paxbank(&[command, &["--nodes", &a.address]].concat()).await;

@@ -87,18 +87,18 @@ async fn all_nodes_may_be_away_for_a_while_and_one_that_hangs_or_is_behind_is_le
     let (front, behind) = (Arc::new(AtomicU64::new(2)), Arc::new(AtomicU64::new(2)));
     let away = Arc::new(Mutex::new(false));
     let is_away = away.clone();
-    let mut tell = growing(&blocks, &behind);
-    let a = bank.start("A", move |call| if *is_away.lock().unwrap() { vec![Act::Close] } else { tell(call) });
+    let mut respond = growing(&blocks, &behind);
+    let a = bank.start("A", move |call| if *is_away.lock().unwrap() { vec![Act::Close] } else { respond(call) });
     let welcome = bank.welcome("B");
-    let (mut tell, height) = (growing(&blocks, &front), front.clone());
+    let (mut respond, height) = (growing(&blocks, &front), front.clone());
     let b = bank.start_bare("B", move |call| match call.ask {
-        Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
+        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
         Ask::Status => {
             let mut status = status(welcome.node, &welcome);
             status.height = Height(height.load(Ordering::Relaxed));
-            vec![Act::Tell(Told::Status(status))]
+            vec![Act::Send(Told::Status(status))]
         }
-        _ => tell(call),
+        _ => respond(call),
     });
     bank.close("C");
     let nodes = format!("{},{}", a.address, b.address);
@@ -119,21 +119,21 @@ async fn all_nodes_may_be_away_for_a_while_and_one_that_hangs_or_is_behind_is_le
 }
 
 #[tokio::test]
-async fn it_begins_after_the_end_of_the_longest_chain_and_a_block_that_does_not_follow_is_an_error() {
+async fn follow_starts_after_the_longest_chain_and_rejects_a_block_with_a_wrong_parent() {
     let mut bank = Bank::new().await;
     let (blocks, other) = (chain(5), chain_from(9, 5));
     let forged = [&blocks[..3], &other[3..]].concat();
     let height = Arc::new(AtomicU64::new(2));
     let welcome = bank.welcome("A");
-    let (mut tell, end) = (growing(&forged, &height), (Height(2), blocks[1].hash()));
+    let (mut respond, end) = (growing(&forged, &height), (Height(2), blocks[1].hash()));
     let a = bank.start_bare("A", move |call| match call.ask {
-        Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
+        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
         Ask::Status => {
             let mut status = status(welcome.node, &welcome);
             (status.height, status.tip) = end;
-            vec![Act::Tell(Told::Status(status))]
+            vec![Act::Send(Told::Status(status))]
         }
-        _ => tell(call),
+        _ => respond(call),
     });
     let calls = a.calls.clone();
     let mut following = Following::start(&["--nodes", &a.address]);
@@ -150,7 +150,7 @@ async fn it_begins_after_the_end_of_the_longest_chain_and_a_block_that_does_not_
 }
 
 #[tokio::test]
-async fn it_ends_quietly_where_nobody_reads_it() {
+async fn follow_exits_quietly_when_its_stdout_is_closed() {
     let mut bank = Bank::new().await;
     let blocks = chain(5);
     let home = bank.start("A", move |call| vec![page(&blocks, call)]);

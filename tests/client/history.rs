@@ -35,7 +35,7 @@ fn with_log(bank: &mut Bank, name: &str, blocks: &[Arc<Block>], unsettled: u64) 
         Ask::Log { from } => {
             let entry = LogEntry(Seq(unsettled), operation(unsettled + 1));
             let log = [entry].into_iter().filter(|entry| is_home && entry.0 >= from).collect();
-            vec![Act::Tell(Told::Log(log))]
+            vec![Act::Send(Told::Log(log))]
         }
         _ => answer(&welcome, &genesis, &blocks, call),
     })
@@ -59,16 +59,16 @@ async fn a_true_history_passes_and_a_lie_is_status_5_with_its_rule() {
     assert_eq!((status, &value["violations"], &value["not_heard"]), (0, &json!([]), &json!([])), "{value}");
     let counts = ["calls", "approved", "settled", "height", "not_judged"].map(|name| value[name].as_u64().unwrap());
     assert_eq!(counts, [6, 6, 5, 5, 0], "{value}");
-    let (status, told) = text_of(&check).await;
-    assert!(status == 0 && told.contains("6 approved (5 of them settled)") && told.contains("Nothing contradicts"));
+    let (status, output) = text_of(&check).await;
+    assert!(status == 0 && output.contains("6 approved (5 of them settled)") && output.contains("Nothing contradicts"));
 
     let lie = history(5).replace("\"seq\":3,", "\"seq\":4,");
     std::fs::write(&path, &lie).unwrap();
     let (status, value) = json_of(&check).await;
     assert_eq!((status, &value["violations"][0]["code"]), (5, &json!("approved_once")), "{value}");
     assert_eq!(value["violations"][0]["id"], json!(operation(4).id.to_string()));
-    let (status, told) = text_of(&check).await;
-    assert!(status == 5 && told.contains("1 violations") && told.contains("R7, R10 (approved_once)"), "{told}");
+    let (status, output) = text_of(&check).await;
+    assert!(status == 5 && output.contains("1 violations") && output.contains("R7, R10 (approved_once)"), "{output}");
 
     // Entries without a request are a violation only if the history is complete.
     let short: String = history(5).lines().skip(1).map(|line| format!("{line}\n")).collect();
@@ -78,7 +78,7 @@ async fn a_true_history_passes_and_a_lie_is_status_5_with_its_rule() {
 }
 
 #[tokio::test]
-async fn what_only_a_node_knows_that_is_away_is_not_judged() {
+async fn entries_known_only_to_an_unreachable_node_are_not_judged() {
     let blocks = chain(5);
     let mut bank = Bank::new().await;
     bank.close("A");
@@ -142,7 +142,7 @@ async fn a_wrong_file_is_status_2_and_wrong_chains_are_5() {
     let (welcome, genesis) = (bank.welcome("C"), bank.genesis.clone());
     let c = bank.start_bare("C", move |call| match call.ask {
         Ask::Chain { .. } => vec![failed(FailureCode::Store)],
-        Ask::Log { .. } => vec![Act::Tell(Told::Log(vec![]))],
+        Ask::Log { .. } => vec![Act::Send(Told::Log(vec![]))],
         _ => answer(&welcome, &genesis, &[], call),
     });
     assert_eq!(json_of(&["check-history", file, "--nodes", &c.address, "--deadline", "1s"]).await.0, 5);

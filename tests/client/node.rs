@@ -19,9 +19,9 @@ use tokio::task::{AbortHandle, JoinSet};
 /// Reactions of a node to a call.
 pub enum Act {
     /// Answers the call.
-    Tell(Told),
+    Send(Told),
     /// Sends an answer with this tag.
-    TellTo(u64, Told),
+    SendTo(u64, Told),
     /// Sends raw bytes.
     Raw(Vec<u8>),
     /// Closes the connection.
@@ -134,8 +134,8 @@ impl Bank {
         let address = listener.local_addr().unwrap().to_string();
         let status = status(welcome.node, &welcome);
         let whole = move |call: &Call| match &call.ask {
-            Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
-            Ask::Status => vec![Act::Tell(Told::Status(status.clone()))],
+            Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
+            Ask::Status => vec![Act::Send(Told::Status(status.clone()))],
             _ => script(call),
         };
         run(listener, address, Arc::new(Mutex::new(whole)))
@@ -175,13 +175,13 @@ pub fn status(node: NodeId, welcome: &Welcome) -> Status {
 
 fn run(listener: TcpListener, address: String, script: Script) -> Node {
     let calls = Arc::new(Mutex::new(Vec::new()));
-    let heard = calls.clone();
+    let recorded = calls.clone();
     let task = tokio::spawn(async move {
         // This set is dropped together with the task, which closes all connections.
         let mut connections = JoinSet::new();
         loop {
             let (stream, _) = listener.accept().await.unwrap();
-            connections.spawn(serve(stream, script.clone(), heard.clone()));
+            connections.spawn(serve(stream, script.clone(), recorded.clone()));
         }
     });
     Node { address, calls, task: task.abort_handle() }
@@ -199,8 +199,8 @@ async fn serve(mut stream: TcpStream, script: Script, calls: Arc<Mutex<Vec<Ask>>
         let acts = (script.lock().unwrap())(&call);
         for act in acts {
             let sent = match act {
-                Act::Tell(told) => write_frame(&mut stream, &Reply { tag: call.tag, told }).await,
-                Act::TellTo(tag, told) => write_frame(&mut stream, &Reply { tag, told }).await,
+                Act::Send(told) => write_frame(&mut stream, &Reply { tag: call.tag, told }).await,
+                Act::SendTo(tag, told) => write_frame(&mut stream, &Reply { tag, told }).await,
                 Act::Raw(bytes) => stream.write_all(&bytes).await,
                 Act::Close => return,
             };
@@ -248,11 +248,11 @@ pub fn all(call: &Call, answer: &Answer) -> Act {
         Ask::Open { .. } => 1,
         _ => panic!("transfers or an opening are expected, not {call:?}"),
     };
-    Act::Tell(Told::Outcomes((0..count).map(|n| Outcome::new(n.try_into().unwrap(), answer.clone())).collect()))
+    Act::Send(Told::Outcomes((0..count).map(|n| Outcome::new(n.try_into().unwrap(), answer.clone())).collect()))
 }
 
 pub fn failed(code: FailureCode) -> Act {
-    Act::Tell(Told::Failed(Failure { code, message: "as the script wants it".to_owned() }))
+    Act::Send(Told::Failed(Failure { code, message: "as the script wants it".to_owned() }))
 }
 
 /// Returns the id of another bank.

@@ -1,4 +1,6 @@
 //! Tests of payments with a deadline for their decision, and of cancelled payments.
+//!
+//! A site is a node that can spend a share of another node's account: `A..A@C` is the share of A at site C.
 
 use std::time::Duration;
 
@@ -27,11 +29,11 @@ fn payment(client: &Client) -> Payment {
 
 fn refused(cause: Cause) -> Act {
     let reason = Reason::InsufficientFunds { height: Height(1), spendable: Amount::new(5), not_heard: [].into() };
-    Act::Tell(Told::Outcomes(vec![WireOutcome::with_cause(0, Answer::Refused(reason), Some(&cause))]))
+    Act::Send(Told::Outcomes(vec![WireOutcome::with_cause(0, Answer::Refused(reason), Some(&cause))]))
 }
 
 #[tokio::test]
-async fn the_last_word_of_the_home_is_waited_for_after_the_deadline() {
+async fn the_client_waits_past_the_deadline_for_the_final_reply_of_the_home() {
     let mut bank = Bank::new().await;
     let mut count = 0;
     let home = home(&mut bank, move |_| {
@@ -55,7 +57,7 @@ async fn the_last_word_of_the_home_is_waited_for_after_the_deadline() {
 }
 
 #[tokio::test]
-async fn a_home_of_an_earlier_version_hears_a_plain_transfer_and_is_not_waited_for_longer() {
+async fn a_home_of_an_earlier_version_gets_a_plain_transfer_and_no_extra_time() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", |call| vec![all(call, &Answer::Pending)]);
     let client = client([&home.address]);
@@ -71,19 +73,19 @@ async fn a_home_of_an_earlier_version_hears_a_plain_transfer_and_is_not_waited_f
 }
 
 #[tokio::test]
-async fn what_its_home_has_forgotten_was_approved_if_a_block_holds_it_and_never_will_be_if_none_does() {
+async fn a_forgotten_id_is_approved_if_a_block_contains_it_and_expired_otherwise() {
     for is_settled in [true, false] {
         let mut bank = Bank::new().await;
         let home = home(&mut bank, move |call| match &call.ask {
             Ask::Cancel { .. } => {
-                vec![Act::Tell(Told::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))]
+                vec![Act::Send(Told::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))]
             }
             Ask::Trace { id } => {
                 let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
                 let approval = Approval { origin: node("A"), seq: Seq(2), height: Some(Height(4)) };
                 let trace = Trace { id: *id, from, to, amount, verdict: Verdict::Approved(approval) }.into();
                 let traces = if is_settled { vec![trace] } else { vec![] };
-                vec![Act::Tell(Told::Traces { height: Height(4), traces })]
+                vec![Act::Send(Told::Traces { height: Height(4), traces })]
             }
             other => panic!("{other:?}"),
         });
@@ -106,10 +108,10 @@ async fn cancel_says_whether_a_transfer_never_will_be_executed_or_was() {
         let home = home(&mut bank, move |call| match (&call.ask, is_approved) {
             (Ask::Cancel { id, .. }, false) if id.to_string() == ID => vec![refused(Cause::Cancelled)],
             (Ask::Cancel { .. }, true) => {
-                vec![Act::Tell(Told::Outcomes(vec![WireOutcome::new(0, approved("A", 3, None))]))]
+                vec![Act::Send(Told::Outcomes(vec![WireOutcome::new(0, approved("A", 3, None))]))]
             }
             // The client also asks what the id was used for.
-            (Ask::Trace { .. }, _) => vec![Act::Tell(Told::Traces { height: Height(0), traces: vec![] })],
+            (Ask::Trace { .. }, _) => vec![Act::Send(Told::Traces { height: Height(0), traces: vec![] })],
             other => panic!("{other:?}"),
         });
         bank.close("B");
@@ -119,15 +121,15 @@ async fn cancel_says_whether_a_transfer_never_will_be_executed_or_was() {
         assert_eq!((status, value["outcome"].as_str().unwrap()), expected);
         assert_eq!((&value["id"], &value["from"]), (&json!(ID), &json!("A")));
         let (_, text) = text_of(&ask).await;
-        let told = if is_approved { "approved as entry A:3" } else { "never will be executed: it was cancelled" };
-        assert!(text.contains(told), "{text}");
+        let wanted = if is_approved { "approved as entry A:3" } else { "never will be executed: it was cancelled" };
+        assert!(text.contains(wanted), "{text}");
     }
 }
 
 /// Returns a script that answers cancellations with this outcome, and finds no payments.
 fn cancelling(answer: impl Fn() -> WireOutcome + Send + 'static) -> impl FnMut(&Call) -> Vec<Act> + Send + 'static {
     move |call| {
-        vec![Act::Tell(match call.ask {
+        vec![Act::Send(match call.ask {
             Ask::Cancel { .. } => Told::Outcomes(vec![answer()]),
             Ask::Trace { .. } => Told::Traces { height: Height(0), traces: vec![] },
             _ => panic!("{call:?}"),
@@ -153,8 +155,8 @@ async fn a_payment_is_cancelled_at_every_site_and_one_approval_is_the_answer() {
         let (status, value) = json_of(&ask).await;
         assert_eq!((status, value["outcome"].as_str().unwrap(), value["from"].as_str().unwrap()), expected, "{value}");
         let (status, text) = text_of(&ask).await;
-        let told = if is_paid_by_c { "approved as entry C:4; it is too late" } else { "never will be executed" };
-        assert!(status == expected.0 && text.contains(told), "{text}");
+        let wanted = if is_paid_by_c { "approved as entry C:4; it is too late" } else { "never will be executed" };
+        assert!(status == expected.0 && text.contains(wanted), "{text}");
         for (site, part) in others.iter().zip(["A..A@B", "A..A@C"]) {
             let calls = site.calls.lock().unwrap();
             let is_asked = |ask: &Ask| matches!(ask, Ask::Cancel { account, .. } if account.to_string() == part);

@@ -44,13 +44,13 @@ pub fn chain_from(first_id: u64, blocks: u64) -> Vec<Arc<Block>> {
 pub fn page(chain: &[Arc<Block>], call: &Call) -> Act {
     let Ask::Chain { from, to } = call.ask else { panic!("the chain is expected, not {call:?}") };
     let blocks = chain.iter().filter(|block| block.height() >= from && block.height() <= to).take(2).cloned();
-    Act::Tell(Told::Chain { height: Height(chain.len() as u64), blocks: blocks.collect() })
+    Act::Send(Told::Chain { height: Height(chain.len() as u64), blocks: blocks.collect() })
 }
 
 fn balance(call: &Call, height: u64) -> Act {
     let Ask::Balance { account, .. } = call.ask else { panic!("a balance is expected, not {call:?}") };
     let (settled, height) = (Amount::new(80), Height(height));
-    Act::Tell(Told::Balance(Balance {
+    Act::Send(Told::Balance(Balance {
         account,
         spendable: None,
         settled,
@@ -61,7 +61,7 @@ fn balance(call: &Call, height: u64) -> Act {
 }
 
 #[tokio::test]
-async fn a_settled_balance_is_asked_elsewhere_where_the_home_is_away_and_no_state_goes_back() {
+async fn a_settled_read_fails_over_to_other_nodes_and_never_goes_back_in_height() {
     let mut bank = Bank::new().await;
     bank.close("A");
     let b = bank.start("B", |call| vec![balance(call, 8)]);
@@ -87,7 +87,7 @@ async fn a_settled_balance_is_asked_elsewhere_where_the_home_is_away_and_no_stat
 }
 
 #[tokio::test]
-async fn a_chain_is_that_of_a_node_that_has_all_that_the_client_was_told_of_if_there_is_one() {
+async fn the_chain_is_read_from_a_node_with_the_greatest_height_seen_if_possible() {
     let mut bank = Bank::new().await;
     let (short, long) = (chain(1), chain(3));
     let behind = bank.start("A", move |call| vec![page(&short, call)]);
@@ -110,7 +110,7 @@ async fn a_chain_is_that_of_a_node_that_has_all_that_the_client_was_told_of_if_t
 }
 
 #[tokio::test]
-async fn an_account_that_does_not_exist_is_told_at_once() {
+async fn an_unknown_account_is_reported_at_once() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", |_| vec![failed(FailureCode::UnknownAccount)]);
     let client = client([&home.address]);
@@ -143,7 +143,7 @@ async fn a_chain_comes_page_by_page_from_one_node() {
 async fn blocks_out_of_order_are_no_chain() {
     let mut bank = Bank::new().await;
     let blocks = vec![chain(3)[2].clone()];
-    let home = bank.start("A", move |_| vec![Act::Tell(Told::Chain { height: Height(3), blocks: blocks.clone() })]);
+    let home = bank.start("A", move |_| vec![Act::Send(Told::Chain { height: Height(3), blocks: blocks.clone() })]);
     let client = client([&home.address]);
     let error = client.chain(None, Height(0), None, SHORT).next().await.unwrap_err();
     assert_eq!(error.code(), "garbled");
@@ -155,7 +155,7 @@ async fn a_log_comes_page_by_page_and_may_lose_what_is_settled_meanwhile() {
     let home = bank.start("A", |call| {
         let Ask::Log { from } = call.ask else { panic!("the log is expected, not {call:?}") };
         let seqs = [3, 4, 7, 8].into_iter().map(Seq).filter(|seq| *seq >= from).take(2);
-        vec![Act::Tell(Told::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
+        vec![Act::Send(Told::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
     });
     let client = client([&home.address]);
     let mut pages = client.log(node("A"), LONG);
@@ -169,16 +169,16 @@ async fn a_log_comes_page_by_page_and_may_lose_what_is_settled_meanwhile() {
 #[tokio::test]
 async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named() {
     let mut bank = Bank::new().await;
-    let tell = |height: Option<u64>| {
+    let respond = |height: Option<u64>| {
         move |call: &Call| {
             let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let approval = Approval { origin: node("A"), seq: Seq(2), height: height.map(Height) };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
             let trace = Trace { id, from, to, amount, verdict: Verdict::Approved(approval) };
-            vec![Act::Tell(Told::Traces { height: Height(4), traces: vec![trace.into()] })]
+            vec![Act::Send(Told::Traces { height: Height(4), traces: vec![trace.into()] })]
         }
     };
-    let (a, _b) = (bank.start("A", tell(None)), bank.start("B", tell(Some(4))));
+    let (a, _b) = (bank.start("A", respond(None)), bank.start("B", respond(Some(4))));
     bank.close("C");
     let client = client([&a.address]);
     let traced = client.trace(client.new_id(), SHORT).await.unwrap();
@@ -190,19 +190,19 @@ async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named()
 
 #[tokio::test]
 async fn a_trace_waits_for_no_node_that_cannot_change_it() {
-    let tell = |verdict: Option<Verdict>| {
+    let respond = |verdict: Option<Verdict>| {
         move |call: &Call| {
             let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
             let traces = verdict.iter().map(|verdict| Trace { id, from, to, amount, verdict: verdict.clone() }.into());
-            vec![Act::Tell(Told::Traces { height: Height(4), traces: traces.collect() })]
+            vec![Act::Send(Told::Traces { height: Height(4), traces: traces.collect() })]
         }
     };
     let approval = |height| Verdict::Approved(Approval { origin: node("A"), seq: Seq(2), height });
     let began = Instant::now();
     // A and C do not answer. The settled entry that B has found is final.
     let mut bank = Bank::new().await;
-    let b = bank.start("B", tell(Some(approval(Some(Height(4))))));
+    let b = bank.start("B", respond(Some(approval(Some(Height(4))))));
     let (_a, _c) = (bank.start("A", |_| vec![]), bank.start("C", |_| vec![]));
     let client_b = client([&b.address]);
     let traced = client_b.trace(client_b.new_id(), LONG).await.unwrap();
@@ -210,7 +210,7 @@ async fn a_trace_waits_for_no_node_that_cannot_change_it() {
     assert_eq!(traced.not_heard.keys().copied().collect::<Vec<_>>(), ["A", "C"].map(node));
     // The home has refused a payment that only it could make. The others do not respond.
     let mut bank = Bank::new().await;
-    let a = bank.start("A", tell(Some(Verdict::Refused(Reason::AmountZero))));
+    let a = bank.start("A", respond(Some(Verdict::Refused(Reason::AmountZero))));
     let (_b, _c) = (bank.start("B", |_| vec![]), bank.start("C", |_| vec![]));
     let client_a = client([&a.address]);
     let found = client_a.find_at(client_a.new_id(), "A".parse().unwrap(), LONG).await.unwrap();
@@ -218,7 +218,7 @@ async fn a_trace_waits_for_no_node_that_cannot_change_it() {
     // B and C do not know the id, and the home is down.
     let mut bank = Bank::new().await;
     bank.close("A");
-    let (b, _c) = (bank.start("B", tell(None)), bank.start("C", tell(None)));
+    let (b, _c) = (bank.start("B", respond(None)), bank.start("C", respond(None)));
     let client_b = client([&b.address]);
     let traced = client_b.trace(client_b.new_id(), LONG).await.unwrap();
     assert!(traced.traces.is_empty() && traced.heard == ["B", "C"].map(node).into(), "{traced:?}");
@@ -247,8 +247,8 @@ async fn a_genesis_that_is_not_that_of_the_bank_is_no_answer() {
     let other = paxos_banking::ledger::Genesis::with_equal_openings([node("A")], Amount::new(1)).unwrap();
     let mut own = Some(bank.genesis.clone());
     let home = bank.start("A", move |_| {
-        let told = own.take().unwrap_or(other.clone());
-        vec![Act::Tell(Told::Genesis(GenesisPage::of(&told, None)))]
+        let reply = own.take().unwrap_or(other.clone());
+        vec![Act::Send(Told::Genesis(GenesisPage::of(&reply, None)))]
     });
     let client = client([&home.address]);
     assert_eq!(client.genesis(None, LONG).await.unwrap().told, genesis());
@@ -256,30 +256,30 @@ async fn a_genesis_that_is_not_that_of_the_bank_is_no_answer() {
 }
 
 #[tokio::test]
-async fn a_genesis_with_more_accounts_than_a_reply_holds_is_put_together_and_one_that_has_no_end_is_no_answer() {
+async fn a_large_genesis_is_assembled_from_pages_and_an_endless_one_is_rejected() {
     let names = (0..2 * GENESIS_PAGE_MAX + 5).map(|number| (format!("c{number}@A").parse().unwrap(), Amount::new(1)));
     let genesis = paxos_banking::ledger::Genesis::new(["A", "B", "C"].map(node), names).unwrap();
     let mut bank = Bank::new().await;
     bank.genesis = genesis.clone();
-    let (told, pages) = (genesis.clone(), Arc::new(AtomicUsize::new(0)));
+    let (reply, pages) = (genesis.clone(), Arc::new(AtomicUsize::new(0)));
     let asked = pages.clone();
     let whole = bank.start("A", move |call| {
         asked.fetch_add(1, Ordering::Relaxed);
         let Ask::Genesis { after } = call.ask else { panic!("{call:?}") };
-        vec![Act::Tell(Told::Genesis(GenesisPage::of(&told, after)))]
+        vec![Act::Send(Told::Genesis(GenesisPage::of(&reply, after)))]
     });
     let client_a = client([&whole.address]);
     assert_eq!(client_a.genesis(None, LONG).await.unwrap().told, genesis);
     assert_eq!(pages.load(Ordering::Relaxed), 3);
     // A node that never answers does not use up the time of the others.
     let silent = bank.start("C", |_| Vec::new());
-    let (told, not_heard) = client([&whole.address, &silent.address]).geneses(SHORT).await.unwrap();
-    assert_eq!(told, [(node("A"), genesis.clone())].into());
+    let (reply, not_heard) = client([&whole.address, &silent.address]).geneses(SHORT).await.unwrap();
+    assert_eq!(reply, [(node("A"), genesis.clone())].into());
     assert_eq!(not_heard.into_keys().collect::<Vec<_>>(), ["B", "C"].map(node));
     // This node claims more accounts than it sends, and begins again and again.
     let endless = bank.start("B", move |_| {
         let page = GenesisPage { accounts: u64::MAX, ..GenesisPage::of(&genesis, None) };
-        vec![Act::Tell(Told::Genesis(page))]
+        vec![Act::Send(Told::Genesis(page))]
     });
     assert_eq!(client([&endless.address]).genesis(None, LONG).await.unwrap_err().code(), "garbled");
 }

@@ -19,8 +19,8 @@ fn home(bank: &mut Bank, level: u8, mut script: impl FnMut(&Call) -> Vec<Act> + 
     let mut status = status(node("A"), &welcome);
     status.levels = Some(Levels::new(level, BTreeMap::new()));
     bank.start_bare("A", move |call| match &call.ask {
-        Ask::Hello { .. } => vec![Act::Tell(Told::Welcome(welcome.clone()))],
-        Ask::Status => vec![Act::Tell(Told::Status(status.clone()))],
+        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
+        Ask::Status => vec![Act::Send(Told::Status(status.clone()))],
         _ => script(call),
     })
 }
@@ -55,7 +55,7 @@ async fn corrected(first: &str, refunded: Option<u64>) -> (i32, Value) {
     let mut bank = Bank::new().await;
     let home = home(&mut bank, 2, move |call| {
         let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
-        vec![Act::Tell(match &call.ask {
+        vec![Act::Send(match &call.ask {
             Ask::Pay { transfers, details, .. } => {
                 let is_first =
                     |index| details.iter().any(|(at, said)| *at == index && said.reference.as_deref() == Some("w-1"));
@@ -79,7 +79,7 @@ async fn corrected(first: &str, refunded: Option<u64>) -> (i32, Value) {
 }
 
 #[tokio::test]
-async fn a_corrected_line_tells_what_to_take_back_and_all_others_are_paid() {
+async fn a_corrected_line_names_the_amount_to_take_back_and_all_others_are_paid() {
     let back =
         |amount: u64| format!("; take {amount} back with --for {PAID}: paxbank transfer B A {amount} --for {PAID}");
     let nothing = format!(", with the id {PAID}; nothing more is paid for this reference");
@@ -91,15 +91,15 @@ async fn a_corrected_line_tells_what_to_take_back_and_all_others_are_paid() {
         ("A,B,100", None, format!("paid as 1000{nothing}")),
     ];
     for (line, refunded, expected) in cases {
-        let (status, told) = corrected(line, refunded).await;
+        let (status, output) = corrected(line, refunded).await;
         let outcomes: Vec<_> =
-            told["transfers"].as_array().unwrap().iter().map(|line| line["outcome"].as_str().unwrap()).collect();
-        assert_eq!((status, outcomes), (3, vec!["not_sent", "approved", "approved"]), "{told}");
-        let reason = &told["transfers"][0]["reason"];
+            output["transfers"].as_array().unwrap().iter().map(|line| line["outcome"].as_str().unwrap()).collect();
+        assert_eq!((status, outcomes), (3, vec!["not_sent", "approved", "approved"]), "{output}");
+        let reason = &output["transfers"][0]["reason"];
         assert_eq!((&reason["code"], &reason["message"]), (&json!("conflict"), &json!(expected)), "{line}");
     }
-    let (status, told) = corrected("A,B,100", Some(900)).await;
-    assert_eq!((status, &told["approved"], &told["paid_before"]), (0, &json!(3), &json!(1)), "{told}");
+    let (status, output) = corrected("A,B,100", Some(900)).await;
+    assert_eq!((status, &output["approved"], &output["paid_before"]), (0, &json!(3), &json!(1)), "{output}");
 }
 
 #[tokio::test]
@@ -117,8 +117,8 @@ async fn a_file_that_would_be_paid_twice_or_in_part_is_not_begun() {
         let (file, history) = (directory.path().join("pay.csv"), directory.path().join("history"));
         std::fs::write(&file, format!("from,to,amount,reference\n{lines}")).unwrap();
         let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--history", history.to_str().unwrap()];
-        let (status, told) = json_of(&run).await;
-        let message = told["error"]["message"].as_str().unwrap();
+        let (status, output) = json_of(&run).await;
+        let message = output["error"]["message"].as_str().unwrap();
         assert!(status == 2 && message.contains(expected), "{message}");
         assert!(!history.exists() && home.transfers().is_empty());
     }

@@ -1,4 +1,6 @@
 //! Tests of `paxbank run` with scripted homes. Tests with real ones are in `tests/sockets/runs.rs`.
+//!
+//! A home's horizon is the id up to which it has forgotten its decisions. It answers `Expired` for such ids.
 
 use std::process::Stdio;
 
@@ -15,7 +17,7 @@ const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
 /// Answers like a home without unsettled entries and without blocks.
 fn nothing_paid(call: &Call) -> Act {
-    Act::Tell(match call.ask {
+    Act::Send(match call.ask {
         Ask::Settle { .. } => Told::Settled { height: Height(0), not_heard: [].into() },
         Ask::Log { .. } => Told::Log(Vec::new()),
         Ask::Chain { .. } => Told::Chain { height: Height(0), blocks: Vec::new() },
@@ -56,7 +58,7 @@ async fn homes_are_searched_once_for_all_lines_that_are_under_way() {
         let Ask::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
         let answer = |id| if id <= horizon { Answer::Expired } else { approved("A", 1, None) };
         let outcomes = (0..).zip(transfers).map(|(index, transfer)| Outcome::new(index, answer(transfer.0)));
-        vec![Act::Tell(Told::Outcomes(outcomes.collect()))]
+        vec![Act::Send(Told::Outcomes(outcomes.collect()))]
     });
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
@@ -70,7 +72,7 @@ async fn homes_are_searched_once_for_all_lines_that_are_under_way() {
 }
 
 #[tokio::test]
-async fn a_run_that_has_not_ended_is_gone_on_with_and_not_begun_anew() {
+async fn an_unfinished_run_must_be_resumed_and_cannot_be_started_again() {
     let mut bank = Bank::new().await;
     let silent = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
     let is_silent = silent.clone();
@@ -83,19 +85,19 @@ async fn a_run_that_has_not_ended_is_gone_on_with_and_not_begun_anew() {
     let (file, kept) = (directory.path().join("pay.txt"), directory.path().join("pay.txt.run-id"));
     std::fs::write(&file, "(A, B, 1)\n(A, B, 2)\n").unwrap();
     let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--deadline", "1s"];
-    let (status, told) = json_of(&run).await;
-    let id = told["run_id"].as_str().unwrap();
+    let (status, output) = json_of(&run).await;
+    let id = output["run_id"].as_str().unwrap();
     assert_eq!((status, std::fs::read_to_string(&kept).unwrap().trim()), (4, id));
     silent.store(false, std::sync::atomic::Ordering::Relaxed);
     let sent = home.transfers().len();
     for other in [&[][..], &["--run-id", ID]] {
-        let (status, told) = json_of(&[&run, other].concat()).await;
-        let message = told["error"]["message"].as_str().unwrap();
+        let (status, output) = json_of(&[&run, other].concat()).await;
+        let message = output["error"]["message"].as_str().unwrap();
         assert!(status == 2 && message.contains(&format!("to go on with it: --run-id {id}")), "{message}");
     }
     assert_eq!(home.transfers().len(), sent, "nothing is sent");
-    let (status, told) = json_of(&[&run[..], &["--run-id", id]].concat()).await;
-    assert_eq!((status, &told["approved"], kept.exists()), (0, &json!(2), false));
+    let (status, output) = json_of(&[&run[..], &["--run-id", id]].concat()).await;
+    assert_eq!((status, &output["approved"], kept.exists()), (0, &json!(2), false));
     assert_eq!(json_of(&run).await.0, 0, "once it has ended, the file may be begun again");
 }
 
@@ -112,7 +114,7 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
                     LogEntry(Seq(seq), Operation { id: *id, action })
                 });
                 return match call.ask {
-                    Ask::Log { from } => vec![Act::Tell(Told::Log(logged.filter(|entry| entry.0 >= from).collect()))],
+                    Ask::Log { from } => vec![Act::Send(Told::Log(logged.filter(|entry| entry.0 >= from).collect()))],
                     _ => vec![nothing_paid(call)],
                 };
             };
@@ -127,8 +129,8 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
         let file = directory.path().join("order.csv");
         std::fs::write(&file, "from,to,amount\nA,B,1\nx@A,B,2\n").unwrap();
         let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID, "--together"];
-        let (status, told) = json_of(&run).await;
-        assert_eq!((status, &told["approved"]), (0, &json!(2)), "{told}");
+        let (status, reply) = json_of(&run).await;
+        assert_eq!((status, &reply["approved"]), (0, &json!(2)), "{reply}");
         let calls = home.calls.lock().unwrap();
         let sent = calls.iter().filter_map(|ask| match ask {
             Ask::Pay { transfers, .. } => {
@@ -146,7 +148,7 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
     }
 }
 
-/// Two consecutive runs then use the same id for a line, unless the id of the first run has expired.
+/// So two consecutive runs use the same id for a line, unless the id of the first run has expired.
 #[tokio::test]
 async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expired() {
     /// The bits of an id after its time.
@@ -168,9 +170,9 @@ async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expire
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
     std::fs::write(&file, (1..=40).map(|n| format!("(A, B, {n})\n")).collect::<String>()).unwrap();
-    let (status, told) = json_of(&["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID]).await;
-    assert_eq!((status, &told["approved"]), (0, &json!(40)));
-    for line in told["transfers"].as_array().unwrap() {
+    let (status, output) = json_of(&["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID]).await;
+    assert_eq!((status, &output["approved"]), (0, &json!(40)));
+    for line in output["transfers"].as_array().unwrap() {
         let id: TransferId = line["id"].as_str().unwrap().parse().unwrap();
         let rest = u128::from(id) & REST;
         let days_ms = 5 * 86_400_000 + if rest > REST / 2 { 0 } else { 1_000 };
@@ -192,14 +194,15 @@ async fn a_home_that_is_away_stops_only_its_own_lines_and_those_that_need_their_
         std::fs::write(&file, lines.map(|line| format!("({line})\n")).concat()).unwrap();
         let run = ["run", file.to_str().unwrap(), "--nodes", &b.address, "--deadline", "1s", "--window", window];
         let (status, value) = json_of(&run).await;
-        let told: Vec<_> = value["transfers"].as_array().unwrap().iter().map(|t| t["outcome"] == "approved").collect();
-        assert_eq!((status, told), (3, approved.to_vec()), "{value}");
+        let output: Vec<_> =
+            value["transfers"].as_array().unwrap().iter().map(|t| t["outcome"] == "approved").collect();
+        assert_eq!((status, output), (3, approved.to_vec()), "{value}");
         assert_eq!([&value["approved"], &value["unknown"], &value["not_sent"]], [3, 0, 5]);
     }
 }
 
 #[tokio::test]
-async fn a_line_that_may_have_arrived_stays_unknown_though_its_home_takes_nothing_in_later() {
+async fn a_line_that_may_have_arrived_stays_unknown_if_its_home_is_not_ready_later() {
     let mut bank = Bank::new().await;
     let mut count = 0;
     let home = bank.start("A", move |call| {
@@ -207,7 +210,7 @@ async fn a_line_that_may_have_arrived_stays_unknown_though_its_home_takes_nothin
         match count {
             1 => vec![all(call, &approved("A", 1, None))],
             // The home decides one of three transfers in time. Then it answers like a process that has just started.
-            2 => vec![Act::Tell(Told::Outcomes(vec![Outcome::new(0, approved("A", 2, None))]))],
+            2 => vec![Act::Send(Told::Outcomes(vec![Outcome::new(0, approved("A", 2, None))]))],
             _ => vec![all(call, &Answer::NotReady)],
         }
     });
@@ -231,8 +234,8 @@ async fn lines_from_a_pipe_are_all_paid_though_no_result_can_be_written() {
         let mut child = command.stdout(full).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
         child.stdin.take().unwrap().write_all("(A, B, 1)\n".repeat(1_000).as_bytes()).await.unwrap();
         let output = child.wait_with_output().await.unwrap();
-        let told = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.code() == Some(0) && told.contains("the result cannot be written"), "{told}");
+        let reply = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(0) && reply.contains("the result cannot be written"), "{reply}");
         assert_eq!(home.transfers().concat().len(), 1_000);
     }
 }

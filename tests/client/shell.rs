@@ -13,7 +13,7 @@ use crate::node::{Act, Bank, Node, all, approved, failed, genesis};
 use crate::reads::{chain, operation, page};
 
 /// Starts a node that answers all kinds of calls, except a transfer of 5.
-fn a_node(bank: &mut Bank) -> Node {
+fn start_node(bank: &mut Bank) -> Node {
     let (blocks, genesis) = (chain(2), genesis());
     bank.start("A", move |call| match &call.ask {
         Ask::Transfers { transfers, .. } => match transfers[0].3.units() {
@@ -24,7 +24,7 @@ fn a_node(bank: &mut Bank) -> Node {
         Ask::Open { .. } => vec![all(call, &approved("A", 7, Some(2)))],
         Ask::Balance { account, .. } if account.name() == "A" => {
             let (account, settled) = (*account, Amount::new(80));
-            let told = Balance {
+            let reply = Balance {
                 account,
                 spendable: Some(settled),
                 settled,
@@ -32,13 +32,13 @@ fn a_node(bank: &mut Bank) -> Node {
                 not_heard: [].into(),
                 state: AccountState::Open,
             };
-            vec![Act::Tell(Told::Balance(told))]
+            vec![Act::Send(Told::Balance(reply))]
         }
         Ask::Balance { .. } => vec![failed(FailureCode::UnknownAccount)],
-        Ask::Log { from } if *from <= Seq(1) => vec![Act::Tell(Told::Log(vec![LogEntry(Seq(1), operation(1))]))],
-        Ask::Log { .. } => vec![Act::Tell(Told::Log(vec![]))],
-        Ask::Genesis { after } => vec![Act::Tell(Told::Genesis(GenesisPage::of(&genesis, *after)))],
-        Ask::Settle { .. } => vec![Act::Tell(Told::Settled { height: Height(2), not_heard: [].into() })],
+        Ask::Log { from } if *from <= Seq(1) => vec![Act::Send(Told::Log(vec![LogEntry(Seq(1), operation(1))]))],
+        Ask::Log { .. } => vec![Act::Send(Told::Log(vec![]))],
+        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, *after)))],
+        Ask::Settle { .. } => vec![Act::Send(Told::Settled { height: Height(2), not_heard: [].into() })],
         _ => vec![page(&blocks, call)],
     })
 }
@@ -63,7 +63,7 @@ async fn shell(node: &Node, arguments: &[&str], script: &str) -> Output {
 }
 
 /// Returns the exit status, the lines of stdout without ids, and stderr without the announced ids.
-fn told(output: &Output) -> (i32, Vec<String>, String) {
+fn summary(output: &Output) -> (i32, Vec<String>, String) {
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
     let stdout = text(&output.stdout);
     let lines = stdout.lines().filter(|line| !line.starts_with("id ")).map(str::to_owned);
@@ -75,10 +75,10 @@ fn told(output: &Output) -> (i32, Vec<String>, String) {
 #[tokio::test]
 async fn a_script_from_a_pipe_prints_results_and_goes_on_after_a_refusal() {
     let mut bank = Bank::new().await;
-    let node = a_node(&mut bank);
+    let node = start_node(&mut bank);
     let script = "# a script\n\ntransfer A B 30\n(A, B, 31) # a line of a file\nA B 90\nopen x@A; balance A\n\
                   log A\nsettle\nchain 2\nquit\nthis is not read\n";
-    let (status, lines, stderr) = told(&shell(&node, &[], script).await);
+    let (status, lines, stderr) = summary(&shell(&node, &[], script).await);
     let expected = [
         "A→B 30  approved as entry A:30",
         "A→B 31  approved as entry A:31",
@@ -96,19 +96,19 @@ async fn a_script_from_a_pipe_prints_results_and_goes_on_after_a_refusal() {
 #[tokio::test]
 async fn a_script_ends_at_its_first_error_with_its_line_unless_it_is_to_go_on() {
     let mut bank = Bank::new().await;
-    let node = a_node(&mut bank);
+    let node = start_node(&mut bank);
     let script = "balance A\n\nbalnce A\nbalance A\n";
-    let (status, lines, stderr) = told(&shell(&node, &[], script).await);
+    let (status, lines, stderr) = summary(&shell(&node, &[], script).await);
     assert_eq!((status, lines.len()), (2, 1), "{lines:?}");
     assert!(stderr.starts_with("paxbank: line 3: \"balnce\" is no command: did you mean balance?; help"), "{stderr}");
     let script = "balnce A\ntransfer A B 90\nbalance nobody@A\nbalance A\n";
-    let (status, lines, stderr) = told(&shell(&node, &["--keep-going"], script).await);
+    let (status, lines, stderr) = summary(&shell(&node, &["--keep-going"], script).await);
     assert_eq!((status, lines.len()), (1, 2), "the last that failed was no error of use: {lines:?}");
     assert!(stderr.contains("line 1: ") && stderr.contains("line 3: "), "{stderr}");
-    let (status, lines, stderr) = told(&shell(&node, &[], "balance nobody@A\nA B 30\n").await);
+    let (status, lines, stderr) = summary(&shell(&node, &[], "balance nobody@A\nA B 30\n").await);
     assert_eq!((status, lines.len()), (1, 0), "an unknown account is an error of whoever asks for its balance");
     assert!(stderr.starts_with("paxbank: line 1: "), "{stderr}");
-    let (status, lines, stderr) = told(&shell(&node, &[], "A B 5\nbalance A\n").await);
+    let (status, lines, stderr) = summary(&shell(&node, &[], "A B 5\nbalance A\n").await);
     assert_eq!(status, 4);
     assert!(
         lines.len() == 3 && lines[0].starts_with("A→B 5  unknown: ") && lines[1].contains("outcome 0"),
@@ -118,56 +118,56 @@ async fn a_script_ends_at_its_first_error_with_its_line_unless_it_is_to_go_on() 
 }
 
 #[tokio::test]
-async fn a_mistyped_command_that_reads_as_a_transfer_is_told_with_the_command_that_was_meant() {
+async fn a_mistyped_command_that_looks_like_a_transfer_gets_a_suggestion() {
     let mut bank = Bank::new().await;
-    let node = a_node(&mut bank);
+    let node = start_node(&mut bank);
     for (line, expected) in [
         ("chian 3 5", "this bank has no node chian; it has A, B, C; did you mean the command chain?"),
         ("blance A 5 3", "or did you mean the command balance?"),
         ("blance A", "did you mean balance?"),
     ] {
-        let (status, lines, stderr) = told(&shell(&node, &["-c", line], "").await);
+        let (status, lines, stderr) = summary(&shell(&node, &["-c", line], "").await);
         assert_eq!((status, lines.len()), (2, 0), "{lines:?}");
         assert!(stderr.contains(expected), "{stderr}");
     }
-    let (_, _, stderr) = told(&shell(&node, &["-c", "Zurich B 5"], "").await);
+    let (_, _, stderr) = summary(&shell(&node, &["-c", "Zurich B 5"], "").await);
     assert_eq!(stderr.trim_end(), "paxbank: this bank has no node Zurich; it has A, B, C");
 }
 
 #[tokio::test]
 async fn commands_of_an_argument_are_run_in_order() {
     let mut bank = Bank::new().await;
-    let node = a_node(&mut bank);
+    let node = start_node(&mut bank);
     let output = shell(&node, &["-c", "transfer A B 30; balance A"], "status\n").await;
-    let (status, lines, stderr) = told(&output);
+    let (status, lines, stderr) = summary(&output);
     assert_eq!((status, lines.len(), stderr.as_str()), (0, 2, ""), "{lines:?}");
     let id = node.transfers().last().unwrap()[0].0;
     let first = format!("paxbank: sending A→B 30 with the id {id}; to ask for it later: paxbank outcome {id} A\n");
     assert_eq!(String::from_utf8(output.stderr).unwrap(), first);
-    let (status, lines, stderr) = told(&shell(&node, &["-c", "balance A; kill A"], "").await);
+    let (status, lines, stderr) = summary(&shell(&node, &["-c", "balance A; kill A"], "").await);
     assert_eq!((status, lines.len()), (2, 1), "what stands before the wrong command is run");
     assert!(
         stderr.starts_with("paxbank: line 1, command 2: kill is only for nodes that are all in this process"),
         "{stderr}"
     );
-    let (status, lines, _) = told(&shell(&node, &["-c", "A B 1; foo; A B 2", "--keep-going"], "").await);
+    let (status, lines, _) = summary(&shell(&node, &["-c", "A B 1; foo; A B 2", "--keep-going"], "").await);
     assert_eq!((status, lines.len()), (2, 2), "each command counts for itself: {lines:?}");
-    let (_, lines, _) = told(&shell(&node, &["-c", "settle; foo", "--output", "json"], "").await);
+    let (_, lines, _) = summary(&shell(&node, &["-c", "settle; foo", "--output", "json"], "").await);
     let error = &serde_json::from_str::<Value>(&lines[1]).unwrap()["error"];
     assert_eq!((&error["line"], &error["command"]), (&json!(1), &json!(2)));
-    let (status, lines, stderr) = told(&shell(&node, &["-c", "balance A\nfoo"], "").await);
+    let (status, lines, stderr) = summary(&shell(&node, &["-c", "balance A\nfoo"], "").await);
     assert!(status == 2 && lines.len() == 1 && stderr.starts_with("paxbank: line 2: "), "{stderr}");
-    let (status, lines, _) = told(&shell(&node, &["-c", "help transfer"], "").await);
+    let (status, lines, _) = summary(&shell(&node, &["-c", "help transfer"], "").await);
     assert!(status == 0 && lines[0].starts_with("transfer FROM TO AMOUNT [settled]: "), "{lines:?}");
 }
 
 #[tokio::test]
 async fn as_json_each_command_is_one_value_on_one_line() {
     let mut bank = Bank::new().await;
-    let node = a_node(&mut bank);
+    let node = start_node(&mut bank);
     let script = "A B 30\nA B 90\nbalance A\nlog A\nchain\nsettle\nstatus\nverify\nhelp\nlog\n";
     let output = shell(&node, &["--output", "json"], script).await;
-    let (status, lines, stderr) = told(&output);
+    let (status, lines, stderr) = summary(&output);
     let values: Vec<Value> = lines.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert_eq!((status, values.len(), stderr.as_str()), (2, 10, ""), "{lines:?}");
     assert_eq!((&values[0]["outcome"], &values[1]["outcome"]), (&json!("approved"), &json!("refused")));
@@ -192,7 +192,7 @@ async fn without_nodes_no_session_begins() {
 #[tokio::test]
 async fn a_signal_ends_a_script_and_the_id_under_way_is_told() {
     let mut bank = Bank::new().await;
-    let node = a_node(&mut bank);
+    let node = start_node(&mut bank);
     for signal in ["INT", "TERM"] {
         let before = node.transfers().len();
         let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));

@@ -18,7 +18,7 @@ fn november(call: &Call) -> Vec<Act> {
     let Ask::Statement(query) = &call.ask else {
         // Other sites have no part of this account.
         let (code, message) = (FailureCode::UnknownAccount, String::new());
-        return vec![Act::Tell(Told::Failed(Failure { code, message }))];
+        return vec![Act::Send(Told::Failed(Failure { code, message }))];
     };
     let entry = |number, credit, debit, balance| {
         let mut entry = StatementEntry::new(number);
@@ -36,7 +36,7 @@ fn november(call: &Call) -> Vec<Act> {
         }
         Some(_) => page.entries = vec![entry(3, 0, 5, 57), entry(2, 12, 0, 62)],
     }
-    vec![Act::Tell(Told::Statement(page))]
+    vec![Act::Send(Told::Statement(page))]
 }
 
 #[tokio::test]
@@ -46,11 +46,11 @@ async fn the_rows_of_a_statement_add_up_from_the_first_balance_to_the_last() {
     let home = bank.start_as("A", welcome, november);
     let statement =
         ["statement", "A", "--from", "2024-11-01", "--to", "2024-11-30", "--nodes", &home.address, "--deadline", "2s"];
-    let (status, told) = json_of(&statement).await;
+    let (status, reply) = json_of(&statement).await;
     let balances: Vec<_> =
-        told["entries"].as_array().unwrap().iter().map(|entry| entry["balance_text"].as_str().unwrap()).collect();
-    assert_eq!((status, balances), (0, vec!["50", "57", "62"]), "{told}");
-    assert_eq!((&told["settled"], &told["opening"], &told["opening_text"]), (&json!(50), &json!(50), &json!("50")));
+        reply["entries"].as_array().unwrap().iter().map(|entry| entry["balance_text"].as_str().unwrap()).collect();
+    assert_eq!((status, balances), (0, vec!["50", "57", "62"]), "{reply}");
+    assert_eq!((&reply["settled"], &reply["opening"], &reply["opening_text"]), (&json!(50), &json!(50), &json!("50")));
     for form in [&["--csv"][..], &[]] {
         let output = paxbank(&[&statement[..], form].concat()).await;
         let text = String::from_utf8(output.stdout).unwrap();

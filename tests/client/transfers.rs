@@ -57,7 +57,7 @@ async fn a_deadline_that_passes_leaves_the_outcome_unknown_with_the_id_to_ask_fo
 }
 
 #[tokio::test]
-async fn r10_where_every_try_met_a_home_that_was_not_ready_nothing_is_decided_and_the_error_says_so() {
+async fn r10_a_home_that_is_never_ready_gives_an_error_that_nothing_was_decided() {
     let mut bank = Bank::new().await;
     let baby = bank.start("A", |call| vec![all(call, &Answer::NotReady)]);
     let client = hasty_client([&baby.address]);
@@ -127,9 +127,9 @@ async fn where_nobody_listens_nothing_was_sent_and_the_error_says_so() {
 #[tokio::test]
 async fn once_a_try_may_have_arrived_the_outcome_is_unknown_and_no_error() {
     let mut bank = Bank::new().await;
-    let (told, mut gone) = tokio::sync::mpsc::unbounded_channel();
+    let (arrived, mut gone) = tokio::sync::mpsc::unbounded_channel();
     let home = bank.start("A", move |_| {
-        told.send(()).unwrap();
+        arrived.send(()).unwrap();
         vec![Act::Close]
     });
     let client = client([&home.address]);
@@ -208,7 +208,7 @@ async fn a_batch_goes_to_each_home_and_only_what_is_undecided_goes_again() {
             // Outcomes may arrive in any order, and in several replies.
             outcomes.reverse();
             let rest = outcomes.split_off(outcomes.len() / 2);
-            vec![Act::Tell(Told::Outcomes(rest)), Act::Tell(Told::Outcomes(outcomes))]
+            vec![Act::Send(Told::Outcomes(rest)), Act::Send(Told::Outcomes(outcomes))]
         }
     };
     let (a, b) = (bank.start("A", script("A")), bank.start("B", script("B")));
@@ -243,7 +243,7 @@ async fn ten_thousand_transfers_go_in_few_calls_and_each_gets_its_own_outcome() 
         let outcomes = (0..).zip(transfers).map(|(index, transfer)| {
             paxos_banking::wire::client::Outcome::new(index, approved("A", transfer.3.units(), None))
         });
-        vec![Act::Tell(Told::Outcomes(outcomes.collect()))]
+        vec![Act::Send(Told::Outcomes(outcomes.collect()))]
     });
     let client = client([&home.address]);
     let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());

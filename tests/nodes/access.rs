@@ -18,12 +18,12 @@ use crate::certificates::Authority;
 use crate::process::PATIENCE;
 
 /// A bank with certificates, and their folder.
-pub struct Known {
+pub struct SecuredBank {
     pub bank: Bank,
     keys: TempDir,
 }
 
-impl Known {
+impl SecuredBank {
     /// Prepares a bank without starting its nodes. `paxbank certs` creates the files.
     pub async fn prepared() -> Self {
         let known = Self { bank: Bank::prepared(Stores::Redb, 1_000).await, keys: tempfile::tempdir().unwrap() };
@@ -38,9 +38,9 @@ impl Known {
         self.keys.path().join(name).to_str().unwrap().to_owned()
     }
 
-    pub async fn certs(&self, what: &str, arguments: &[&str]) -> String {
+    pub async fn certs(&self, subcommand: &str, arguments: &[&str]) -> String {
         let folder = self.file("");
-        let output = self.bank.paxbank(&[&["certs", what, &folder], arguments].concat()).await;
+        let output = self.bank.paxbank(&[&["certs", subcommand, &folder], arguments].concat()).await;
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     }
@@ -90,7 +90,7 @@ impl Known {
     }
 
     /// Waits until each node has loaded new credentials `times` times since its start.
-    pub async fn taken(&self, times: usize) {
+    pub async fn wait_for_reloads(&self, times: usize) {
         let began = Instant::now();
         let count = |name: &str| self.bank.nodes[name].log().matches("new credentials are in force").count();
         while NAMES.iter().any(|name| count(name) < times) {
@@ -120,13 +120,13 @@ pub fn all_secured(report: &StatusReport) -> bool {
     all_ready(report) && report.nodes.values().flatten().all(|status| secured(&status))
 }
 
-fn told(output: &Output) -> String {
+fn text_of(output: &Output) -> String {
     String::from_utf8([&output.stdout[..], &output.stderr[..]].concat()).unwrap()
 }
 
 #[tokio::test]
 async fn s3_rights_to_a_site_include_an_ordinary_account_with_the_name_of_a_share() {
-    let mut known = Known::prepared().await;
+    let mut known = SecuredBank::prepared().await;
     known.write_access("[client.admin]\ndebit = ['*@B']\n\n[client.shop]\ndebit = ['*@A']\n");
     let accounts = [("A", 0), ("alice@A", 10), ("alice..A@B", 10), ("bob..A@B", 10)];
     for name in NAMES {
@@ -144,13 +144,13 @@ async fn s3_rights_to_a_site_include_an_ordinary_account_with_the_name_of_a_shar
     ] {
         let output = known.paxbank(client, &["transfer", account, "A", "5"]).await;
         assert_eq!(output.status.success(), may_pay, "{client}: {output:?}");
-        assert_eq!(told(&output).contains("may not debit"), !may_pay, "{client}: {output:?}");
+        assert_eq!(text_of(&output).contains("may not debit"), !may_pay, "{client}: {output:?}");
     }
 }
 
 #[tokio::test]
-async fn each_client_may_do_what_the_access_file_says_and_what_changes_in_it_counts_at_once() {
-    let mut known = Known::prepared().await;
+async fn each_client_has_the_rights_in_the_access_file_and_changes_apply_at_once() {
+    let mut known = SecuredBank::prepared().await;
     for name in NAMES {
         known.run(name).await;
     }
@@ -159,7 +159,7 @@ async fn each_client_may_do_what_the_access_file_says_and_what_changes_in_it_cou
 
     let output = known.paxbank("shop", &["transfer", "A", "B", "5"]).await;
     assert_eq!(output.status.code(), Some(2), "{output:?}");
-    assert!(told(&output).contains("shop may not debit A; nothing was executed"), "{output:?}");
+    assert!(text_of(&output).contains("shop may not debit A; nothing was executed"), "{output:?}");
     for (command, why) in [
         (&["settle"][..], "shop may not settle"),
         (&["balance", "B"], "shop may not read B"),
@@ -169,7 +169,7 @@ async fn each_client_may_do_what_the_access_file_says_and_what_changes_in_it_cou
         (&["members", "remove", "C", "--heir", "B", "--yes"], "shop may not change the bank's nodes"),
     ] {
         let output = known.paxbank("shop", command).await;
-        assert!(!output.status.success() && told(&output).contains(why), "{output:?}");
+        assert!(!output.status.success() && text_of(&output).contains(why), "{output:?}");
     }
 
     // A mistake in the file changes nothing. Clients learn only its position, and the log has the details.
@@ -186,7 +186,7 @@ async fn each_client_may_do_what_the_access_file_says_and_what_changes_in_it_cou
     assert!(known.bank.nodes["A"].log().contains("did you mean debit?"));
     assert!(!known.paxbank("shop", &["transfer", "A", "B", "5"]).await.status.success());
     known.write_access(&granted);
-    known.taken(1).await;
+    known.wait_for_reloads(1).await;
     let output = known.paxbank("shop", &["transfer", "A", "B", "5", "--output", "json"]).await;
     assert!(output.status.success(), "{output:?}");
     let id = serde_json::from_slice::<serde_json::Value>(&output.stdout).unwrap()["id"].as_str().unwrap().to_owned();
@@ -197,25 +197,25 @@ async fn each_client_may_do_what_the_access_file_says_and_what_changes_in_it_cou
     let line = log.lines().find(|line| line.contains(&id)).unwrap();
     assert!(line.contains("\"client\":\"shop\"") && line.contains("\"call\":\"transfer\""), "{line}");
     let output = known.bank.paxbank(&["status"]).await;
-    assert!(told(&output).contains("this node answers only over TLS; give --identity"), "{output:?}");
+    assert!(text_of(&output).contains("this node answers only over TLS; give --identity"), "{output:?}");
     let output = known.paxbank("A", &["status"]).await;
-    assert!(told(&output).contains("is node A's; a command needs a client's"), "{output:?}");
+    assert!(text_of(&output).contains("is node A's; a command needs a client's"), "{output:?}");
     let posing = known.client("A").status().await.unwrap_err().to_string();
     assert!(posing.contains("this is the certificate of node A"), "{posing}");
 
     // Only clients that may read one of the payment's accounts learn its outcome.
     let nobody = granted.replace("debit = [\"A\"]", "debit = [\"C\"]");
     known.write_access(&nobody);
-    known.taken(2).await;
+    known.wait_for_reloads(2).await;
     let output = known.paxbank("shop", &["outcome", &id]).await;
-    assert!(!told(&output).contains("approved"), "{output:?}");
-    assert!(told(&known.paxbank("admin", &["outcome", &id]).await).contains("approved"));
+    assert!(!text_of(&output).contains("approved"), "{output:?}");
+    assert!(text_of(&known.paxbank("admin", &["outcome", &id]).await).contains("approved"));
 
     // A token is as good as a certificate. Such a client needs only the authorities to verify the nodes.
     let output = known.bank.paxbank(&["certs", "token", "--output", "json"]).await;
     let token: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     known.write_access(&format!("{nobody}\n[client.web]\ntokens = [{}]\nread = [\"B\"]\n", token["fingerprint"]));
-    known.taken(3).await;
+    known.wait_for_reloads(3).await;
     let read = paxos_banking::client::ReadLevel::Settled;
     assert!(known.client_with(token["token"].as_str().unwrap()).balance(account("B"), read, PATIENCE).await.is_ok());
     let wrong = known.client_with("pxb_0").balance(account("B"), read, PATIENCE).await.unwrap_err().to_string();
@@ -223,7 +223,7 @@ async fn each_client_may_do_what_the_access_file_says_and_what_changes_in_it_cou
 
     // A withdrawn certificate ends the connections that it has opened.
     known.certs("withdraw", &["admin"]).await;
-    known.taken(4).await;
+    known.wait_for_reloads(4).await;
     let gone = timeout(PATIENCE, async { while admin.status().await.is_ok() {} }).await;
     assert!(gone.is_ok());
     known.certs("renew", &["admin"]).await;
@@ -231,8 +231,8 @@ async fn each_client_may_do_what_the_access_file_says_and_what_changes_in_it_cou
 }
 
 #[tokio::test]
-async fn whoever_was_withdrawn_stays_so_until_a_file_without_mistakes_says_otherwise() {
-    let mut known = Known::prepared().await;
+async fn a_certificate_stays_withdrawn_until_a_valid_access_file_restores_it() {
+    let mut known = SecuredBank::prepared().await;
     for name in NAMES {
         known.run(name).await;
     }
@@ -243,8 +243,8 @@ async fn whoever_was_withdrawn_stays_so_until_a_file_without_mistakes_says_other
     known.certs("withdraw", &["shop"]).await;
     let withdrawn = std::fs::read_to_string(&file).unwrap();
     let gone = async || {
-        let told = shop.status().await.err().map(|error| error.to_string());
-        told.is_some_and(|told| told.contains("this certificate was withdrawn"))
+        let output = shop.status().await.err().map(|error| error.to_string());
+        output.is_some_and(|output| output.contains("this certificate was withdrawn"))
     };
     // The file has a mistake elsewhere. Later it is truncated, emptied and deleted.
     known.write_access(&withdrawn.replace("[client.shop]", "[client.shop]\ndebitt = []"));
@@ -284,18 +284,18 @@ fn identity_of(authority: &Authority, name: &str, trusted: &Authority) -> String
 
 /// Returns the output of `paxbank status` with this identity.
 async fn status(bank: &Bank, identity: String) -> String {
-    told(&bank.paxbank(&["status", "--identity", &identity]).await)
+    text_of(&bank.paxbank(&["status", "--identity", &identity]).await)
 }
 
 #[tokio::test]
 async fn a_limit_is_written_and_shown_in_the_unit_of_the_bank() {
-    let mut known = Known::prepared().await;
+    let mut known = SecuredBank::prepared().await;
     known.write_access("[client.admin]\nmay = ['members']\n\n[client.shop]\nmost = 2.50\ndebit = ['A']\n");
     for name in NAMES {
         known.run(name).await;
     }
     known.until(&known.client("admin"), all_ready).await;
-    let early = told(&known.paxbank("shop", &["transfer", "A", "B", "1"]).await);
+    let early = text_of(&known.paxbank("shop", &["transfer", "A", "B", "1"]).await);
     assert!(early.contains("its limit \"2.50\" in the access file is no amount in the unit"), "{early}");
     assert!(known.paxbank("admin", &["unit", "EUR", "--yes"]).await.status.success());
     let has_unit =
@@ -303,7 +303,7 @@ async fn a_limit_is_written_and_shown_in_the_unit_of_the_bank() {
     known.until(&known.client("admin"), |report| report.nodes.values().flatten().all(has_unit)).await;
     let paid = known.paxbank("shop", &["transfer", "A", "B", "2.50"]).await;
     assert!(paid.status.success(), "{paid:?}");
-    let more = told(&known.paxbank("shop", &["transfer", "A", "B", "2.51"]).await);
+    let more = text_of(&known.paxbank("shop", &["transfer", "A", "B", "2.51"]).await);
     assert!(more.contains("may transfer at most 2.50 EUR at a time, and not 2.51 EUR"), "{more}");
 }
 
@@ -335,7 +335,7 @@ fn an_identity_that_cannot_be_used_is_rejected_with_its_cause() {
 }
 
 #[tokio::test]
-async fn a_date_ends_a_client_and_no_node_and_each_mistake_is_named() {
+async fn an_expired_certificate_locks_out_a_client_but_no_node_and_each_mistake_is_named() {
     const OVER: &str = "20250101000000Z";
     let (authority, other) = (Authority::new(), Authority::new());
     let mut bank = Bank::prepared(Stores::Redb, 1_000).await;
@@ -387,15 +387,15 @@ async fn a_date_ends_a_client_and_no_node_and_each_mistake_is_named() {
 }
 
 #[tokio::test]
-async fn a_client_without_the_right_to_change_the_nodes_is_told_so_also_while_nodes_are_away() {
-    let mut known = Known::prepared().await;
+async fn a_client_without_the_members_right_is_denied_even_while_nodes_are_down() {
+    let mut known = SecuredBank::prepared().await;
     for name in NAMES {
         known.run(name).await;
     }
     known.until(&known.client("admin"), all_secured).await;
-    let refused = async |known: &Known, command: &[&str]| {
+    let refused = async |known: &SecuredBank, command: &[&str]| {
         let output = known.paxbank("shop", &[&["members"], command].concat()).await;
-        assert!(told(&output).contains("shop may not change the bank's nodes"), "{command:?}: {output:?}");
+        assert!(text_of(&output).contains("shop may not change the bank's nodes"), "{command:?}: {output:?}");
         assert_eq!(output.status.code(), Some(2), "{command:?}");
     };
     known.bank.kill("C").await;
@@ -421,7 +421,7 @@ async fn pay(client: Client, over: Arc<AtomicBool>) -> u64 {
 
 #[tokio::test]
 async fn a_running_bank_moves_to_tls_node_by_node_and_to_a_new_authority_while_customers_pay() {
-    let mut known = Known::prepared().await;
+    let mut known = SecuredBank::prepared().await;
     known.bank = Bank::start(Stores::Redb, 1_000_000).await;
     let plain = known.bank.client();
     let over = Arc::new(AtomicBool::new(false));
@@ -436,10 +436,10 @@ async fn a_running_bank_moves_to_tls_node_by_node_and_to_a_new_authority_while_c
         known.until(&plain, all_ready).await;
     }
     known.until(&plain, all_secured).await;
-    let doctor = told(&known.bank.paxbank(&["doctor"]).await);
+    let doctor = text_of(&known.bank.paxbank(&["doctor"]).await);
     assert!(doctor.contains("delete plain-nodes") && doctor.contains("delete [client.plain]"), "{doctor}");
     known.write_access(&format!("{admin}{clients}"));
-    known.taken(1).await;
+    known.wait_for_reloads(1).await;
 
     // The customers also move to TLS.
     over.store(true, Ordering::Relaxed);
@@ -447,13 +447,13 @@ async fn a_running_bank_moves_to_tls_node_by_node_and_to_a_new_authority_while_c
     let over = Arc::new(AtomicBool::new(false));
     let mut paying = (over.clone(), tokio::spawn(pay(known.client("admin"), over)));
     known.write_access(admin);
-    known.taken(2).await;
+    known.wait_for_reloads(2).await;
     assert!(!known.bank.paxbank(&["status"]).await.status.success(), "nobody speaks without TLS any more");
 
     for step in ["Step 1 of 3", "Step 2 of 3", "Step 3 of 3"] {
         let said = known.certs("renew", &["--authority"]).await;
         assert!(said.contains(step), "{said}");
-        known.taken(if step.starts_with("Step 1") { 3 } else { 1 }).await;
+        known.wait_for_reloads(if step.starts_with("Step 1") { 3 } else { 1 }).await;
         for name in NAMES {
             known.bank.kill(name).await;
             known.run(name).await;

@@ -46,7 +46,7 @@ pub struct Bank {
     opening: u64,
     /// The log level of the nodes.
     pub level: &'static str,
-    /// The places of the nodes. Nodes with their own address are reached directly, and not through a proxy.
+    /// The environment and host of each node. Nodes with their own address are reached directly, without a proxy.
     pub places: BTreeMap<&'static str, Place>,
     /// The proxies between the nodes, by the connecting node and its target.
     ways: BTreeMap<(&'static str, &'static str), Proxy>,
@@ -107,7 +107,7 @@ impl Bank {
     }
 
     pub fn arguments(&self, name: &'static str) -> Vec<String> {
-        let [peers, clients] = self.own(name).unwrap_or_else(|| ["127.0.0.1:0"; 2].map(str::to_owned));
+        let [peers, clients] = self.own_addresses(name).unwrap_or_else(|| ["127.0.0.1:0"; 2].map(str::to_owned));
         let mut arguments: Vec<String> =
             ["--id", name, "--peer-listen", &peers, "--client-listen", &clients].map(str::to_owned).into();
         arguments.extend(["--client-advertise".to_owned(), self.client_address(name)]);
@@ -122,7 +122,8 @@ impl Bank {
         };
         arguments.extend(["--store".to_owned(), store]);
         for peer in NAMES.into_iter().filter(|peer| *peer != name) {
-            let address = self.own(peer).map_or_else(|| self.ways[&(name, peer)].address(), |[peers, _]| peers);
+            let address =
+                self.own_addresses(peer).map_or_else(|| self.ways[&(name, peer)].address(), |[peers, _]| peers);
             arguments.extend(["--peer".to_owned(), format!("{peer}={address}")]);
         }
         arguments
@@ -141,14 +142,14 @@ impl Bank {
     }
 
     /// Returns the addresses for peers and for clients, if a node has its own address.
-    fn own(&self, name: &str) -> Option<[String; 2]> {
+    fn own_addresses(&self, name: &str) -> Option<[String; 2]> {
         let host = self.places.get(name)?.host.as_ref()?;
         Some(PORTS.map(|port| format!("{host}:{port}")))
     }
 
     /// Returns the address for clients. Restarts do not change it.
     pub fn client_address(&self, name: &str) -> String {
-        self.own(name).map_or_else(|| self.client_ways[name].address(), |[_, clients]| clients)
+        self.own_addresses(name).map_or_else(|| self.client_ways[name].address(), |[_, clients]| clients)
     }
 
     /// Returns the authority that has signed the certificates of the Redis servers.
@@ -274,7 +275,7 @@ impl Bank {
             if settled.is_ok() && statuses.len() == 3 && level && statuses.iter().all(|status| status.log == Some(0)) {
                 return statuses[0].height;
             }
-            assert!(began.elapsed() < PATIENCE, "never settled, {settled:?}:{}", told(&report));
+            assert!(began.elapsed() < PATIENCE, "never settled, {settled:?}:{}", describe_nodes(&report));
         }
     }
 
@@ -307,7 +308,7 @@ impl Bank {
 }
 
 /// Describes the state of each node in one line, for a bank that does not settle everything.
-fn told(report: &StatusReport) -> String {
+fn describe_nodes(report: &StatusReport) -> String {
     let line = |(node, status): (&NodeId, &Option<Status>)| match status {
         None => format!("\n  {node}: not heard"),
         Some(Status { state, height, log, reason, .. }) => {

@@ -20,7 +20,7 @@ impl Authority {
             std::fs::write(directory.path().join(name), text).unwrap();
         }
         let authority = Self { directory };
-        authority.key_with("ca", &["-x509", "-out", "ca.pem", "-days", "2", "-subj", "/CN=authority"]);
+        authority.create_key("ca", &["-x509", "-out", "ca.pem", "-days", "2", "-subj", "/CN=authority"]);
         authority
     }
 
@@ -32,7 +32,7 @@ impl Authority {
     /// Like [`Self::sign`], with an end date.
     pub fn sign_until(&self, name: &str, place: &str, end: &str) {
         let request = format!("{name}.csr");
-        self.key_with(name, &["-out", &request, "-subj", &format!("/CN={name}")]);
+        self.create_key(name, &["-out", &request, "-subj", &format!("/CN={name}")]);
         std::fs::write(self.directory.path().join("extensions"), format!("subjectAltName={place}\n")).unwrap();
         let dates = ["-startdate", "20200101000000Z", "-enddate", end];
         let signed = ["-in", &request, "-out", &format!("{name}.pem"), "-extfile", "extensions", "-notext", "-batch"];
@@ -40,7 +40,7 @@ impl Authority {
         self.openssl(&[&of[..], &dates, &signed].concat());
     }
 
-    fn key_with(&self, name: &str, more: &[&str]) {
+    fn create_key(&self, name: &str, more: &[&str]) {
         let key = format!("{name}.key");
         let new = ["req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", &key];
         self.openssl(&[&new[..], more].concat());

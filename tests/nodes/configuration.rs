@@ -55,15 +55,18 @@ async fn a_table_of_customers_becomes_a_genesis_file() {
         timeout(PATIENCE, command.arg("genesis").args(arguments).output()).await.unwrap().unwrap()
     };
     let made = genesis(&[&table, "--nodes", "A,B,C"]).await;
-    let told = String::from_utf8(made.stderr).unwrap();
-    assert!(made.status.success() && told.contains("line 2: \"Müller, Anna\" becomes Muller-Anna@A"), "{told}");
+    let output = String::from_utf8(made.stderr).unwrap();
+    assert!(made.status.success() && output.contains("line 2: \"Müller, Anna\" becomes Muller-Anna@A"), "{output}");
     let file = write(directory.path(), "genesis.toml", &String::from_utf8(made.stdout).unwrap());
     let node = ["--id", "A", "--peer-listen", "127.0.0.1:1", "--client-listen", "127.0.0.1:2", "--genesis", &file];
     let shown = config(&[&node[..], &["--peer", "B=b:1", "--peer", "C=c:1", "--store", "memory"]].concat(), &[]).await;
     assert!(shown.status.success(), "{shown:?}");
     let refused = genesis(&[&table, "--nodes", "A,C,D"]).await;
-    let told = String::from_utf8(refused.stderr).unwrap();
-    assert!(refused.status.code() == Some(2) && told.contains("line 3: the home \"B\" is none of the nodes"), "{told}");
+    let output = String::from_utf8(refused.stderr).unwrap();
+    assert!(
+        refused.status.code() == Some(2) && output.contains("line 3: the home \"B\" is none of the nodes"),
+        "{output}"
+    );
 }
 
 #[tokio::test]
@@ -82,19 +85,19 @@ async fn a_bank_runs_from_one_file_per_node_and_a_genesis_file() {
     let client = bank.client();
     bank.approved(&client, "treasury@B", "alice@A", 1_000, Wait::Settled).await;
     bank.settled().await;
-    let (code, told) = bank.json(&["balance", "alice@A"]).await;
-    assert_eq!((code, &told["spendable"]), (0, &json!(1_250)), "{told}");
-    let (code, told) = bank.json(&["balance", "B"]).await;
-    assert_ne!(code, 0, "an account that is not listed is not there: {told}");
+    let (code, output) = bank.json(&["balance", "alice@A"]).await;
+    assert_eq!((code, &output["spendable"]), (0, &json!(1_250)), "{output}");
+    let (code, output) = bank.json(&["balance", "B"]).await;
+    assert_ne!(code, 0, "an account that is not listed is not there: {output}");
     // The stores belong to this genesis, and to no other.
     bank.kill("A").await;
     let store = format!("redb:{}", bank.store_directory("A").display());
-    let (code, told) = bank.json(&["check", "--store", &store, "--genesis", &files[1].1]).await;
-    assert_eq!(code, 0, "{told}");
+    let (code, output) = bank.json(&["check", "--store", &store, "--genesis", &files[1].1]).await;
+    assert_eq!(code, 0, "{output}");
     let other = write(directory.path(), "other.toml", &GENESIS.replace("250", "251"));
-    let (code, told) = bank.json(&["check", "--store", &store, "--genesis", &other]).await;
-    assert_eq!(code, 2, "{told}");
-    assert!(told["error"]["message"].as_str().unwrap().contains("describes bank"), "{told}");
+    let (code, output) = bank.json(&["check", "--store", &store, "--genesis", &other]).await;
+    assert_eq!(code, 2, "{output}");
+    assert!(output["error"]["message"].as_str().unwrap().contains("describes bank"), "{output}");
     // A node with another genesis refuses the store.
     let richer = ["--config", &files[0].0, "--genesis", &other].map(str::to_owned);
     let (code, log) = fails_to_start(&richer).await;
@@ -108,7 +111,7 @@ fn reordered() -> String {
 }
 
 #[tokio::test]
-async fn a_flag_goes_before_the_environment_that_before_the_file_and_that_before_the_default() {
+async fn settings_take_precedence_in_the_order_flag_environment_file_default() {
     let directory = tempfile::tempdir().unwrap();
     let file = write(
         directory.path(),
@@ -116,22 +119,22 @@ async fn a_flag_goes_before_the_environment_that_before_the_file_and_that_before
         "id = \"A\"\nopening = 7\nforce-admission = true\npeer = [\"B=h:1\", \"C=h:2\"]\nclient-listen = \"h:8\"\n",
     );
     let environment = [("PAXBANK_NODE_ID", "B"), ("PAXBANK_NODE_OPENING", "8"), ("PAXBANK_NODE_CONFIG", file.as_str())];
-    let told = settings(&["--opening", "9", "--force-admission=false"], &environment).await;
-    assert_eq!(told["opening"], json!({ "value": 9, "source": "flag" }));
-    assert_eq!(told["force-admission"], json!({ "value": false, "source": "flag" }));
-    assert_eq!(told["id"], json!({ "value": "B", "source": "environment", "variable": "PAXBANK_NODE_ID" }));
-    assert_eq!(told["peer"], json!({ "value": ["B=h:1", "C=h:2"], "source": "file" }));
-    assert_eq!(told["log-format"], json!({ "value": "human", "source": "default" }));
-    assert_eq!(told["store"], json!({ "value": null, "source": "default" }));
-    assert_eq!(told["peer-listen"], json!({ "value": null, "source": "missing" }));
+    let output = settings(&["--opening", "9", "--force-admission=false"], &environment).await;
+    assert_eq!(output["opening"], json!({ "value": 9, "source": "flag" }));
+    assert_eq!(output["force-admission"], json!({ "value": false, "source": "flag" }));
+    assert_eq!(output["id"], json!({ "value": "B", "source": "environment", "variable": "PAXBANK_NODE_ID" }));
+    assert_eq!(output["peer"], json!({ "value": ["B=h:1", "C=h:2"], "source": "file" }));
+    assert_eq!(output["log-format"], json!({ "value": "human", "source": "default" }));
+    assert_eq!(output["store"], json!({ "value": null, "source": "default" }));
+    assert_eq!(output["peer-listen"], json!({ "value": null, "source": "missing" }));
     let genesis = write(directory.path(), "genesis.toml", GENESIS);
     let with_bank = ["--genesis", &genesis, "--output", "json"];
-    let told: Value = serde_json::from_slice(&config(&with_bank, &[]).await.stdout).unwrap();
-    assert_eq!(told["bank"]["total"], json!(1_000_250), "{told}");
-    let told = settings(&["--config", &file, "--peer", "D=h:3"], &[]).await;
-    assert_eq!(told["peer"], json!({ "value": ["D=h:3"], "source": "flag" }), "a list goes as a whole");
-    assert_eq!(told["opening"], json!({ "value": 7, "source": "file" }));
-    assert_eq!(told["force-admission"], json!({ "value": true, "source": "file" }));
+    let output: Value = serde_json::from_slice(&config(&with_bank, &[]).await.stdout).unwrap();
+    assert_eq!(output["bank"]["total"], json!(1_000_250), "{output}");
+    let output = settings(&["--config", &file, "--peer", "D=h:3"], &[]).await;
+    assert_eq!(output["peer"], json!({ "value": ["D=h:3"], "source": "flag" }), "a list goes as a whole");
+    assert_eq!(output["opening"], json!({ "value": 7, "source": "file" }));
+    assert_eq!(output["force-admission"], json!({ "value": true, "source": "file" }));
     let table = config(&["--config", &file], &[("PAXBANK_REDIS_PASSWORD", "hunter2")]).await;
     let table = String::from_utf8(table.stdout).unwrap();
     let row = |name: &str| {
@@ -145,7 +148,7 @@ async fn a_flag_goes_before_the_environment_that_before_the_file_and_that_before
 }
 
 #[tokio::test]
-async fn what_a_node_would_not_start_with_is_shown_and_told() {
+async fn config_shows_invalid_settings_and_explains_the_error() {
     let directory = tempfile::tempdir().unwrap();
     let genesis = write(directory.path(), "genesis.toml", GENESIS);
     let listens = ["--peer-listen", "h:7", "--client-listen", "h:8"];
@@ -153,9 +156,9 @@ async fn what_a_node_would_not_start_with_is_shown_and_told() {
         let output = config(&[&listens, arguments, &["--output", "json"]].concat(), &[]).await;
         (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap())
     };
-    let (code, told) = run(&["--id", "A", "--peer", "B=h:1", "--peer", "C=h:2", "--genesis", &genesis]).await;
-    assert_eq!((code, &told["error"]), (Some(0), &Value::Null), "{told}");
-    assert_eq!(told["settings"]["opening"]["source"], "unused, the genesis says it");
+    let (code, reply) = run(&["--id", "A", "--peer", "B=h:1", "--peer", "C=h:2", "--genesis", &genesis]).await;
+    assert_eq!((code, &reply["error"]), (Some(0), &Value::Null), "{reply}");
+    assert_eq!(reply["settings"]["opening"]["source"], "unused, the genesis says it");
     for (arguments, expected) in [
         (&["--id", "A", "--peer", "B=h:1"][..], "an odd number of nodes"),
         (&["--id", "A", "--peer", "B=h:1", "--peer", "D=h:2", "--genesis", &genesis], "nodes are A, B, C, but"),
@@ -164,10 +167,10 @@ async fn what_a_node_would_not_start_with_is_shown_and_told() {
         (&["--id", "A", "--store", "redis://h:1/0", "--redis-ca", "ca.pem"], "speaks no TLS"),
         (&["--id", "A", "--store", "redis://h:1/0", "--redis-password-file", "gone"], "gone cannot be read"),
     ] {
-        let (code, told) = run(arguments).await;
-        assert_eq!((code, &told["error"]["code"]), (Some(2), &json!("usage")), "{told}");
-        assert!(told["error"]["message"].as_str().unwrap().contains(expected), "{expected} is not in {told}");
-        assert_eq!(told["settings"]["client-listen"]["value"], "h:8", "the table is there all the same");
+        let (code, reply) = run(arguments).await;
+        assert_eq!((code, &reply["error"]["code"]), (Some(2), &json!("usage")), "{reply}");
+        assert!(reply["error"]["message"].as_str().unwrap().contains(expected), "{expected} is not in {reply}");
+        assert_eq!(reply["settings"]["client-listen"]["value"], "h:8", "the table is there all the same");
         let table = config(&[&listens, arguments].concat(), &[]).await;
         let text = String::from_utf8(table.stdout).unwrap();
         assert!(
@@ -246,9 +249,9 @@ async fn wrong_files_are_named_with_what_to_do_and_nothing_is_started() {
         assert!(!directory.path().join("store").exists(), "nothing was created");
     }
     let file = write(directory.path(), "a.toml", "\nlog-format = \"xml\"");
-    let told = config(&["--config", &file], &[]).await;
-    let stderr = String::from_utf8(told.stderr).unwrap();
-    assert_eq!(told.status.code(), Some(2), "{stderr}");
+    let output = config(&["--config", &file], &[]).await;
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
     assert!(stderr.contains("line 2: log-format = \"xml\": give one of human, json"), "{stderr}");
     let (code, log) = fails_to_start(&["--config".to_owned(), "/nowhere/a.toml".to_owned()]).await;
     assert_eq!(code, Some(2), "{log}");

@@ -15,14 +15,14 @@ async fn each_node_is_killed_in_turn_under_load_and_every_acknowledged_transfer_
     for stores in [Stores::Redb, Stores::Redis] {
         let mut bank = Bank::start(stores, 1_000).await;
         let load = Load::start(&bank);
-        load.goes_on(&NAMES, 5).await;
+        load.wait_for_more(&NAMES, 5).await;
         for victim in NAMES {
             bank.kill(victim).await;
             let others: Vec<_> = NAMES.into_iter().filter(|name| *name != victim).collect();
-            load.goes_on(&others, 10).await;
+            load.wait_for_more(&others, 10).await;
             bank.run(victim).await;
             bank.ready(victim).await;
-            load.goes_on(&NAMES, 5).await;
+            load.wait_for_more(&NAMES, 5).await;
         }
         load.check(&bank, 1_000).await;
     }
@@ -33,7 +33,7 @@ async fn all_three_are_killed_at_once_under_load_and_restarted() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     let load = Load::start(&bank);
     for _ in 0..2 {
-        load.goes_on(&NAMES, 10).await;
+        load.wait_for_more(&NAMES, 10).await;
         for name in NAMES {
             bank.nodes[name].signal("-KILL");
         }
@@ -45,12 +45,12 @@ async fn all_three_are_killed_at_once_under_load_and_restarted() {
         }
         bank.all_ready().await;
     }
-    load.goes_on(&NAMES, 10).await;
+    load.wait_for_more(&NAMES, 10).await;
     load.check(&bank, 1_000).await;
 }
 
 /// Makes this number of transfers from A, in batches, and settles them.
-pub async fn many(bank: &Bank, count: usize) {
+pub async fn pay_and_settle(bank: &Bank, count: usize) {
     let client = bank.client();
     let transfer = |_| Transfer(client.new_id(), account("A"), account("B"), Amount::new(1));
     let transfers: Vec<_> = (0..count).map(transfer).collect();
@@ -65,7 +65,7 @@ async fn a_node_that_was_away_for_many_blocks_catches_up_in_bounded_frames() {
     let mut bank = Bank::start(Stores::Redb, 1_000_000).await;
     bank.kill("C").await;
     // These blocks are too long for a single frame.
-    many(&bank, 260_000).await;
+    pay_and_settle(&bank, 260_000).await;
     let height = bank.until("A", |status| status.log == Some(0)).await.height;
     assert!(height >= Height(2), "{height}");
     bank.run("C").await;

@@ -12,7 +12,7 @@ use crate::bank::{Bank, Stores, account};
 use crate::proxy::Way;
 
 #[tokio::test]
-async fn a_home_that_is_cut_off_refuses_what_it_cannot_decide_by_the_deadline_for_good() {
+async fn a_cut_off_home_permanently_refuses_a_payment_that_misses_its_deadline() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     bank.set_around("C", Way::Cut);
     bank.until("C", |status| status.peers_up.is_empty()).await;
@@ -40,7 +40,7 @@ async fn a_home_that_is_cut_off_refuses_what_it_cannot_decide_by_the_deadline_fo
 }
 
 #[tokio::test]
-async fn what_is_cancelled_is_never_executed_whatever_comes_later() {
+async fn a_cancelled_payment_is_never_executed() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let (id, used) = ("01ARZ3NDEKTSV4RRFFQ69G5FAV", "01ARZ3NDEKTSV4RRFFQ69G5FAW");
     let (status, cancelled) = bank.json(&["cancel", id, "A"]).await;
@@ -52,9 +52,9 @@ async fn what_is_cancelled_is_never_executed_whatever_comes_later() {
     assert_eq!(bank.json(&["transfer", "A", "B", "5", "--id", used]).await.0, 0);
     // The error for a wrong account names the right one. Nothing is cancelled.
     let wrong = bank.paxbank(&["cancel", used, "B"]).await;
-    let told = String::from_utf8(wrong.stderr).unwrap();
+    let output = String::from_utf8(wrong.stderr).unwrap();
     let advice = format!("A→B 5; to cancel that: paxbank cancel {used} A");
-    assert!(wrong.status.code() == Some(2) && told.contains(&advice), "{told}");
+    assert!(wrong.status.code() == Some(2) && output.contains(&advice), "{output}");
     let (status, too_late) = bank.json(&["cancel", used, "A"]).await;
     assert_eq!((status, &too_late["outcome"]), (1, &json!("approved")));
 }

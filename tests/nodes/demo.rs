@@ -18,7 +18,7 @@ use crate::process::PATIENCE;
 pub struct Demo {
     child: Child,
     script: ChildStdin,
-    told: Lines<BufReader<ChildStdout>>,
+    lines: Lines<BufReader<ChildStdout>>,
     pub nodes: String,
 }
 
@@ -34,22 +34,22 @@ impl Demo {
     pub async fn start(temporary: &Path, arguments: &[&str]) -> Self {
         let mut child = command(temporary, arguments).spawn().unwrap();
         let (script, stdout) = (child.stdin.take().unwrap(), child.stdout.take().unwrap());
-        let mut told = BufReader::new(stdout).lines();
+        let mut lines = BufReader::new(stdout).lines();
         let nodes = loop {
             let line =
-                timeout(PATIENCE, told.next_line()).await.unwrap().unwrap().expect("it says where its nodes are");
+                timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().expect("it says where its nodes are");
             if let Some(nodes) = line.strip_prefix("  export PAXBANK_NODES=") {
                 break nodes.to_owned();
             }
         };
-        Self { child, script, told, nodes }
+        Self { child, script, lines, nodes }
     }
 
     pub async fn line(&mut self) -> String {
-        timeout(PATIENCE, self.told.next_line()).await.unwrap().unwrap().unwrap()
+        timeout(PATIENCE, self.lines.next_line()).await.unwrap().unwrap().unwrap()
     }
 
-    pub async fn says(&mut self, line: &str) {
+    pub async fn send(&mut self, line: &str) {
         self.script.write_all(format!("{line}\n").as_bytes()).await.unwrap();
     }
 
@@ -84,9 +84,9 @@ async fn another_process_joins_in_and_a_signal_ends_it_with_nothing_left() {
             .output()
             .await
             .unwrap();
-        let told: Value = serde_json::from_slice(&other.stdout).unwrap();
-        assert_eq!((other.status.code(), &told["outcome"]), (Some(0), &json!("approved")), "{told}");
-        demo.says("balance B").await;
+        let output: Value = serde_json::from_slice(&other.stdout).unwrap();
+        assert_eq!((other.status.code(), &output["outcome"]), (Some(0), &json!("approved")), "{output}");
+        demo.send("balance B").await;
         let line = demo.line().await;
         assert!(line.starts_with("B  can spend 130; "), "{line}");
         demo.signal(signal);
@@ -97,7 +97,7 @@ async fn another_process_joins_in_and_a_signal_ends_it_with_nothing_left() {
 }
 
 #[tokio::test]
-async fn what_is_kept_is_sound_and_the_next_demo_goes_on_with_it() {
+async fn kept_stores_are_intact_and_the_next_demo_continues_with_them() {
     let temporary = tempfile::tempdir().unwrap();
     let kept = temporary.path().join("bank");
     let keep = ["--keep", kept.to_str().unwrap(), "--output", "json", "-c"];
@@ -122,7 +122,7 @@ async fn what_is_kept_is_sound_and_the_next_demo_goes_on_with_it() {
 async fn a_node_that_was_killed_and_one_that_was_cut_off_catch_up() {
     let temporary = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(temporary.path(), &[]).await;
-    for (says, told) in [
+    for (input, wanted) in [
         ("kill C", "C is killed"),
         ("A B 10 settled", "A→B 10  approved as entry A:1, settled in block 1"),
         ("revive C", "C comes back"),
@@ -133,18 +133,19 @@ async fn a_node_that_was_killed_and_one_that_was_cut_off_catch_up() {
         ("heal", "The cut is healed"),
         ("B A 120 settled", "B→A 120  approved as entry B:1, settled in block"),
     ] {
-        demo.says(says).await;
+        demo.send(input).await;
         let line = demo.line().await;
-        assert!(line.trim_start().starts_with(told), "{says}: {line}");
-        if told.contains("approved") {
+        assert!(line.trim_start().starts_with(wanted), "{input}: {line}");
+        if wanted.contains("approved") {
             demo.line().await;
         }
     }
-    for (wrong, told) in [("revive B", "B is running already"), ("kill D", "there is no node D; this bank has A, B, C")]
+    for (wrong, wanted) in
+        [("revive B", "B is running already"), ("kill D", "there is no node D; this bank has A, B, C")]
     {
         let output = command(temporary.path(), &["-c", wrong]).output().await.unwrap();
         let stderr = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.code() == Some(2) && stderr.contains(told), "{wrong}: {stderr}");
+        assert!(output.status.code() == Some(2) && stderr.contains(wanted), "{wrong}: {stderr}");
     }
 }
 
@@ -168,9 +169,9 @@ async fn two_histories_are_found_behind_a_shorter_chain() {
     }
     let store = format!("redb:{}", mixed.display());
     let check = Command::new(env!("CARGO_BIN_EXE_paxbank")).args(["check", "--store", &store]).output().await.unwrap();
-    let told = String::from_utf8(check.stderr).unwrap();
-    assert_eq!(check.status.code(), Some(5), "{told}");
-    assert!(told.contains("A and C hold different blocks at height 1: two histories"), "{told}");
+    let reply = String::from_utf8(check.stderr).unwrap();
+    assert_eq!(check.status.code(), Some(5), "{reply}");
+    assert!(reply.contains("A and C hold different blocks at height 1: two histories"), "{reply}");
 }
 
 #[tokio::test]
@@ -183,15 +184,15 @@ async fn a_script_that_fails_and_a_reader_that_goes_away_leave_nothing_behind_ei
     drop(reader);
     assert_eq!(gone.stdout(writer).status().await.unwrap().code(), Some(0));
     let mut demo = Demo::start(temporary.path(), &[]).await;
-    demo.says("A B 5").await;
+    demo.send("A B 5").await;
     assert!(demo.line().await.starts_with("A→B 5  approved"));
     let (_, asked) = (demo.line().await, demo.nodes.clone());
-    demo.says("quit").await;
+    demo.send("quit").await;
     assert_eq!(demo.ended().await.0, Some(0));
     assert!(is_empty(temporary.path()));
     let client = Client::new(asked.split(','), ClientOptions::default()).unwrap();
     let (id, from, to) = (client.new_id(), "A".parse().unwrap(), "B".parse().unwrap());
     let request = Request { id, from, to, amount: Amount::new(1), wait: Wait::Local };
-    let told = client.transfer(request, Duration::from_millis(200)).await;
-    assert!(!matches!(told, Ok(Outcome::Approved(_))), "its ports are closed: {told:?}");
+    let reply = client.transfer(request, Duration::from_millis(200)).await;
+    assert!(!matches!(reply, Ok(Outcome::Approved(_))), "its ports are closed: {reply:?}");
 }

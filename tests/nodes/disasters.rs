@@ -13,7 +13,7 @@ use crate::process::PATIENCE;
 use crate::proxy::Way;
 
 /// Starts a process that keeps an exported file up to date.
-fn follows(bank: &Bank, file: &str) -> Child {
+fn start_export(bank: &Bank, file: &str) -> Child {
     tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"))
         .args(["export", "--follow", file])
         .env("PAXBANK_NODES", bank.addresses())
@@ -25,33 +25,33 @@ fn follows(bank: &Bank, file: &str) -> Child {
 }
 
 /// Waits until the file contains the chain up to this height.
-async fn holds(bank: &Bank, file: &str, height: Height) {
+async fn wait_for_export(bank: &Bank, file: &str, height: Height) {
     let began = Instant::now();
     loop {
-        let (status, told) = bank.json(&["import", file]).await;
-        if status == 0 && told["height"] == height.0 {
+        let (status, output) = bank.json(&["import", file]).await;
+        if status == 0 && output["height"] == height.0 {
             return;
         }
-        assert!(began.elapsed() < PATIENCE, "{told}");
+        assert!(began.elapsed() < PATIENCE, "{output}");
     }
 }
 
 #[tokio::test]
-async fn a_bank_that_burnt_down_goes_on_with_an_export_and_what_is_left_of_one_store() {
+async fn a_lost_bank_is_restored_from_an_export_and_one_surviving_store() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();
     let file = bank.store_directory("chain.jsonl").display().to_string();
-    let mut export = follows(&bank, &file);
+    let mut export = start_export(&bank, &file);
     bank.approved(&client, "A", "B", 5, Wait::Settled).await;
-    holds(&bank, &file, bank.settled().await).await;
+    wait_for_export(&bank, &file, bank.settled().await).await;
     export.kill().await.unwrap();
     bank.approved(&client, "B", "C", 7, Wait::Settled).await;
     // The export continues, although a loss of power has left a part of a line.
     let mut lines = std::fs::read(&file).unwrap();
     lines.extend(b"{\"height\":2,\"ha");
     std::fs::write(&file, lines).unwrap();
-    let _export = follows(&bank, &file);
-    holds(&bank, &file, bank.settled().await).await;
+    let _export = start_export(&bank, &file);
+    wait_for_export(&bank, &file, bank.settled().await).await;
     bank.set_around("C", Way::Cut);
     bank.approved(&client, "C", "A", 30, Wait::Local).await;
     for name in NAMES {
@@ -60,9 +60,9 @@ async fn a_bank_that_burnt_down_goes_on_with_an_export_and_what_is_left_of_one_s
 
     let genesis = bank.store_directory("genesis.toml").display().to_string();
     let store = format!("redb:{}", bank.store_directory("C").display());
-    let (status, told) = bank.json(&["restore", &file, &store, "--out", &genesis]).await;
-    assert_eq!((status, &told["height"], &told["added"]), (0, &2.into(), &1.into()), "{told}");
-    assert_eq!(told["without_store"], serde_json::json!(["A", "B"]), "{told}");
+    let (status, output) = bank.json(&["restore", &file, &store, "--out", &genesis]).await;
+    assert_eq!((status, &output["height"], &output["added"]), (0, &2.into(), &1.into()), "{output}");
+    assert_eq!(output["without_store"], serde_json::json!(["A", "B"]), "{output}");
     bank.set_around("C", Way::Open);
     for name in NAMES {
         std::fs::remove_dir_all(bank.store_directory(name)).unwrap();
@@ -73,13 +73,13 @@ async fn a_bank_that_burnt_down_goes_on_with_an_export_and_what_is_left_of_one_s
     }
     bank.all_ready().await;
     for (account, balance) in [("A", 125), ("B", 98), ("C", 77)] {
-        let (_, told) = bank.json(&["balance", account]).await;
-        assert_eq!(told["settled"], balance, "{told}");
+        let (_, output) = bank.json(&["balance", account]).await;
+        assert_eq!(output["settled"], balance, "{output}");
     }
 }
 
 #[tokio::test]
-async fn a_node_that_waits_for_its_peers_serves_nobody_on_what_it_has_alone() {
+async fn a_node_with_wait_for_peers_serves_no_clients_while_it_is_alone() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     for name in ["B", "C"] {
         bank.kill(name).await;

@@ -21,8 +21,8 @@ async fn blocks_are_followed_through_a_kill_of_every_node_and_each_comes_once() 
     let client = bank.client();
     for (from, to, killed) in [("A", "B", "C"), ("B", "C", "A"), ("C", "A", "B")] {
         bank.kill(killed).await;
-        let told = bank.approved(&client, from, to, 5, Wait::Settled).await;
-        let height = told.height.unwrap().0;
+        let output = bank.approved(&client, from, to, 5, Wait::Settled).await;
+        let height = output.height.unwrap().0;
         while followed.len() < usize::try_from(height).unwrap() {
             let line = timeout(PATIENCE, lines.next_line()).await.expect("it comes in bounded time").unwrap().unwrap();
             followed.push(serde_json::from_str(&line).unwrap());
@@ -65,56 +65,56 @@ async fn an_exported_chain_is_that_of_the_nodes_and_damage_to_it_is_named_by_its
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("bank.jsonl");
     let file = path.to_str().unwrap();
-    let (code, told) = bank.json(&["export", file]).await;
-    assert_eq!((code, &told["height"]), (0, &json!(height)), "{told}");
-    let (code, told) = bank.json(&["import", file, "--compare"]).await;
-    assert_eq!((code, &told["settled"]["alice@C"], &told["total"]), (0, &json!(0), &json!(3_000)), "{told}");
+    let (code, output) = bank.json(&["export", file]).await;
+    assert_eq!((code, &output["height"]), (0, &json!(height)), "{output}");
+    let (code, output) = bank.json(&["import", file, "--compare"]).await;
+    assert_eq!((code, &output["settled"]["alice@C"], &output["total"]), (0, &json!(0), &json!(3_000)), "{output}");
     for name in NAMES {
-        assert_eq!(told["nodes"][name], json!({ "chain": "equal" }), "{told}");
+        assert_eq!(output["nodes"][name], json!({ "chain": "equal" }), "{output}");
     }
     bank.approved(&client, "B", "C", 1, Wait::Settled).await;
     bank.settled().await;
-    let (code, told) = bank.json(&["import", file, "--compare"]).await;
-    assert_eq!((code, &told["nodes"]["B"]["chain"]), (0, &json!("longer")), "{told}");
+    let (code, output) = bank.json(&["import", file, "--compare"]).await;
+    assert_eq!((code, &output["nodes"]["B"]["chain"]), (0, &json!("longer")), "{output}");
 
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, text.replacen("\"amount\":2}", "\"amount\":200}", 1)).unwrap();
     let line = 1 + text.lines().position(|line| line.contains("\"amount\":2}")).unwrap();
-    let (code, told) = bank.json(&["import", file]).await;
-    let message = told["error"]["message"].as_str().unwrap();
+    let (code, output) = bank.json(&["import", file]).await;
+    let message = output["error"]["message"].as_str().unwrap();
     assert!(code == 5 && message.contains(&format!("bank.jsonl, line {line}: ")), "{message}");
 }
 
 #[tokio::test]
-async fn the_doctor_takes_no_store_from_a_node_and_finds_what_keeps_one_from_starting() {
+async fn the_doctor_checks_stores_without_disturbing_nodes_and_finds_unsafe_settings() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     bank.approved(&bank.client(), "A", "B", 5, Wait::Settled).await;
     let store = format!("redb:{}", bank.store_directory("A").display());
-    let about_file = |told: &Value| {
-        let checks = told["checks"].as_array().unwrap();
+    let about_file = |output: &Value| {
+        let checks = output["checks"].as_array().unwrap();
         let of_file = |check: &&Value| check["subject"].as_str().unwrap().ends_with("A.redb");
         checks.iter().filter(of_file).map(|check| check["message"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
-    let (code, told) = bank.json(&["doctor", "--store", &store]).await;
-    assert_eq!((code, &told["problems"]), (0, &json!(0)), "{told}");
-    assert!(about_file(&told).concat().contains("in use by another process"), "{told}");
+    let (code, output) = bank.json(&["doctor", "--store", &store]).await;
+    assert_eq!((code, &output["problems"]), (0, &json!(0)), "{output}");
+    assert!(about_file(&output).concat().contains("in use by another process"), "{output}");
     bank.approved(&bank.client(), "A", "B", 5, Wait::Settled).await;
     bank.kill("A").await;
-    let (code, told) = bank.json(&["doctor", "--store", &store]).await;
-    assert_eq!(code, 1, "A is away: {told}");
-    assert!(about_file(&told).concat().contains("intact, node A of bank "), "{told}");
+    let (code, output) = bank.json(&["doctor", "--store", &store]).await;
+    assert_eq!(code, 1, "A is away: {output}");
+    assert!(about_file(&output).concat().contains("intact, node A of bank "), "{output}");
     bank.run("A").await;
     bank.all_ready().await;
 
     let bank = Bank::start(Stores::Redis, 100).await;
     let address = bank.redis["A"].address_tcp();
-    let (code, told) = bank.json(&["doctor", "--store", &address]).await;
-    assert_eq!((code, &told["problems"]), (0, &json!(0)), "{told}");
+    let (code, output) = bank.json(&["doctor", "--store", &address]).await;
+    assert_eq!((code, &output["problems"]), (0, &json!(0)), "{output}");
     bank.redis["A"].cli(&["CONFIG", "SET", "appendfsync", "everysec"]);
     bank.redis["A"].cli(&["CONFIG", "SET", "no-appendfsync-on-rewrite", "yes"]);
-    let (code, told) = bank.json(&["doctor", "--store", &address]).await;
-    assert_eq!((code, &told["problems"]), (1, &json!(1)), "{told}");
-    let text = told.to_string();
+    let (code, output) = bank.json(&["doctor", "--store", &address]).await;
+    assert_eq!((code, &output["problems"]), (1, &json!(1)), "{output}");
+    let text = output.to_string();
     assert!(text.contains("appendfsync is everysec") && text.contains("no-appendfsync-on-rewrite is yes"), "{text}");
     bank.approved(&bank.client(), "A", "B", 5, Wait::Settled).await;
 }

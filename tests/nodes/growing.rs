@@ -1,5 +1,7 @@
 //! Tests of a bank that grows from one node to four, while customers pay and processes are killed. Then its first node
 //! loses its store, and another node leaves.
+//!
+//! An heir is the node that takes over the accounts of a node that leaves.
 
 use std::collections::BTreeMap;
 use std::process::Output;
@@ -16,7 +18,7 @@ use tokio::time::{Instant, timeout};
 use crate::bank::{Bank, NAMES, Stores, account, node};
 use crate::disk::FaultyDisk;
 use crate::process::{NodeProcess, PATIENCE, Place};
-use crate::supervised::{notified, told};
+use crate::supervised::{next_message, notify_socket};
 
 /// A bank that was founded by its first node, A.
 struct Growing {
@@ -154,11 +156,11 @@ async fn a_bank_of_one_node_grows_to_four_while_customers_pay_and_processes_are_
     let approved = paying.await.unwrap();
     // With an empty store, A would found the bank again, until its settings name the others.
     let output = bank.paxbank(&["doctor"]).await;
-    let told = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.code() == Some(1) && told.contains("--founders A --peer B="), "{told}");
+    let reply = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.code() == Some(1) && reply.contains("--founders A --peer B="), "{reply}");
     let output = bank.paxbank(&["members", "add", "D"]).await;
-    let told = String::from_utf8(output.stdout).unwrap();
-    let settings = told.lines().last().unwrap();
+    let reply = String::from_utf8(output.stdout).unwrap();
+    let settings = reply.lines().last().unwrap();
     let others = ["B", "C", "D"].map(|name| format!(" --peer {name}={}", bank.at[name][0]));
     assert_eq!(settings, format!("--founders A{}", others.concat()));
     bank.kill("A").await;
@@ -193,8 +195,8 @@ async fn a_bank_of_one_node_grows_to_four_while_customers_pay_and_processes_are_
 
 /// Checks that the first node does not found a new bank after the loss of its store, although it knows no other node.
 async fn the_first_node_loses_its_store(bank: &mut Growing) {
-    let told = |output: Output| String::from_utf8(output.stdout).unwrap();
-    let before = told(bank.paxbank(&["balance", "A"]).await);
+    let stdout_of = |output: Output| String::from_utf8(output.stdout).unwrap();
+    let before = stdout_of(bank.paxbank(&["balance", "A"]).await);
     bank.kill("A").await;
     std::fs::remove_dir_all(bank.directory.path().join("A")).unwrap();
     bank.run("A").await;
@@ -203,7 +205,7 @@ async fn the_first_node_loses_its_store(bank: &mut Growing) {
     assert!(output.status.success(), "{output:?}\n{}", bank.nodes["A"].log());
     bank.all_ready().await;
     let settled = |text: &str| text.split("settled ").nth(1).and_then(|rest| rest.split(' ').next()).map(str::to_owned);
-    let after = told(bank.paxbank(&["balance", "A"]).await);
+    let after = stdout_of(bank.paxbank(&["balance", "A"]).await);
     assert!(settled(&before).is_some() && settled(&before) == settled(&after), "{before} {after}");
 }
 
@@ -219,10 +221,10 @@ async fn a_node_leaves_and_another_serves_its_customers(bank: &mut Growing) {
         assert!(output.status.success(), "{output:?}");
     }
     let output = bank.paxbank(&["members", "add", "D"]).await;
-    let told = String::from_utf8(output.stderr).unwrap();
+    let reply = String::from_utf8(output.stderr).unwrap();
     assert!(
-        output.status.code() == Some(2) && told.contains("D has left the bank, and its name is not used"),
-        "{told}"
+        output.status.code() == Some(2) && reply.contains("D has left the bank, and its name is not used"),
+        "{reply}"
     );
     let output = bank.paxbank(&["transfer", "D", "A", "1", "--wait", "settled"]).await;
     assert!(output.status.success(), "{output:?}");
@@ -257,7 +259,7 @@ async fn a_node_whose_disk_is_slow_outlives_a_change_of_the_nodes() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
     let disk = FaultyDisk::new();
     let directory = tempfile::tempdir().unwrap();
-    let (systemd, environment) = notified(directory.path());
+    let (systemd, environment) = notify_socket(directory.path());
     let environment = disk.environment().into_iter().chain(environment).collect();
     bank.places.insert("A", Place { environment, ..Place::default() });
     for name in NAMES {
@@ -276,7 +278,7 @@ async fn a_node_whose_disk_is_slow_outlives_a_change_of_the_nodes() {
         systemd.set_nonblocking(true).unwrap();
         while systemd.recv(&mut [0; 1_000]).is_ok() {}
         systemd.set_nonblocking(false).unwrap();
-        while !told(&systemd, "WATCHDOG=1\n").contains("starting again") {}
+        while !next_message(&systemd, "WATCHDOG=1\n").contains("starting again") {}
         disk.works();
         bank.ready("A").await;
     };

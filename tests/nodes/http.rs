@@ -20,7 +20,7 @@ pub struct Http {
 }
 
 /// The status and the body of a response.
-pub type Told = (u16, Value);
+pub type Response = (u16, Value);
 
 impl Http {
     /// Waits until a node serves HTTP, and returns its address.
@@ -42,22 +42,22 @@ impl Http {
         output.expect("curl is there")
     }
 
-    pub async fn ask(&self, path: &str, arguments: &[&str]) -> Told {
+    pub async fn ask(&self, path: &str, arguments: &[&str]) -> Response {
         let output = self.run(path, arguments).await;
         let text = String::from_utf8(output.stdout).unwrap();
         let (body, status) = text.rsplit_once('\n').unwrap();
         (status.parse().unwrap(), serde_json::from_str(body).unwrap_or_else(|_| json!(body)))
     }
 
-    pub async fn get(&self, path: &str) -> Told {
+    pub async fn get(&self, path: &str) -> Response {
         self.ask(path, &[]).await
     }
 
-    pub async fn post(&self, path: &str, body: &Value) -> Told {
+    pub async fn post(&self, path: &str, body: &Value) -> Response {
         self.post_with(path, body, &[]).await
     }
 
-    pub async fn post_with(&self, path: &str, body: &Value, headers: &[&str]) -> Told {
+    pub async fn post_with(&self, path: &str, body: &Value, headers: &[&str]) -> Response {
         let body = body.to_string();
         let mut arguments = vec!["--header", "Content-Type: application/json", "--data", &body];
         headers.iter().for_each(|header| arguments.extend(["--header", header]));
@@ -84,7 +84,7 @@ pub fn transfer(from: &str, to: &str, amount: impl Into<Value>) -> Value {
 }
 
 #[tokio::test]
-async fn any_node_takes_the_payments_of_all_accounts_and_tells_what_became_of_them() {
+async fn any_node_accepts_payments_of_all_accounts_and_reports_their_outcomes() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     // The account of the payer is at another node.
@@ -155,14 +155,14 @@ async fn a_payment_is_made_once_however_often_it_is_sent_and_no_program_rounds_i
     let (status, again) = http.post_with("/v1/transfers", &transfer("A", "B", 5), &words).await;
     assert_eq!((status, &again["id"], &again["paid_before"]), (200, &first["id"], &first["id"]));
     let named = json!({ "from": "A", "to": "B", "amount": 5, "reference": "inv-7" });
-    let (status, told) = http.post_with("/v1/transfers", &named, &words).await;
-    assert_eq!((status, &told["reason"]["code"]), (409, &json!("key")), "one of the two names would not count");
+    let (status, reply) = http.post_with("/v1/transfers", &named, &words).await;
+    assert_eq!((status, &reply["reason"]["code"]), (409, &json!("key")), "one of the two names would not count");
     let blank = json!({ "from": "A", "to": "B", "amount": 5, "reference": " " });
     assert_eq!(http.post_with("/v1/transfers", &blank, &words).await.1["id"], first["id"]);
 
     let list = json!({ "transfers": [transfer("A", "B", 1), transfer("B", "A", 2), transfer("A", "A", 3)] });
     let (status, first) = http.post_with("/v1/batches", &list, &[&key.replace("98c4", "98c5")]).await;
-    let outcomes: Vec<_> = first["outcomes"].as_array().unwrap().iter().map(|told| told["outcome"].clone()).collect();
+    let outcomes: Vec<_> = first["outcomes"].as_array().unwrap().iter().map(|reply| reply["outcome"].clone()).collect();
     assert_eq!((status, outcomes), (200, ["approved", "approved", "refused"].map(Value::from).to_vec()));
     let again = http.post_with("/v1/batches", &list, &[&key.replace("98c4", "98c5")]).await;
     assert_eq!(again.1["outcomes"][1]["seq"], first["outcomes"][1]["seq"]);
@@ -211,14 +211,14 @@ impl Stream {
 }
 
 #[tokio::test]
-async fn a_stream_goes_on_after_a_break_with_nothing_left_out_and_nothing_twice() {
+async fn a_stream_resumes_after_a_break_without_gaps_or_duplicates() {
     let mut bank = bank(1_000, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let client = bank.client();
     let mut paid = Vec::new();
     // The numbers of the events, and the ids of their payments.
     let (mut blocks, mut entries) = (Vec::new(), Vec::new());
-    let (mut settled, mut heard): (Vec<TransferId>, Vec<TransferId>) = Default::default();
+    let (mut settled, mut streamed): (Vec<TransferId>, Vec<TransferId>) = Default::default();
     for round in 0..3 {
         // The stream breaks because the node is killed. It comes back with another address.
         let http = match round {
@@ -237,15 +237,15 @@ async fn a_stream_goes_on_after_a_break_with_nothing_left_out_and_nothing_twice(
         let mut of_blocks = Stream::open(&http, "/v1/events", &["--header", &last(&blocks)]);
         let mut of_account = Stream::open(&http, "/v1/accounts/C/events", &["--header", &last(&entries)]);
         paid.push(pay(&client, "A", 2).await);
-        for (stream, seen, told) in
-            [(&mut of_blocks, &mut blocks, &mut settled), (&mut of_account, &mut entries, &mut heard)]
+        for (stream, seen, reply) in
+            [(&mut of_blocks, &mut blocks, &mut settled), (&mut of_account, &mut entries, &mut streamed)]
         {
-            while !paid.iter().all(|id| told.contains(id)) {
+            while !paid.iter().all(|id| reply.contains(id)) {
                 let (id, event) = stream.next().await.expect("the node runs");
                 seen.push(id);
                 let one = [event.clone()];
                 let entries = event["entries"].as_array().map_or(&one[..], Vec::as_slice);
-                told.extend(entries.iter().filter_map(|entry| entry["id"].as_str()?.parse::<TransferId>().ok()));
+                reply.extend(entries.iter().filter_map(|entry| entry["id"].as_str()?.parse::<TransferId>().ok()));
             }
         }
     }
@@ -253,20 +253,20 @@ async fn a_stream_goes_on_after_a_break_with_nothing_left_out_and_nothing_twice(
     assert!(counted(&blocks) && blocks.len() >= 3, "{blocks:?}");
     // The first entry of the account is its opening balance.
     assert!(counted(&entries) && entries.len() == paid.len() + 1, "{entries:?}");
-    assert_eq!((settled.len(), heard.len()), (paid.len(), paid.len()), "none twice");
+    assert_eq!((settled.len(), streamed.len()), (paid.len(), paid.len()), "none twice");
 }
 
 #[tokio::test]
-async fn people_who_watch_see_each_message_of_a_round_and_get_a_page_that_loads_nothing_from_elsewhere() {
+async fn protocol_messages_are_listed_and_the_page_loads_nothing_from_other_hosts() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let (_, paid) = http.post("/v1/transfers?wait=settled", &transfer("A", "B", 30)).await;
     http.post("/v1/transfers?wait=settled", &transfer("A", "B", 1)).await;
     let mut names = std::collections::BTreeSet::new();
     for node in NAMES {
-        let (status, told) = http.get(&format!("/v1/nodes/{node}/messages")).await;
-        let messages = told["messages"].as_array().unwrap();
-        assert!(status == 200 && messages.iter().all(|one| one["from"] == node), "{told}");
+        let (status, reply) = http.get(&format!("/v1/nodes/{node}/messages")).await;
+        let messages = reply["messages"].as_array().unwrap();
+        assert!(status == 200 && messages.iter().all(|one| one["from"] == node), "{reply}");
         let of_block = messages.iter().filter(|one| one["height"] == paid["height"]);
         names.extend(of_block.map(|one| one["name"].as_str().unwrap().to_owned()));
         let last = &messages.last().unwrap()["number"];
@@ -292,7 +292,7 @@ async fn people_who_watch_see_each_message_of_a_round_and_get_a_page_that_loads_
 }
 
 #[tokio::test]
-async fn what_a_page_of_another_site_or_a_careless_program_sends_is_turned_away() {
+async fn cross_origin_and_malformed_requests_are_rejected() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let own = format!("Origin: {}", http.at);
@@ -320,8 +320,8 @@ async fn what_a_page_of_another_site_or_a_careless_program_sends_is_turned_away(
         json!({ "from": "A b", "to": "B", "amount": 1 }),
         json!(["A", "B", 1]),
     ] {
-        let (status, told) = http.post("/v1/transfers", &wrong).await;
-        assert_eq!((status, &told["error"]["code"]), (400, &json!("usage")), "{wrong}");
+        let (status, reply) = http.post("/v1/transfers", &wrong).await;
+        assert_eq!((status, &reply["error"]["code"]), (400, &json!("usage")), "{wrong}");
     }
     assert_eq!(http.get("/v1/accounts/B").await.1["spendable"], 100, "nobody paid");
     assert_eq!(http.ask("/v1/transfers", &["--request", "DELETE"]).await.0, 405);
@@ -342,8 +342,8 @@ async fn other_machines_are_served_over_tls_alone_and_each_token_does_what_the_a
     let [a, b, c] = nodes.each_ref().map(String::as_str);
     let made = bank.paxbank(&["certs", "new", &folder, a, b, c, "--client", "admin"]).await;
     assert!(made.status.success(), "{made:?}");
-    let (_, drawn) = bank.json(&["certs", "token"]).await;
-    let [token, shown] = ["token", "fingerprint"].map(|name| drawn[name].as_str().unwrap());
+    let (_, generated) = bank.json(&["certs", "token"]).await;
+    let [token, shown] = ["token", "fingerprint"].map(|name| generated[name].as_str().unwrap());
     let access = format!("{folder}/access.toml");
     let granted = std::fs::read_to_string(&access).unwrap();
     std::fs::write(&access, format!("{granted}\n[client.web]\ntokens = [\"{shown}\"]\ndebit = [\"A\"]\n")).unwrap();
@@ -369,8 +369,8 @@ async fn other_machines_are_served_over_tls_alone_and_each_token_does_what_the_a
     // Node B receives the payment, and node A decides it.
     let (status, paid) = http.post("/v1/transfers", &transfer("A", "B", 5)).await;
     assert_eq!((status, &paid["outcome"]), (200, &json!("approved")), "{paid}");
-    let (status, told) = http.post("/v1/transfers", &transfer("B", "A", 5)).await;
-    assert_eq!((status, &told["error"]["code"]), (403, &json!("bad_call")), "{told}");
+    let (status, reply) = http.post("/v1/transfers", &transfer("B", "A", 5)).await;
+    assert_eq!((status, &reply["error"]["code"]), (403, &json!("bad_call")), "{reply}");
     assert_eq!(http.get("/v1/accounts/B").await.0, 403);
     assert_eq!(http.get("/v1/events").await.0, 403, "the chain is for those who may read everything");
     assert_eq!(http.get("/metrics").await.0, 200);

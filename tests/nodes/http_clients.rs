@@ -42,16 +42,16 @@ impl Http {
 }
 
 #[tokio::test]
-async fn whoever_hangs_up_leaves_its_place_to_others() {
+async fn a_client_that_disconnects_frees_its_slot() {
     let mut bank = bank(1_000, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let mut streams = Vec::new();
     for _ in 0..64 {
         let mut stream = http.send("GET", "/v1/events", "").await;
         // Read everything, because a connection with unread data would be reset.
-        let mut told = Vec::new();
-        while !told.ends_with(b"\n\n\r\n") {
-            stream.read_buf(&mut told).await.unwrap();
+        let mut reply = Vec::new();
+        while !reply.ends_with(b"\n\n\r\n") {
+            stream.read_buf(&mut reply).await.unwrap();
         }
         streams.push(stream);
     }
@@ -71,7 +71,7 @@ async fn whoever_hangs_up_leaves_its_place_to_others() {
     ];
     for (method, path, body) in waits {
         let mut calls = Vec::new();
-        // There are fewer places than calls.
+        // There are fewer request slots than calls.
         for _ in 0..140 {
             calls.push(http.send(method, path, body).await);
         }
@@ -85,7 +85,7 @@ async fn whoever_hangs_up_leaves_its_place_to_others() {
 }
 
 #[tokio::test]
-async fn a_monitor_hears_of_a_node_whose_disk_takes_nothing() {
+async fn metrics_report_a_node_whose_disk_hangs() {
     let (mut bank, disk) = (Bank::prepared(Stores::Redb, 100).await, FaultyDisk::new());
     bank.places.insert("A", Place { environment: disk.environment(), ..Place::default() });
     for name in ["B", "C"] {

@@ -6,11 +6,11 @@ use std::time::Duration;
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 
-use crate::http::{Http, Told, bank, transfer};
+use crate::http::{Http, Response, bank, transfer};
 
 /// Returns the status, and the code of the reason.
-fn why((status, told): &Told) -> (u16, &str) {
-    (*status, told["reason"]["code"].as_str().unwrap_or_default())
+fn status_and_code((status, reply): &Response) -> (u16, &str) {
+    (*status, reply["reason"]["code"].as_str().unwrap_or_default())
 }
 
 async fn spendable(http: &Http, account: &str) -> u64 {
@@ -28,17 +28,20 @@ async fn a_hold_ends_with_one_payment_out_of_it_or_with_its_release() {
     let (_, again) = http.post_with("/v1/holds", &transfer("A", "B", 60), &[&key]).await;
     assert_eq!((&again["id"], &again["seq"]), (&held["id"], &held["seq"]));
     assert_eq!(spendable(&http, "A").await, 40);
-    assert_eq!(why(&http.post("/v1/transfers", &transfer("A", "B", 41)).await), (409, "insufficient_funds"));
+    assert_eq!(
+        status_and_code(&http.post("/v1/transfers", &transfer("A", "B", 41)).await),
+        (409, "insufficient_funds")
+    );
     for account in ["A", "B"] {
-        let (_, told) = http.get(&format!("/v1/accounts/{account}/holds")).await;
-        assert_eq!((&told["holds"][0]["id"], &told["holds"][0]["to"]), (&held["id"], &json!("B")), "{told}");
+        let (_, reply) = http.get(&format!("/v1/accounts/{account}/holds")).await;
+        assert_eq!((&reply["holds"][0]["id"], &reply["holds"][0]["to"]), (&held["id"], &json!("B")), "{reply}");
     }
 
     let charge = |amount: u64, hold: &Value| json!({ "from": "A", "to": "B", "amount": amount, "from_hold": hold });
-    assert_eq!(why(&http.post("/v1/transfers", &charge(61, &held["id"])).await), (409, "more_than_held"));
+    assert_eq!(status_and_code(&http.post("/v1/transfers", &charge(61, &held["id"])).await), (409, "more_than_held"));
     let (status, paid) = http.post("/v1/transfers", &charge(25, &held["id"])).await;
     assert_eq!((status, &paid["amount"], &paid["from_hold"]), (200, &json!(25), &held["id"]), "{paid}");
-    assert_eq!(why(&http.post("/v1/transfers", &charge(25, &held["id"])).await), (409, "not_held"));
+    assert_eq!(status_and_code(&http.post("/v1/transfers", &charge(25, &held["id"])).await), (409, "not_held"));
     assert_eq!(spendable(&http, "A").await, 75);
 
     let (_, held) = http.post("/v1/holds?wait=local", &transfer("A", "B", 75)).await;
@@ -49,10 +52,10 @@ async fn a_hold_ends_with_one_payment_out_of_it_or_with_its_release() {
         let (status, released) = http.post_with(&release, &ends, &[&key]).await;
         assert_eq!((status, &released["hold"], &released["from_hold"]), (200, &json!(0), &held["id"]), "{released}");
     }
-    assert_eq!(why(&http.post(&release, &ends).await), (409, "not_held"));
+    assert_eq!(status_and_code(&http.post(&release, &ends).await), (409, "not_held"));
     assert_eq!(spendable(&http, "A").await, 75);
     let over = json!({ "from": "A", "to": "B", "amount": 1, "until_ms": 1_700_000_000_000_u64 });
-    assert_eq!(why(&http.post("/v1/holds", &over).await), (409, "until"));
+    assert_eq!(status_and_code(&http.post("/v1/holds", &over).await), (409, "until"));
 }
 
 #[tokio::test]
@@ -64,12 +67,12 @@ async fn a_hold_that_is_sent_again_after_its_end_time_gets_its_first_answer() {
     let (hold, first) = loop {
         let (id, until_ms) = (bank.client().new_id(), wall_clock_ms() + 1_000 * seconds);
         let hold = json!({ "id": id, "from": "A", "to": "B", "amount": 7, "until_ms": until_ms });
-        let (status, told) = http.post("/v1/holds?wait=local", &hold).await;
+        let (status, reply) = http.post("/v1/holds?wait=local", &hold).await;
         if status == 200 {
-            break (hold, told);
+            break (hold, reply);
         }
         seconds *= 2;
-        assert!(seconds < 100, "{told}");
+        assert!(seconds < 100, "{reply}");
     };
     while wall_clock_ms() <= hold["until_ms"].as_u64().unwrap() {
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -87,21 +90,21 @@ async fn payments_that_are_made_together_are_all_made_or_none() {
     let pay = async |transfers: [Value; 2], headers: &[&str]| {
         http.post_with("/v1/batches", &json!({ "together": true, "transfers": transfers }), headers).await
     };
-    let codes = |told: &Value| {
-        let outcomes = told["outcomes"].as_array().unwrap().iter();
+    let codes = |reply: &Value| {
+        let outcomes = reply["outcomes"].as_array().unwrap().iter();
         outcomes.map(|one| one["reason"]["code"].as_str().unwrap_or("paid").to_owned()).collect::<Vec<_>>()
     };
-    let (status, told) = pay([transfer("A", "B", 10), transfer("shop@A", "B", 1)], &[]).await;
-    assert_eq!((status, codes(&told)), (409, vec!["together".to_owned(), "insufficient_funds".to_owned()]), "{told}");
+    let (status, reply) = pay([transfer("A", "B", 10), transfer("shop@A", "B", 1)], &[]).await;
+    assert_eq!((status, codes(&reply)), (409, vec!["together".to_owned(), "insufficient_funds".to_owned()]), "{reply}");
     assert_eq!(spendable(&http, "A").await, 100);
     // The second payer spends money that it gets from the first. The repetition pays nothing.
     for _ in 0..2 {
-        let (status, told) = pay([transfer("A", "shop@A", 70), transfer("shop@A", "B", 60)], &[&key]).await;
-        assert_eq!((status, codes(&told)), (200, vec!["paid".to_owned(); 2]), "{told}");
+        let (status, reply) = pay([transfer("A", "shop@A", 70), transfer("shop@A", "B", 60)], &[&key]).await;
+        assert_eq!((status, codes(&reply)), (200, vec!["paid".to_owned(); 2]), "{reply}");
     }
     assert_eq!([spendable(&http, "A").await, spendable(&http, "shop@A").await], [30, 10]);
-    let (status, told) = pay([transfer("A", "B", 1), transfer("B", "A", 1)], &[]).await;
-    assert_eq!((status, codes(&told)), (409, vec!["together".to_owned(); 2]), "two nodes decide nothing together");
+    let (status, reply) = pay([transfer("A", "B", 1), transfer("B", "A", 1)], &[]).await;
+    assert_eq!((status, codes(&reply)), (409, vec!["together".to_owned(); 2]), "two nodes decide nothing together");
 }
 
 #[tokio::test]
@@ -109,19 +112,19 @@ async fn an_account_is_frozen_and_opened_again_and_closed_once_it_is_empty() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let set = async |state: &str| http.post("/v1/accounts/B/state", &json!({ "state": state })).await;
-    let (status, told) = set("frozen").await;
-    assert_eq!((status, &told["account"], &told["state"]), (200, &json!("B"), &json!("frozen")), "{told}");
+    let (status, reply) = set("frozen").await;
+    assert_eq!((status, &reply["account"], &reply["state"]), (200, &json!("B"), &json!("frozen")), "{reply}");
     for read in ["local", "settled"] {
         assert_eq!(http.get(&format!("/v1/accounts/B?read={read}")).await.1["state"], "frozen");
     }
-    assert_eq!(why(&http.post("/v1/transfers", &transfer("B", "A", 1)).await), (409, "frozen"));
+    assert_eq!(status_and_code(&http.post("/v1/transfers", &transfer("B", "A", 1)).await), (409, "frozen"));
     assert_eq!(http.post("/v1/transfers", &transfer("A", "B", 1)).await.0, 200);
-    assert_eq!(why(&set("closed").await), (409, "not_empty"));
+    assert_eq!(status_and_code(&set("closed").await), (409, "not_empty"));
     assert_eq!(set("open").await.0, 200);
     assert_eq!(http.get("/v1/accounts/B").await.1["state"], Value::Null);
     assert_eq!(http.post("/v1/transfers?wait=settled", &transfer("B", "A", 101)).await.0, 200);
     assert_eq!(set("closed").await.0, 200);
-    assert_eq!(why(&http.post("/v1/transfers", &transfer("A", "B", 1)).await), (409, "closed"));
+    assert_eq!(status_and_code(&http.post("/v1/transfers", &transfer("A", "B", 1)).await), (409, "closed"));
     assert_eq!(set("melted").await.0, 400);
 }
 
@@ -137,10 +140,10 @@ async fn programs_count_in_the_smallest_unit_and_there_can_be_more_money() {
         assert_eq!(http.ask(path, &["--json", r#"{"from": "A", "to": "B", "amount": 20.0}"#]).await.0, 400, "{path}");
     }
     for _ in 0..2 {
-        let (status, told) = http.post("/v1/supply", &json!({ "total": 350, "account": "A" })).await;
-        assert_eq!((status, &told["total_text"]), (200, &json!("350")), "{told}");
+        let (status, reply) = http.post("/v1/supply", &json!({ "total": 350, "account": "A" })).await;
+        assert_eq!((status, &reply["total_text"]), (200, &json!("350")), "{reply}");
     }
     assert_eq!(spendable(&http, "A").await, 150);
-    let (status, told) = http.post("/v1/supply", &json!({ "total": 349, "account": "A" })).await;
-    assert!(status == 403 && told["error"]["message"].as_str().unwrap().contains("3.50 EUR"), "{told}");
+    let (status, reply) = http.post("/v1/supply", &json!({ "total": 349, "account": "A" })).await;
+    assert!(status == 403 && reply["error"]["message"].as_str().unwrap().contains("3.50 EUR"), "{reply}");
 }

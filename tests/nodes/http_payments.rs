@@ -10,21 +10,21 @@ use crate::process::PATIENCE;
 use crate::proxy::Way;
 
 #[tokio::test]
-async fn one_key_names_one_payment_whatever_ids_stand_beside_it() {
+async fn an_idempotency_key_that_differs_from_the_id_is_refused() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let [key, second, third] = [(); 3].map(|()| bank.client().new_id().to_string());
     let header = format!("Idempotency-Key: {key}");
     let with_id = |id: &str| json!({ "from": "A", "to": "B", "amount": 5, "id": id });
     for (id, expected) in [(&key, 200), (&second, 409), (&key, 200), (&third, 409)] {
-        let (status, told) = http.post_with("/v1/transfers", &with_id(id), &[&header]).await;
-        assert_eq!(status, expected, "{told}");
-        assert!(expected == 200 || told["reason"]["code"] == "key", "{told}");
+        let (status, reply) = http.post_with("/v1/transfers", &with_id(id), &[&header]).await;
+        assert_eq!(status, expected, "{reply}");
+        assert!(expected == 200 || reply["reason"]["code"] == "key", "{reply}");
     }
     for ids in [[&second, &third], [&third, &second]] {
         let list = json!({ "transfers": ids.map(|id| with_id(id)) });
-        let (_, told) = http.post_with("/v1/batches", &list, &[&header]).await;
-        assert!(told["outcomes"].as_array().unwrap().iter().all(|one| one["reason"]["code"] == "key"), "{told}");
+        let (_, reply) = http.post_with("/v1/batches", &list, &[&header]).await;
+        assert!(reply["outcomes"].as_array().unwrap().iter().all(|one| one["reason"]["code"] == "key"), "{reply}");
     }
     assert_eq!(http.get("/v1/accounts/A").await.1["spendable"], 95);
 }
@@ -35,13 +35,13 @@ async fn a_refusal_blames_only_what_was_sent_and_no_healthy_node() {
     let http = Http::of(&bank, "A").await;
     let at_site = json!({ "from": "A", "to": "C", "amount": 1, "at": "B" });
     let key = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
-    let (status, told) = http.post_with("/v1/transfers", &at_site, &[key]).await;
-    let message = told["reason"]["message"].as_str().unwrap();
-    assert!(status == 409 && message.contains("Idempotency-Key") && !message.contains("reference"), "{told}");
+    let (status, reply) = http.post_with("/v1/transfers", &at_site, &[key]).await;
+    let message = reply["reason"]["message"].as_str().unwrap();
+    assert!(status == 409 && message.contains("Idempotency-Key") && !message.contains("reference"), "{reply}");
     let (_, paid) = http.post("/v1/transfers?wait=settled", &transfer("B", "A", 5)).await;
     let refund = json!({ "from": "A", "to": "B", "amount": 6, "refund_of": paid["id"] });
-    let (_, told) = http.post("/v1/transfers", &refund).await;
-    assert_eq!((&told["reason"]["code"], &told["reason"]["not_heard"]), (&json!("refund_too_large"), &json!([])));
+    let (_, reply) = http.post("/v1/transfers", &refund).await;
+    assert_eq!((&reply["reason"]["code"], &reply["reason"]["not_heard"]), (&json!("refund_too_large"), &json!([])));
 }
 
 #[tokio::test]
@@ -56,15 +56,15 @@ async fn an_amount_with_a_fraction_pays_nothing() {
         ("20.0", 200),
     ] {
         let body = format!(r#"{{"from": "A", "to": "B", "amount": {amount}}}"#);
-        let (status, told) = http.ask("/v1/transfers", &["--json", &body]).await;
-        assert_eq!(status, expected, "{amount}: {told}");
+        let (status, reply) = http.ask("/v1/transfers", &["--json", &body]).await;
+        assert_eq!(status, expected, "{amount}: {reply}");
     }
     let left = (1_u64 << 60) - 9_007_199_254_740_993 - 20;
     assert_eq!(http.get("/v1/accounts/A").await.1["spendable_text"], json!(left.to_string()));
 }
 
 #[tokio::test]
-async fn a_payment_is_found_before_it_is_settled_and_whoever_could_not_be_asked_is_named() {
+async fn an_unsettled_payment_is_found_and_unreachable_nodes_are_named() {
     let bank = bank(100, &["A", "C"]).await;
     let (a, c) = (Http::of(&bank, "A").await, Http::of(&bank, "C").await);
     assert_eq!(a.post("/v1/upgrade", &Value::Null).await.0, 200);
@@ -80,13 +80,13 @@ async fn a_payment_is_found_before_it_is_settled_and_whoever_could_not_be_asked_
     let there = find(&c).await;
     assert_eq!((&there["payments"][0]["id"], &there["payments"][0]["height"]), (&paid["id"], &json!(0)), "{there}");
     assert_eq!(find(&a).await, json!({ "payments": [], "not_heard": ["C"] }));
-    let (status, told) = bank.json(&["find", "--reference", "R-7", "--deadline", "3s"]).await;
-    assert_eq!((status, &told["not_heard"]), (4, &json!(["C"])), "{told}");
+    let (status, reply) = bank.json(&["find", "--reference", "R-7", "--deadline", "3s"]).await;
+    assert_eq!((status, &reply["not_heard"]), (4, &json!(["C"])), "{reply}");
 
     // `paxbank` commands reach C again, but no block contains the payment yet.
     bank.client_way("C").set(Way::Open);
-    let (status, told) = bank.json(&["find", "--reference", "R-7"]).await;
-    assert_eq!((status, &told["payments"][0]["id"], &told["not_heard"]), (0, &paid["id"], &json!([])), "{told}");
+    let (status, reply) = bank.json(&["find", "--reference", "R-7"]).await;
+    assert_eq!((status, &reply["payments"][0]["id"], &reply["not_heard"]), (0, &paid["id"], &json!([])), "{reply}");
     assert_eq!(bank.json(&["find", "--reference", "R-8"]).await.0, 1);
     bank.set_around("C", Way::Open);
     bank.all_ready().await;

@@ -16,7 +16,7 @@ use crate::bank::{Bank, NAMES, account, node};
 use crate::process::PATIENCE;
 
 #[derive(Default)]
-struct Told {
+struct Shared {
     outcomes: Mutex<Vec<(Request, Outcome)>>,
     more: Notify,
     over: AtomicBool,
@@ -24,22 +24,22 @@ struct Told {
 
 /// A client for each home that makes transfers until [`Self::check`].
 pub struct Load {
-    told: Arc<Told>,
+    shared: Arc<Shared>,
     clients: Vec<JoinHandle<()>>,
 }
 
 impl Load {
     pub fn start(bank: &Bank) -> Self {
-        let told = Arc::new(Told::default());
-        let clients = NAMES.map(|from| tokio::spawn(pay(bank.client(), from, told.clone())));
-        Self { told, clients: clients.into() }
+        let shared = Arc::new(Shared::default());
+        let clients = NAMES.map(|from| tokio::spawn(pay(bank.client(), from, shared.clone())));
+        Self { shared, clients: clients.into() }
     }
 
     /// Waits until the clients of these homes have received `count` more approvals each.
-    pub async fn goes_on(&self, homes: &[&str], count: usize) {
+    pub async fn wait_for_more(&self, homes: &[&str], count: usize) {
         let approved = || -> BTreeMap<String, usize> {
             let mut approved = BTreeMap::new();
-            for (request, outcome) in self.told.outcomes.lock().unwrap().iter() {
+            for (request, outcome) in self.shared.outcomes.lock().unwrap().iter() {
                 *approved.entry(request.from.to_string()).or_default() +=
                     usize::from(matches!(outcome, Outcome::Approved(_)));
             }
@@ -49,7 +49,7 @@ impl Load {
         let of = |approved: &BTreeMap<String, usize>, home: &str| approved.get(home).copied().unwrap_or_default();
         let waiting = async {
             loop {
-                let more = self.told.more.notified();
+                let more = self.shared.more.notified();
                 let now = approved();
                 if homes.iter().all(|home| of(&now, home) >= of(&before, home) + count) {
                     return;
@@ -61,25 +61,25 @@ impl Load {
     }
 
     /// Makes another transfer without waiting for its settlement. Its client waits long for each answer.
-    pub async fn approves_one(&self, bank: &Bank, from: &str, to: &str) {
+    pub async fn pay_once(&self, bank: &Bank, from: &str, to: &str) {
         let options = ClientOptions { try_within: PATIENCE, ..ClientOptions::default() };
         let client = Client::new(bank.addresses().split(','), options).unwrap();
         let (from, to, amount) = (account(from), account(to), Amount::new(1));
         let request = Request { id: client.new_id(), from, to, amount, wait: Wait::Local };
         let outcome = client.transfer(request, PATIENCE).await.unwrap();
         assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
-        self.told.outcomes.lock().unwrap().push((request, outcome));
+        self.shared.outcomes.lock().unwrap().push((request, outcome));
     }
 
     /// Stops the clients, and settles everything. Checks that each approved transfer is in every chain once, and that
     /// no other one is.
     pub async fn check(self, bank: &Bank, opening: u64) {
-        self.told.over.store(true, Ordering::Relaxed);
+        self.shared.over.store(true, Ordering::Relaxed);
         for client in self.clients {
             client.await.unwrap();
         }
         bank.settled().await;
-        let outcomes = std::mem::take(&mut *self.told.outcomes.lock().unwrap());
+        let outcomes = std::mem::take(&mut *self.shared.outcomes.lock().unwrap());
         let chain = bank.chain("A").await;
         for name in ["B", "C"] {
             assert_eq!(bank.chain(name).await, chain, "one history");
@@ -132,11 +132,11 @@ fn entry_id(block: &Block, (origin, seq, _): &(String, u64, Amount)) -> Transfer
     run.operations[usize::try_from(seq - run.first.0).unwrap()].id
 }
 
-async fn pay(client: Client, from: &'static str, told: Arc<Told>) {
+async fn pay(client: Client, from: &'static str, shared: Arc<Shared>) {
     let mut entropy = Entropy::from_os();
     let others: BTreeSet<&str> = NAMES.into_iter().filter(|name| *name != from).collect();
     let others: Vec<&str> = others.into_iter().collect();
-    while !told.over.load(Ordering::Relaxed) {
+    while !shared.over.load(Ordering::Relaxed) {
         let to = others[usize::try_from(entropy.below(2)).unwrap()];
         let wait = if entropy.below(10) == 0 { Wait::Settled } else { Wait::Local };
         let amount = Amount::new(1 + entropy.below(20));
@@ -145,7 +145,7 @@ async fn pay(client: Client, from: &'static str, told: Arc<Told>) {
         if matches!(outcome, Outcome::Unknown(_)) {
             outcome = client.transfer(request, PATIENCE).await.unwrap();
         }
-        told.outcomes.lock().unwrap().push((request, outcome));
-        told.more.notify_waiters();
+        shared.outcomes.lock().unwrap().push((request, outcome));
+        shared.more.notify_waiters();
     }
 }

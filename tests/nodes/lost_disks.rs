@@ -8,7 +8,7 @@ use crate::process::NodeProcess;
 use crate::proxy::Way;
 
 /// Checks that a node has stopped permanently. It must report the reason, serve nothing else, and exit with an error.
-async fn stopped_for_good(bank: &mut Bank, name: &'static str, why: &str) {
+async fn assert_stopped(bank: &mut Bank, name: &'static str, why: &str) {
     let status = bank.until(name, |status| status.state == State::Stopped).await;
     let reason = status.reason.unwrap();
     assert!(reason.contains(why), "{reason}");
@@ -28,7 +28,7 @@ async fn a_node_with_an_emptied_redis_stops_naming_the_lost_store_and_the_others
     bank.kill("C").await;
     bank.redis["C"].flush_all();
     bank.run("C").await;
-    stopped_for_good(&mut bank, "C", "the store was lost, or this is not the right one").await;
+    assert_stopped(&mut bank, "C", "the store was lost, or this is not the right one").await;
     bank.approved(&client, "A", "B", 5, Wait::Settled).await;
     let status = bank.until("A", |status| status.state == State::Ready).await;
     assert!(!status.peers_up.contains(&node("C")));
@@ -50,17 +50,17 @@ async fn a_redis_that_is_emptied_under_a_running_node_stops_it() {
     };
     let outcome = client.transfer(request, short).await;
     assert!(!matches!(outcome, Ok(paxos_banking::client::Outcome::Approved(_))), "{outcome:?}");
-    stopped_for_good(&mut bank, "C", "it no longer contains data of node C").await;
+    assert_stopped(&mut bank, "C", "it no longer contains data of node C").await;
     bank.approved(&client, "A", "B", 5, Wait::Settled).await;
 }
 
 #[tokio::test]
-async fn a_node_whose_files_are_gone_stops_and_before_the_first_block_is_told_that_all_may_be_wiped() {
+async fn a_node_whose_files_are_gone_stops_and_reports_that_no_block_is_settled_yet() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     bank.kill("B").await;
     std::fs::remove_dir_all(bank.store_directory("B")).unwrap();
     bank.run("B").await;
-    stopped_for_good(&mut bank, "B", "No block is settled yet, as far as").await;
+    assert_stopped(&mut bank, "B", "No block is settled yet, as far as").await;
 }
 
 #[tokio::test]
@@ -80,19 +80,19 @@ async fn a_node_whose_store_went_back_stops() {
     // With the log of the killed process the store is complete, but the node cannot know this. It stays stopped until
     // it is restarted.
     bank.run("C").await;
-    stopped_for_good(&mut bank, "C", "or the store went back").await;
+    assert_stopped(&mut bank, "C", "or the store went back").await;
     bank.run("C").await;
     bank.ready("C").await;
     bank.kill("C").await;
     std::fs::copy(&copy, &file).unwrap();
     std::fs::remove_file(bank.store_directory("C").join("C.redb.wal")).unwrap();
     bank.run("C").await;
-    stopped_for_good(&mut bank, "C", "the store went back").await;
+    assert_stopped(&mut bank, "C", "the store went back").await;
     bank.approved(&client, "A", "B", 5, Wait::Settled).await;
 }
 
 #[tokio::test]
-async fn a_node_whose_store_went_back_stops_when_the_peer_comes_that_knows_though_it_was_ready_without() {
+async fn a_ready_node_stops_when_a_late_peer_reveals_that_its_store_went_back() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();
     for name in ["A", "C"] {
@@ -113,7 +113,7 @@ async fn a_node_whose_store_went_back_stops_when_the_peer_comes_that_knows_thoug
     bank.run("C").await;
     bank.ready("C").await;
     bank.run("B").await;
-    stopped_for_good(&mut bank, "C", "the store went back").await;
+    assert_stopped(&mut bank, "C", "the store went back").await;
 }
 
 #[cfg(unix)]
@@ -161,7 +161,7 @@ async fn a_second_process_on_the_same_redis_takes_over_and_the_older_one_stops()
 }
 
 #[tokio::test]
-async fn a_node_goes_on_with_a_new_store_and_what_the_lost_one_had_approved_alone_can_be_paid_again() {
+async fn a_node_continues_with_a_new_store_and_lost_approvals_can_be_paid_again() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();
     bank.approved(&client, "C", "A", 5, Wait::Settled).await;
@@ -172,14 +172,14 @@ async fn a_node_goes_on_with_a_new_store_and_what_the_lost_one_had_approved_alon
     let (store, old) = (bank.store_directory("C"), bank.store_directory("C.old"));
     std::fs::rename(&store, &old).unwrap();
 
-    let (status, told) = bank.json(&["members", "replace", "C", "--yes", "--deadline", "1s"]).await;
-    assert_eq!((status, &told["error"]["code"]), (3, &"not_ready".into()), "no new store has shown itself: {told}");
+    let (status, reply) = bank.json(&["members", "replace", "C", "--yes", "--deadline", "1s"]).await;
+    assert_eq!((status, &reply["error"]["code"]), (3, &"not_ready".into()), "no new store has shown itself: {reply}");
     bank.run("C").await;
     bank.until("C", |status| status.state == State::Stopped).await;
-    let (status, told) = bank.json(&["members", "replace", "B", "--yes"]).await;
-    assert_eq!(status, 2, "B has its store: {told}");
-    let (status, told) = bank.json(&["members", "replace", "C", "--yes", "--deadline", "50s"]).await;
-    assert_eq!((status, &told["lost_after"]), (0, &1.into()), "{told}");
+    let (status, reply) = bank.json(&["members", "replace", "B", "--yes"]).await;
+    assert_eq!(status, 2, "B has its store: {reply}");
+    let (status, reply) = bank.json(&["members", "replace", "C", "--yes", "--deadline", "50s"]).await;
+    assert_eq!((status, &reply["lost_after"]), (0, &1.into()), "{reply}");
     bank.all_ready().await;
     let (_, again) = bank.json(&["members", "replace", "C", "--yes"]).await;
     assert_eq!(again["replaced"], "C", "whoever repeats it does no harm: {again}");
@@ -214,11 +214,11 @@ async fn a_node_goes_on_with_a_new_store_and_what_the_lost_one_had_approved_alon
     let old_machine = NodeProcess::start(&arguments, "info").await;
     old_machine.logged("another machine runs this node now").await;
     assert!(!old_machine.log().contains("\"ready\""), "{}", old_machine.log());
-    let (status, told) = bank.json(&["members"]).await;
+    let (status, reply) = bank.json(&["members"]).await;
     assert_eq!(
-        (status, &told["members"]["C"]["new_store"]),
+        (status, &reply["members"]["C"]["new_store"]),
         (0, &serde_json::Value::Null),
-        "nobody is to let it in: {told}"
+        "nobody is to let it in: {reply}"
     );
     old_machine.kill().await;
     // The loss of a second store does not hide the approvals that were lost with the first one.
@@ -226,8 +226,8 @@ async fn a_node_goes_on_with_a_new_store_and_what_the_lost_one_had_approved_alon
     std::fs::remove_dir_all(&store).unwrap();
     bank.run("C").await;
     bank.until("C", |status| status.state == State::Stopped).await;
-    let (status, told) = bank.json(&["members", "replace", "C", "--yes", "--deadline", "50s"]).await;
-    assert_eq!(status, 0, "{told}");
+    let (status, reply) = bank.json(&["members", "replace", "C", "--yes", "--deadline", "50s"]).await;
+    assert_eq!(status, 0, "{reply}");
     let again = bank.paxbank(&["members", "lost", "--store", &from]).await;
     assert_eq!(std::fs::read(&file).unwrap(), again.stdout);
     bank.all_ready().await;

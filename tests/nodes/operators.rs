@@ -26,44 +26,58 @@ async fn the_worked_example_through_the_command_line() {
         ("B", "A", "60"),
     ];
     for (from, to, amount) in transfers {
-        let (code, told) = bank.json(&["transfer", from, to, amount]).await;
-        assert_eq!((code, &told["outcome"], &told["origin"]), (0, &json!("approved"), &json!(from)), "{told}");
+        let (code, output) = bank.json(&["transfer", from, to, amount]).await;
+        assert_eq!((code, &output["outcome"], &output["origin"]), (0, &json!("approved"), &json!(from)), "{output}");
     }
-    let (code, told) = bank.json(&["transfer", "C", "A", "1000"]).await;
-    assert_eq!((code, &told["outcome"], &told["reason"]["code"]), (1, &json!("refused"), &json!("insufficient_funds")));
+    let (code, output) = bank.json(&["transfer", "C", "A", "1000"]).await;
+    assert_eq!(
+        (code, &output["outcome"], &output["reason"]["code"]),
+        (1, &json!("refused"), &json!("insufficient_funds"))
+    );
     let (code, _) = bank.json(&["settle"]).await;
     assert_eq!(code, 0);
     bank.settled().await;
     for (name, expected) in [("A", 170), ("B", 70), ("C", 60)] {
-        let (code, told) = bank.json(&["balance", name]).await;
-        assert_eq!((code, &told["spendable"], &told["settled"]), (0, &json!(expected), &json!(expected)), "{told}");
+        let (code, output) = bank.json(&["balance", name]).await;
+        assert_eq!(
+            (code, &output["spendable"], &output["settled"]),
+            (0, &json!(expected), &json!(expected)),
+            "{output}"
+        );
     }
     let (code, chain) = bank.json(&["chain"]).await;
     let blocks = chain["blocks"].as_array().unwrap();
     let entries: usize = blocks.iter().map(|block| block["entries"].as_array().unwrap().len()).sum();
     assert_eq!((code, entries), (0, 8));
     let id = blocks.last().unwrap()["entries"][0]["id"].as_str().unwrap();
-    let (code, told) = bank.json(&["outcome", id]).await;
-    assert_eq!((code, &told["outcome"], &told["height"]), (0, &json!("approved"), &blocks.last().unwrap()["height"]));
-    let (code, told) = bank.json(&["log", "A"]).await;
-    assert_eq!((code, told["entries"].as_array().unwrap().len()), (0, 0), "{told}");
-    let (code, told) = bank.json(&["open", "alice@A"]).await;
-    assert_eq!((code, &told["outcome"]), (0, &json!("approved")), "{told}");
-    let (code, told) = bank.json(&["outcome", told["id"].as_str().unwrap()]).await;
-    assert_eq!((code, &told["outcome"]), (0, &json!("approved")), "{told}");
-    let (code, told) = bank.json(&["transfer", "A", "alice@A", "5"]).await;
-    assert_eq!((code, &told["outcome"]), (0, &json!("approved")), "{told}");
-    let (code, told) = bank.json(&["balance", "alice@A"]).await;
-    assert_eq!((code, &told["spendable"]), (0, &json!(5)), "{told}");
-    let (code, told) = bank.json(&["verify"]).await;
-    assert_eq!(code, 0, "{told}");
-    let (code, told) = bank.json(&["status"]).await;
+    let (code, output) = bank.json(&["outcome", id]).await;
+    assert_eq!(
+        (code, &output["outcome"], &output["height"]),
+        (0, &json!("approved"), &blocks.last().unwrap()["height"])
+    );
+    let (code, output) = bank.json(&["log", "A"]).await;
+    assert_eq!((code, output["entries"].as_array().unwrap().len()), (0, 0), "{output}");
+    let (code, output) = bank.json(&["open", "alice@A"]).await;
+    assert_eq!((code, &output["outcome"]), (0, &json!("approved")), "{output}");
+    let (code, output) = bank.json(&["outcome", output["id"].as_str().unwrap()]).await;
+    assert_eq!((code, &output["outcome"]), (0, &json!("approved")), "{output}");
+    let (code, output) = bank.json(&["transfer", "A", "alice@A", "5"]).await;
+    assert_eq!((code, &output["outcome"]), (0, &json!("approved")), "{output}");
+    let (code, output) = bank.json(&["balance", "alice@A"]).await;
+    assert_eq!((code, &output["spendable"]), (0, &json!(5)), "{output}");
+    let (code, output) = bank.json(&["verify"]).await;
+    assert_eq!(code, 0, "{output}");
+    let (code, output) = bank.json(&["status"]).await;
     assert_eq!(code, 0);
     for name in NAMES {
-        let node = &told["nodes"][name];
-        assert_eq!((&node["state"], &node["program"]), (&json!("ready"), &json!(env!("CARGO_PKG_VERSION"))), "{told}");
+        let node = &output["nodes"][name];
+        assert_eq!(
+            (&node["state"], &node["program"]),
+            (&json!("ready"), &json!(env!("CARGO_PKG_VERSION"))),
+            "{output}"
+        );
         let now = paxos_banking::wire::wall_clock_ms();
-        assert!(node["clock_ms"].as_u64().unwrap().abs_diff(now) < 60_000, "{told}, and it is {now}");
+        assert!(node["clock_ms"].as_u64().unwrap().abs_diff(now) < 60_000, "{output}, and it is {now}");
     }
 }
 
@@ -71,21 +85,21 @@ async fn the_worked_example_through_the_command_line() {
 async fn r10_an_id_far_ahead_of_the_node_s_clock_is_not_taken_and_its_status_says_why() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let id = TransferId::from_parts(paxos_banking::wire::wall_clock_ms() + 3_600_000, 1).to_string();
-    let (code, told) = bank.json(&["transfer", "A", "B", "5", "--id", &id]).await;
-    assert_eq!((code, &told["error"]["code"]), (3, &json!("not_ready")), "{told}");
-    let (code, told) = bank.json(&["status"]).await;
-    let reason = told["nodes"]["A"]["reason"].as_str().unwrap();
-    assert!(code == 0 && reason.contains("s ahead of this node's clock"), "{told}");
+    let (code, output) = bank.json(&["transfer", "A", "B", "5", "--id", &id]).await;
+    assert_eq!((code, &output["error"]["code"]), (3, &json!("not_ready")), "{output}");
+    let (code, output) = bank.json(&["status"]).await;
+    let reason = output["nodes"]["A"]["reason"].as_str().unwrap();
+    assert!(code == 0 && reason.contains("s ahead of this node's clock"), "{output}");
     bank.nodes["A"].logged("s ahead of this node's clock").await;
-    let (code, told) = bank.json(&["transfer", "A", "B", "5"]).await;
-    assert_eq!((code, &told["outcome"]), (0, &json!("approved")), "{told}");
+    let (code, output) = bank.json(&["transfer", "A", "B", "5"]).await;
+    assert_eq!((code, &output["outcome"]), (0, &json!("approved")), "{output}");
 }
 
 #[tokio::test]
 async fn a_signal_ends_a_node_in_order_and_its_data_stays() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();
-    let told = bank.approved(&client, "A", "B", 5, Wait::Local).await;
+    let output = bank.approved(&client, "A", "B", 5, Wait::Local).await;
     for signal in ["-TERM", "-INT"] {
         let node = bank.nodes.remove("A").unwrap();
         node.signal(signal);
@@ -99,11 +113,11 @@ async fn a_signal_ends_a_node_in_order_and_its_data_stays() {
     bank.settled().await;
     let blocks = bank.chain("C").await;
     let entry = blocks.iter().flat_map(|block| block.runs()).flat_map(|run| run.entries()).next().unwrap();
-    assert_eq!(entry.seq, told.seq);
+    assert_eq!(entry.seq, output.seq);
 }
 
 #[tokio::test]
-async fn a_bank_does_not_begin_before_all_its_nodes_have_met_but_for_those_that_never_took_part() {
+async fn a_new_bank_waits_for_all_nodes_unless_admission_is_forced() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
     bank.run("A").await;
     bank.run("B").await;
@@ -111,8 +125,8 @@ async fn a_bank_does_not_begin_before_all_its_nodes_have_met_but_for_those_that_
         let baby = bank.until(name, |status| status.peers_up.contains(&crate::bank::node(peer))).await;
         assert_eq!(baby.state, State::Baby, "C has not been heard");
     }
-    let (code, told) = bank.json(&["status"]).await;
-    assert_eq!((code, &told["nodes"]["C"]["state"]), (0, &json!("unreachable")), "{told}");
+    let (code, reply) = bank.json(&["status"]).await;
+    assert_eq!((code, &reply["nodes"]["C"]["state"]), (0, &json!("unreachable")), "{reply}");
     for (command, why) in [
         (
             &["transfer", "A", "B", "5"][..],
@@ -121,9 +135,9 @@ async fn a_bank_does_not_begin_before_all_its_nodes_have_met_but_for_those_that_
         (&["hold", "A", "B", "5"], "the bank has not started: C cannot be reached."),
         (&["balance", "A"], "it starts once it has met all other nodes; missing: C"),
     ] {
-        let (code, told) = bank.json(&[command, &["--deadline", "2s"]].concat()).await;
-        let message = told["error"]["message"].as_str().unwrap_or_default();
-        assert!(code == 3 && message.contains(why), "{command:?}: {told}");
+        let (code, reply) = bank.json(&[command, &["--deadline", "2s"]].concat()).await;
+        let message = reply["error"]["message"].as_str().unwrap_or_default();
+        assert!(code == 3 && message.contains(why), "{command:?}: {reply}");
     }
     for forced in ["--force-admission", "--force-admission=C"] {
         for name in ["A", "B"] {
@@ -133,8 +147,8 @@ async fn a_bank_does_not_begin_before_all_its_nodes_have_met_but_for_those_that_
         }
         if forced == "--force-admission" {
             // A or B may have had another store before, and C may know this.
-            let told = bank.nodes["A"].logged("not heard from yet").await.to_string();
-            assert!(told.contains("--force-admission=NAME"), "{told}");
+            let reply = bank.nodes["A"].logged("not heard from yet").await.to_string();
+            assert!(reply.contains("--force-admission=NAME"), "{reply}");
             bank.until("A", |status| status.state == State::Baby).await;
         }
     }
@@ -155,8 +169,8 @@ async fn one_transfer_can_be_followed_through_the_logs_of_all_nodes() {
     }
     bank.all_ready().await;
     let id = bank.client().new_id();
-    let (code, told) = bank.json(&["transfer", "A", "B", "5", "--id", &id.to_string(), "--wait", "settled"]).await;
-    assert_eq!((code, &told["id"]), (0, &json!(id.to_string())), "{told}");
+    let (code, output) = bank.json(&["transfer", "A", "B", "5", "--id", &id.to_string(), "--wait", "settled"]).await;
+    assert_eq!((code, &output["id"]), (0, &json!(id.to_string())), "{output}");
     bank.settled().await;
     for name in NAMES {
         let settled = bank.nodes[name].logged("settled").await;
@@ -172,7 +186,7 @@ async fn one_transfer_can_be_followed_through_the_logs_of_all_nodes() {
 }
 
 #[tokio::test]
-async fn where_all_clients_wait_for_answers_one_more_is_told_so_and_the_nodes_go_on() {
+async fn one_more_client_is_refused_as_busy_when_all_connections_wait_for_replies() {
     let mut bank = Bank::start(Stores::Redb, 10_000).await;
     let address = bank.nodes["A"].client_address.clone();
     for name in ["B", "C"] {
@@ -202,7 +216,7 @@ async fn where_all_clients_wait_for_answers_one_more_is_told_so_and_the_nodes_go
             other => panic!("{other:?}"),
         }
     };
-    // Connections without a request have given up their places.
+    // Connections without a request have given up their slots.
     assert_eq!((clients.len(), refusal.code), (CLIENTS_MAX, FailureCode::Busy));
     for name in ["B", "C"] {
         bank.run(name).await;
@@ -248,7 +262,7 @@ async fn wrong_flags_are_named_with_what_to_do() {
 }
 
 #[tokio::test]
-async fn a_filter_of_logs_adds_to_what_is_logged_anyhow_or_is_an_error() {
+async fn a_log_filter_adds_to_the_default_and_an_invalid_one_is_an_error() {
     let alone: Vec<String> =
         ["--id", "A", "--store", "memory", "--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0"]
             .map(str::to_owned)
@@ -278,20 +292,20 @@ async fn another_banks_store_and_another_banks_node_are_refused() {
     assert!(log.contains("300 in all in the beginning"), "what is there: {log}");
     assert!(log.contains("was to start with nodes A, B, C, 2997 in all"), "what was configured: {log}");
     // With a typo in its name, this is another node, for which the directory has no store.
-    let mut slip = bank.arguments("C");
-    let position = slip.iter().position(|argument| argument == "--id").unwrap();
-    slip[position + 1] = "D".to_owned();
-    slip.extend(["--peer".to_owned(), "C=127.0.0.1:1".to_owned(), "--peer".to_owned(), "E=127.0.0.1:2".to_owned()]);
-    let node = NodeProcess::start(&slip, "info").await;
+    let mut mistyped = bank.arguments("C");
+    let position = mistyped.iter().position(|argument| argument == "--id").unwrap();
+    mistyped[position + 1] = "D".to_owned();
+    mistyped.extend(["--peer".to_owned(), "C=127.0.0.1:1".to_owned(), "--peer".to_owned(), "E=127.0.0.1:2".to_owned()]);
+    let node = NodeProcess::start(&mistyped, "info").await;
     node.logged("holds the store of C, and none of D").await;
     node.kill().await;
     std::fs::remove_dir_all(bank.store_directory("C")).unwrap();
     bank.run_with("C", &richer).await;
     bank.nodes["C"].logged("belongs to bank").await;
     bank.nodes["A"].logged("belongs to bank").await;
-    let told =
-        |status: &Status| status.reason.as_ref().is_some_and(|told| told.matches("belongs to bank").count() == 2);
-    let reason = bank.until("C", told).await.reason.unwrap();
+    let has_reason =
+        |status: &Status| status.reason.as_ref().is_some_and(|text| text.matches("belongs to bank").count() == 2);
+    let reason = bank.until("C", has_reason).await.reason.unwrap();
     assert!(reason.contains("missing: A (") && reason.contains("compare --genesis, --opening and --peer"), "{reason}");
 }
 
@@ -315,12 +329,12 @@ async fn a_result_that_nobody_can_read_changes_neither_what_is_done_nor_the_exit
     drop(reader);
     let run = command(&["run", file.to_str().unwrap()]).stdout(writer).status().await.unwrap();
     assert_eq!(run.code(), Some(0));
-    let (_, told) = bank.json(&["balance", "A"]).await;
-    assert_eq!(told["spendable"], json!(950), "all of the file");
+    let (_, output) = bank.json(&["balance", "A"]).await;
+    assert_eq!(output["spendable"], json!(950), "all of the file");
 }
 
 #[tokio::test]
-async fn the_id_of_a_run_is_told_before_anything_is_sent_in_every_form() {
+async fn the_id_of_a_run_is_printed_before_sending_in_every_output_format() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let file = bank.store_directory("A").join("transfers");
     std::fs::write(&file, "(A, B, 1)").unwrap();
@@ -332,23 +346,27 @@ async fn the_id_of_a_run_is_told_before_anything_is_sent_in_every_form() {
 }
 
 #[tokio::test]
-async fn a_run_writes_a_history_that_holds_and_once_more_under_its_id_too() {
+async fn a_run_writes_a_valid_history_also_when_repeated_with_its_id() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let (file, first, again) = (path("transfers.txt"), path("first.jsonl"), path("again.jsonl"));
     std::fs::write(&file, "(A, B, 20)\n(B, A, 110)\n(A, C, 500)\n(C, C, 1)\n(C, A, 30)\n").unwrap();
-    let (code, told) = bank.json(&["run", &file, "--history", &first, "--run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV"]).await;
-    assert_eq!((code, &told["approved"], &told["refused"]), (0, &json!(3), &json!(2)), "{told}");
+    let (code, output) =
+        bank.json(&["run", &file, "--history", &first, "--run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV"]).await;
+    assert_eq!((code, &output["approved"], &output["refused"]), (0, &json!(3), &json!(2)), "{output}");
     // This run sends the lines in another order, and its history begins after the entries were made.
-    let (code, told) = bank
+    let (code, output) = bank
         .json(&["run", &file, "--history", &again, "--run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV", "--window", "100"])
         .await;
-    assert_eq!((code, &told["approved"]), (0, &json!(3)), "{told}");
+    assert_eq!((code, &output["approved"]), (0, &json!(3)), "{output}");
     for history in [&first, &again] {
-        let (code, told) = bank.json(&["check-history", history, "--complete"]).await;
-        assert_eq!((code, &told["approved"], &told["refused"], &told["calls"]), (0, &json!(3), &json!(1), &json!(5)));
+        let (code, output) = bank.json(&["check-history", history, "--complete"]).await;
+        assert_eq!(
+            (code, &output["approved"], &output["refused"], &output["calls"]),
+            (0, &json!(3), &json!(1), &json!(5))
+        );
     }
-    let (code, told) = bank.json(&["run", &file, "--history", &first]).await;
-    assert!(code == 2 && told["error"]["message"].as_str().unwrap().contains("is a new file"), "{told}");
+    let (code, output) = bank.json(&["run", &file, "--history", &first]).await;
+    assert!(code == 2 && output["error"]["message"].as_str().unwrap().contains("is a new file"), "{output}");
 }

@@ -1,4 +1,6 @@
 //! Tests of clients that generate their own ids, after a node got a new store or left the bank (R16, R18).
+//!
+//! An heir is the node that takes over the accounts of a node that leaves.
 
 use std::cell::Cell;
 
@@ -9,7 +11,7 @@ use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 
 use crate::bank::{Bank, Stores};
-use crate::shares::told;
+use crate::shares::run_json;
 
 /// Returns an id as a shop generates it, with a clock that is `ahead_ms` ahead.
 fn own_id(ahead_ms: u64) -> TransferId {
@@ -17,11 +19,11 @@ fn own_id(ahead_ms: u64) -> TransferId {
 }
 
 async fn pay(bank: &Bank, id: TransferId) -> (i32, Value) {
-    told(bank, &format!("transfer C A 1 --id {id} --deadline 50s")).await
+    run_json(bank, &format!("transfer C A 1 --id {id} --deadline 50s")).await
 }
 
-async fn done(bank: &Bank, command: &str) {
-    let (status, answer) = told(bank, command).await;
+async fn succeeds(bank: &Bank, command: &str) {
+    let (status, answer) = run_json(bank, command).await;
     assert_eq!(status, 0, "{command}: {answer}");
 }
 
@@ -29,12 +31,12 @@ async fn done(bank: &Bank, command: &str) {
 async fn a_new_store_pays_under_new_ids_at_once_and_never_under_one_that_the_lost_store_cancelled() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let cancelled = own_id(0);
-    done(&bank, &format!("cancel {cancelled} C --at C")).await;
+    succeeds(&bank, &format!("cancel {cancelled} C --at C")).await;
     bank.kill("C").await;
     std::fs::remove_dir_all(bank.store_directory("C")).unwrap();
     bank.run("C").await;
     bank.until("C", |status| status.state == State::Stopped).await;
-    done(&bank, "members replace C --yes --deadline 50s").await;
+    succeeds(&bank, "members replace C --yes --deadline 50s").await;
     let (status, paid) = pay(&bank, own_id(0)).await;
     assert_eq!(status, 0, "{paid}");
     let (status, late) = pay(&bank, cancelled).await;
@@ -46,7 +48,7 @@ async fn no_payment_is_refused_while_a_node_leaves_in_order() {
     let bank = Bank::start(Stores::Redb, 100_000).await;
     let has_left = Cell::new(false);
     let leave = async {
-        done(&bank, "members remove C --heir B --yes --deadline 50s").await;
+        succeeds(&bank, "members remove C --heir B --yes --deadline 50s").await;
         has_left.set(true);
     };
     let shop = async {
@@ -62,7 +64,7 @@ async fn no_payment_is_refused_while_a_node_leaves_in_order() {
         unreachable!()
     };
     let ((), payments) = join(leave, shop).await;
-    let (_, balance) = told(&bank, "balance C --read fresh").await;
+    let (_, balance) = run_json(&bank, "balance C --read fresh").await;
     assert_eq!(balance["spendable"], json!(100_000 - payments));
 }
 
@@ -70,9 +72,9 @@ async fn no_payment_is_refused_while_a_node_leaves_in_order() {
 async fn an_heir_says_from_when_it_accepts_ids_if_a_settled_one_was_dated_ahead() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let ahead = own_id(59_000);
-    done(&bank, &format!("transfer C A 1 --id {ahead} --wait settled")).await;
+    succeeds(&bank, &format!("transfer C A 1 --id {ahead} --wait settled")).await;
     bank.kill("C").await;
-    done(&bank, "members remove C --heir B --yes --deadline 50s").await;
+    succeeds(&bank, "members remove C --heir B --yes --deadline 50s").await;
     let (status, refused) = pay(&bank, own_id(0)).await;
     assert_eq!((status, &refused["reason"]["ids_from_ms"]), (1, &json!(ahead.unix_ms() + 1)), "{refused}");
     let (status, paid) = pay(&bank, TransferId::from_parts(ahead.unix_ms() + 1, 0)).await;

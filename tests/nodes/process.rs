@@ -48,12 +48,12 @@ impl Log {
     }
 }
 
-/// The surroundings of a process.
+/// The environment, wrapper command and host of a process.
 #[derive(Clone, Default)]
 pub struct Place {
     /// Additional environment variables.
     pub environment: Vec<(String, String)>,
-    /// A command that starts the process in another place. It must replace itself by the process, which keeps its id.
+    /// A command that wraps the process, such as `nohup`. It must replace itself by the process, which keeps its id.
     pub enter: Vec<String>,
     /// The process's own address. Without one, it listens on the loopback interface.
     pub host: Option<String>,
@@ -76,7 +76,7 @@ impl NodeProcess {
         Self::start_in(arguments, level, &Place::default()).await
     }
 
-    /// Like [`Self::start`], in another place.
+    /// Like [`Self::start`], with this environment, wrapper command and host.
     pub async fn start_in(arguments: &[String], level: &str, place: &Place) -> Self {
         let (child, log, reader) = spawn(arguments, level, place);
         let addresses = log.wait(|event| {

@@ -32,12 +32,12 @@ pub enum Way {
 }
 
 impl Way {
-    /// Returns true if data in this direction is held. `there` means from the connecting side.
-    fn holds(self, there: bool) -> bool {
+    /// Returns true if data in this direction is held. `is_outbound` means from the connecting side.
+    fn holds(self, is_outbound: bool) -> bool {
         match self {
             Self::Frozen => true,
-            Self::HeldThere => there,
-            Self::HeldBack => !there,
+            Self::HeldThere => is_outbound,
+            Self::HeldBack => !is_outbound,
             Self::Open | Self::Cut | Self::Slow(_) => false,
         }
     }
@@ -80,7 +80,7 @@ impl Proxy {
         let accepting = state.clone();
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
-                tokio::spawn(carry(near, accepting.clone()));
+                tokio::spawn(serve_connection(near, accepting.clone()));
             }
         });
         Self { address, state }
@@ -116,7 +116,7 @@ impl Proxy {
     }
 }
 
-async fn carry(near: TcpStream, state: Arc<State>) {
+async fn serve_connection(near: TcpStream, state: Arc<State>) {
     let mut way = state.way.subscribe();
     let target = state.target.lock().unwrap().clone();
     if matches!(*way.borrow(), Way::Cut | Way::Frozen) || target.is_empty() {
@@ -132,7 +132,7 @@ async fn carry(near: TcpStream, state: Arc<State>) {
     }
 }
 
-async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: &State, there: bool) {
+async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: &State, is_outbound: bool) {
     let hour = Duration::from_secs(3_600);
     let limits = FrameLimits { bytes_max: 64 << 20, idle: hour, finish: hour };
     let mut way = state.way.subscribe();
@@ -143,7 +143,7 @@ async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: &State, th
     if first[0] == ENCRYPTED {
         let mut bytes = vec![0; 1 << 16];
         while let Ok(count @ 1..) = from.read(&mut bytes).await {
-            let passes = way.wait_for(|way| !way.holds(there)).await.is_ok();
+            let passes = way.wait_for(|way| !way.holds(is_outbound)).await.is_ok();
             if !passes || to.write_all(&bytes[..count]).await.is_err() {
                 return;
             }
@@ -151,13 +151,13 @@ async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: &State, th
         return;
     }
     while let Ok(frame) = read_frame(&mut from, &limits).await {
-        let Ok(now) = way.wait_for(|way| !way.holds(there)).await.map(|way| *way) else { return };
+        let Ok(now) = way.wait_for(|way| !way.holds(is_outbound)).await.map(|way| *way) else { return };
         if let Way::Slow(delay) = now {
             tokio::time::sleep(delay).await;
         }
         let mut bytes = u32::try_from(frame.len()).unwrap().to_be_bytes().to_vec();
         bytes.extend(&frame);
-        if let Some(trap) = sprung(&frame, state) {
+        if let Some(trap) = take_trap(&frame, state) {
             drop(to.write_all(&bytes[..bytes.len() / 2]).await);
             let _ = trap.sprung.send(());
             return std::future::pending().await;
@@ -180,7 +180,7 @@ fn name(frame: &[u8]) -> Option<String> {
     String::from_utf8(name.to_vec()).ok()
 }
 
-fn sprung(frame: &[u8], state: &State) -> Option<Trap> {
+fn take_trap(frame: &[u8], state: &State) -> Option<Trap> {
     let mut trap = state.trap.lock().unwrap();
     let wanted = trap.as_ref()?.message;
     if name(frame).is_some_and(|name| name == wanted) { trap.take() } else { None }

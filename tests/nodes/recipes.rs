@@ -46,8 +46,14 @@ fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
     (same, words.into_iter().filter(|word| is_id(word)).collect())
 }
 
-async fn all_hear_each_other(client: &Client) -> bool {
-    client.status().await.unwrap().nodes.values().all(|told| told.as_ref().is_some_and(|told| told.peers_up.len() == 2))
+async fn all_are_connected(client: &Client) -> bool {
+    client
+        .status()
+        .await
+        .unwrap()
+        .nodes
+        .values()
+        .all(|node| node.as_ref().is_some_and(|status| status.peers_up.len() == 2))
 }
 
 #[tokio::test]
@@ -61,27 +67,27 @@ async fn prepaid_cards_and_month_end() {
     let recipes = ["Prepaid cards", "Month end", "A hotel's deposit", "An order that two cards pay"];
     for (language, block) in recipes.into_iter().flat_map(blocks) {
         if language == "demo" {
-            demo.says(block.trim()).await;
+            demo.send(block.trim()).await;
             // The demo answers this only after it has executed the block.
-            demo.says("balance B").await;
+            demo.send("balance B").await;
             demo.line().await;
-            while block.trim() == "heal" && !all_hear_each_other(&client).await {
+            while block.trim() == "heal" && !all_are_connected(&client).await {
                 tokio::task::yield_now().await;
             }
         }
         for example in block.split("$ ").skip(1).filter(|_| language == "console") {
-            let (command, said) = example.split_once('\n').unwrap();
+            let (command, documented) = example.split_once('\n').unwrap();
             let here = |text: &str| text.replace("2026-12-01", "2000-01-01").replace("2026-12-31", "2099-12-31");
             let command =
                 ids.iter().fold(here(command), |command, (there, id): (&&str, &String)| command.replace(there, id));
             let output = shell(&command, directory.path(), &[("PAXBANK_NODES", &nodes)]).await;
-            let told = String::from_utf8(output.stdout).unwrap();
-            assert_eq!(told.lines().count(), said.lines().count(), "{command}:\n{told}");
-            for (told, said) in told.lines().zip(here(said).lines()) {
-                assert_eq!(words(told).0, words(said).0, "{command}:\n{told}");
+            let reply = String::from_utf8(output.stdout).unwrap();
+            assert_eq!(reply.lines().count(), documented.lines().count(), "{command}:\n{reply}");
+            for (reply, documented) in reply.lines().zip(here(documented).lines()) {
+                assert_eq!(words(reply).0, words(documented).0, "{command}:\n{reply}");
             }
-            let drawn = told.lines().flat_map(|line| words(line).1.into_iter().map(str::to_owned));
-            ids.extend(said.lines().flat_map(|line| words(line).1).zip(drawn));
+            let generated = reply.lines().flat_map(|line| words(line).1.into_iter().map(str::to_owned));
+            ids.extend(documented.lines().flat_map(|line| words(line).1).zip(generated));
         }
     }
     assert!(ids.len() > 5);
@@ -108,18 +114,18 @@ async fn three_machines() {
         ". {source}/tests/nodes/machines.sh\n{script}\nuntil paxbank import {at}/var/lib/paxbank/bank.jsonl --compare; do sleep 0.1; done"
     );
     let output = shell(&script, root.path(), &[("ROOT", at), ("SOURCE", source)]).await;
-    let told = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{}\n{told}", String::from_utf8_lossy(&output.stderr));
-    assert!(told.contains("paxbank_state{state=\"ready\"} 1"), "{told}");
+    let reply = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.success(), "{}\n{reply}", String::from_utf8_lossy(&output.stderr));
+    assert!(reply.contains("paxbank_state{state=\"ready\"} 1"), "{reply}");
 }
 
 #[tokio::test]
-async fn the_way_back_to_an_older_program_begins_with_all_money_at_its_own_node() {
+async fn the_downgrade_recipe_gathers_the_money_of_each_account_at_its_home() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     for command in ["open x@A", "transfer A x@A 100 --wait settled", "transfer x@A C 5 --at C", "transfer B C 5 --at C"]
     {
-        let (status, told) = bank.json(&command.split(' ').collect::<Vec<_>>()).await;
-        assert_eq!(status, 0, "{command}: {told}");
+        let (status, reply) = bank.json(&command.split(' ').collect::<Vec<_>>()).await;
+        assert_eq!(status, 0, "{command}: {reply}");
     }
     let (_, section) = OPERATIONS.split_once("\n### Go back to 0.2.0\n").unwrap();
     let script = section.split("```sh\n").nth(1).unwrap().split("```").next().unwrap();
@@ -146,7 +152,7 @@ async fn the_way_back_to_an_older_program_begins_with_all_money_at_its_own_node(
 }
 
 #[tokio::test]
-async fn to_unpack_the_archive_changes_no_directory_that_is_there() {
+async fn unpacking_the_archive_keeps_the_permissions_of_existing_directories() {
     let directory = tempfile::tempdir().unwrap();
     // Stubs replace cargo and strip, because a release build makes no difference here.
     let script = r#"set -e
@@ -162,8 +168,8 @@ async fn to_unpack_the_archive_changes_no_directory_that_is_there() {
         cd root
         stat -c '%a %n' usr etc usr/local usr/local/bin usr/local/bin/paxbank usr/local/share/man/man1/paxbank.1"#;
     let output = shell(script, directory.path(), &[("SOURCE", env!("CARGO_MANIFEST_DIR"))]).await;
-    let told = String::from_utf8(output.stdout).unwrap();
+    let reply = String::from_utf8(output.stdout).unwrap();
     let expected = "755 usr\n755 etc\n2775 usr/local\n2775 usr/local/bin\n755 usr/local/bin/paxbank\n\
                     644 usr/local/share/man/man1/paxbank.1\n";
-    assert!(told.ends_with(expected), "{told}\n{}", String::from_utf8_lossy(&output.stderr));
+    assert!(reply.ends_with(expected), "{reply}\n{}", String::from_utf8_lossy(&output.stderr));
 }

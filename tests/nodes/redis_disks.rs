@@ -28,15 +28,15 @@ async fn on_faulty_disks(opening: u64) -> (Bank, BTreeMap<&'static str, FaultyDi
 }
 
 #[tokio::test]
-async fn r13_a_redis_whose_disk_fails_or_is_full_ends_and_nothing_told_is_lost() {
+async fn r13_a_redis_whose_disk_fails_or_is_full_exits_and_no_approval_is_lost() {
     let (bank, disks) = on_faulty_disks(100_000).await;
     let load = Load::start(&bank);
     let faults: [Fault; 2] = [
         ("A", FaultyDisk::fails_to_sync, "Can't persist AOF for fsync error"),
         ("B", FaultyDisk::is_full, "Can't recover from AOF write error"),
     ];
-    for (victim, fault, said) in faults {
-        load.goes_on(&NAMES, 5).await;
+    for (victim, fault, message) in faults {
+        load.wait_for_more(&NAMES, 5).await;
         fault(&disks[victim]);
         let redis = &bank.redis[victim];
         let ends = async {
@@ -45,30 +45,30 @@ async fn r13_a_redis_whose_disk_fails_or_is_full_ends_and_nothing_told_is_lost()
             }
         };
         assert!(timeout(PATIENCE, ends).await.is_ok(), "{}", redis.log());
-        assert!(redis.log().contains(said), "{}", redis.log());
+        assert!(redis.log().contains(message), "{}", redis.log());
         bank.until(victim, |status| status.reason.is_some()).await;
         let others: Vec<_> = NAMES.into_iter().filter(|name| *name != victim).collect();
-        load.goes_on(&others, 5).await;
+        load.wait_for_more(&others, 5).await;
         disks[victim].works();
         redis.restart();
-        load.goes_on(&[victim], 5).await;
+        load.wait_for_more(&[victim], 5).await;
         bank.until(victim, |status| status.reason.is_none()).await;
     }
     load.check(&bank, 100_000).await;
 }
 
 #[tokio::test]
-async fn r13_a_redis_that_syncs_slowly_makes_all_slower_and_nothing_wrong() {
+async fn r13_a_redis_that_syncs_slowly_delays_payments_and_loses_none() {
     let (bank, disks) = on_faulty_disks(100_000).await;
     let load = Load::start(&bank);
     disks.values().for_each(|disk| disk.syncs_in(Duration::from_millis(200)));
-    load.goes_on(&NAMES, 3).await;
+    load.wait_for_more(&NAMES, 3).await;
     disks.values().for_each(FaultyDisk::works);
     disks["A"].syncs_in(Duration::from_secs(2));
-    load.goes_on(&["B", "C"], 5).await;
+    load.wait_for_more(&["B", "C"], 5).await;
     // An answer may wait for two writes. This is longer than the clients of the load wait before they retry.
     for _ in 0..3 {
-        load.approves_one(&bank, "A", "B").await;
+        load.pay_once(&bank, "A", "B").await;
     }
     let slow = bank.until("A", |status| status.state == State::Ready).await;
     assert_eq!(slow.reason, None, "it is slow, and answers");
@@ -76,32 +76,32 @@ async fn r13_a_redis_that_syncs_slowly_makes_all_slower_and_nothing_wrong() {
     disks["A"].syncs_in(Duration::from_secs(7));
     let unanswered = bank.until("A", |status| status.reason.is_some()).await;
     assert!(unanswered.reason.unwrap().contains(&bank.redis["A"].address_tcp()), "its status tells");
-    load.goes_on(&["B", "C"], 5).await;
+    load.wait_for_more(&["B", "C"], 5).await;
     disks["A"].works();
-    load.goes_on(&["A"], 5).await;
+    load.wait_for_more(&["A"], 5).await;
     bank.until("A", |status| status.reason.is_none()).await;
     load.check(&bank, 100_000).await;
 }
 
 #[tokio::test]
-async fn r13_a_redis_out_of_memory_holds_its_node_up_and_nothing_told_is_lost() {
+async fn r13_a_redis_out_of_memory_stalls_its_node_and_no_approval_is_lost() {
     let bank = Bank::start(Stores::Redis, 100_000).await;
     let load = Load::start(&bank);
     for victim in ["A", "C"] {
-        load.goes_on(&NAMES, 5).await;
+        load.wait_for_more(&NAMES, 5).await;
         bank.redis[victim].cli(&["CONFIG", "SET", "maxmemory", "1"]);
         let full = bank.until(victim, |status| status.reason.is_some()).await;
         assert!(full.reason.unwrap().contains("OOM"), "its status tells");
         let others: Vec<_> = NAMES.into_iter().filter(|name| *name != victim).collect();
-        load.goes_on(&others, 5).await;
+        load.wait_for_more(&others, 5).await;
         bank.redis[victim].cli(&["CONFIG", "SET", "maxmemory", "0"]);
-        load.goes_on(&[victim], 5).await;
+        load.wait_for_more(&[victim], 5).await;
     }
     load.check(&bank, 100_000).await;
 }
 
 #[tokio::test]
-async fn r13_a_redis_that_is_made_unsafe_under_its_node_stops_it_though_it_writes_nothing() {
+async fn r13_an_idle_node_stops_when_the_settings_of_its_redis_become_unsafe() {
     let mut bank = Bank::start(Stores::Redis, 100).await;
     let client = bank.client();
     for (victim, setting, unsafe_value, needed) in

@@ -45,7 +45,7 @@ async fn start_on(bank: &mut Bank, files: &Files) {
 }
 
 /// Waits until the Redis of C has rewritten its log. C requests this when it connects.
-fn rewritten(bank: &Bank) {
+fn wait_for_rewrite(bank: &Bank) {
     let redis = &bank.redis["C"];
     let is_new = || !redis.cli(&["INFO", "persistence"]).contains("aof_last_rewrite_time_sec:-1");
     // The old files are deleted last.
@@ -54,7 +54,7 @@ fn rewritten(bank: &Bank) {
     }
 }
 
-async fn stopped(bank: &Bank) {
+async fn assert_stopped(bank: &Bank) {
     let status = bank.until("C", |status| status.state == State::Stopped).await;
     let reason = status.reason.unwrap();
     assert!(reason.contains("the store went back"), "{reason}");
@@ -62,7 +62,7 @@ async fn stopped(bank: &Bank) {
 
 /// Restarts C with its newest store. Its peers have heard of the process with the older store, so C may have to restart
 /// several times: each start raises the epoch.
-async fn mended(bank: &mut Bank, newest: &Files) {
+async fn restart_with_newest(bank: &mut Bank, newest: &Files) {
     start_on(bank, newest).await;
     loop {
         let met = |state| state == State::Stopped || state == State::Ready;
@@ -77,15 +77,15 @@ async fn mended(bank: &mut Bank, newest: &Files) {
 }
 
 /// Makes three transfers at C that are settled, and then two that no peer hears of. Adds the numbers of their entries
-/// to `told`, and the length of C's log after each of the last two. Returns its length after two approvals, and after
-/// the settlement.
-async fn approved_and_settled(bank: &Bank, client: &Client, told: &mut Vec<(u64, usize)>) -> (usize, usize) {
+/// to `approvals`, and the length of C's log after each of the last two. Returns its length after two approvals, and
+/// after the settlement.
+async fn approved_and_settled(bank: &Bank, client: &Client, approvals: &mut Vec<(u64, usize)>) -> (usize, usize) {
     for _ in 0..2 {
-        told.push((bank.approved(client, "C", "A", 1, Wait::Local).await.seq.0, 0));
+        approvals.push((bank.approved(client, "C", "A", 1, Wait::Local).await.seq.0, 0));
     }
     let logged = length(bank);
     let settled = bank.approved(client, "C", "A", 1, Wait::Settled).await;
-    told.push((settled.seq.0, 0));
+    approvals.push((settled.seq.0, 0));
     // The answer arrives before these nodes have written the block.
     for name in ["A", "C"] {
         bank.until(name, |status| status.peers_up.len() == 2 && Some(status.height) >= settled.height).await;
@@ -93,7 +93,7 @@ async fn approved_and_settled(bank: &Bank, client: &Client, told: &mut Vec<(u64,
     let witnessed = length(bank);
     for _ in 0..2 {
         let seq = bank.approved(client, "C", "B", 1, Wait::Local).await.seq.0;
-        told.push((seq, length(bank)));
+        approvals.push((seq, length(bank)));
     }
     (logged, witnessed)
 }
@@ -103,15 +103,15 @@ fn number_from(name: &str, default: u64) -> u64 {
 }
 
 #[tokio::test]
-async fn r13_a_log_that_was_cut_stops_its_node_where_a_peer_has_seen_more_and_loses_only_what_no_peer_has_seen() {
+async fn r13_a_log_that_was_cut_stops_its_node_or_loses_only_what_no_peer_has_seen() {
     let mut bank = Bank::start(Stores::Redis, 10_000).await;
     let client = bank.client();
     let mut entropy = Entropy::from_seed(number_from("REDIS_SEED", 1));
-    let mut told: Vec<(u64, usize)> = Vec::new();
+    let mut approvals: Vec<(u64, usize)> = Vec::new();
     let (mut found, mut lost) = (0, 0);
     for _ in 0..number_from("REDIS_CUTS", 4) {
         let before = length(&bank);
-        let (logged, witnessed) = approved_and_settled(&bank, &client, &mut told).await;
+        let (logged, witnessed) = approved_and_settled(&bank, &client, &mut approvals).await;
         let newest = read(&bank);
         // Cut the log before the last entry of the block is complete, or after all nodes have the block. Between these
         // places, the result depends on the messages that C has already sent.
@@ -123,22 +123,22 @@ async fn r13_a_log_that_was_cut_stops_its_node_where_a_peer_has_seen_more_and_lo
         start_on(&mut bank, &cut).await;
         if at >= witnessed {
             bank.all_ready().await;
-            told.retain(|(_, length)| *length <= at);
+            approvals.retain(|(_, length)| *length <= at);
             lost += 1;
         } else {
-            stopped(&bank).await;
+            assert_stopped(&bank).await;
             bank.approved(&client, "A", "B", 1, Wait::Settled).await;
-            mended(&mut bank, &newest).await;
+            restart_with_newest(&mut bank, &newest).await;
             found += 1;
         }
-        rewritten(&bank);
+        wait_for_rewrite(&bank);
         bank.settled().await;
         let blocks = bank.chain("A").await;
         let runs = blocks.iter().filter_map(|block| block.run_of(node("C")));
         let there: Vec<u64> = runs.flat_map(|run| run.entries().map(|entry| entry.seq.0).collect::<Vec<_>>()).collect();
-        let expected: Vec<u64> = told.iter().map(|(seq, _)| *seq).collect();
+        let expected: Vec<u64> = approvals.iter().map(|(seq, _)| *seq).collect();
         assert_eq!(there, expected, "cut at {at}: {before}, {logged}, {witnessed}");
-        told.iter_mut().for_each(|(_, length)| *length = 0);
+        approvals.iter_mut().for_each(|(_, length)| *length = 0);
         let verified = bank.paxbank(&["verify"]).await;
         assert_eq!(verified.status.code(), Some(0), "{}", String::from_utf8_lossy(&verified.stderr));
     }
@@ -146,7 +146,7 @@ async fn r13_a_log_that_was_cut_stops_its_node_where_a_peer_has_seen_more_and_lo
 }
 
 #[tokio::test]
-async fn r13_an_older_copy_of_a_log_is_found_by_the_process_that_peers_heard_since() {
+async fn r13_an_older_copy_of_a_log_is_detected_by_peers_that_met_a_later_process() {
     let mut bank = Bank::start(Stores::Redis, 100).await;
     let client = bank.client();
     let older = read(&bank);
@@ -157,8 +157,8 @@ async fn r13_an_older_copy_of_a_log_is_found_by_the_process_that_peers_heard_sin
     bank.approved(&client, "C", "A", 5, Wait::Local).await;
     let newest = read(&bank);
     start_on(&mut bank, &older).await;
-    stopped(&bank).await;
-    mended(&mut bank, &newest).await;
+    assert_stopped(&bank).await;
+    restart_with_newest(&mut bank, &newest).await;
     bank.settled().await;
     let entries: usize = bank.chain("A").await.iter().map(|block| block.entry_count()).sum();
     assert_eq!(entries, 1, "the approval is there");

@@ -12,22 +12,22 @@ use crate::process::{NodeProcess, PATIENCE, fails_to_start};
 use crate::redis::RedisServer;
 
 #[tokio::test]
-async fn a_redis_is_killed_and_restarted_under_its_node_and_nothing_told_is_lost() {
+async fn a_redis_is_killed_and_restarted_under_its_node_and_no_approval_is_lost() {
     let bank = Bank::start(Stores::Redis, 1_000).await;
     let load = Load::start(&bank);
     for victim in NAMES {
-        load.goes_on(&NAMES, 5).await;
+        load.wait_for_more(&NAMES, 5).await;
         bank.redis[victim].kill();
         let others: Vec<_> = NAMES.into_iter().filter(|name| *name != victim).collect();
-        load.goes_on(&others, 5).await;
+        load.wait_for_more(&others, 5).await;
         bank.redis[victim].restart();
-        load.goes_on(&[victim], 5).await;
+        load.wait_for_more(&[victim], 5).await;
     }
     load.check(&bank, 1_000).await;
 }
 
 #[tokio::test]
-async fn while_its_redis_is_gone_a_node_says_nothing_that_rests_on_it() {
+async fn a_node_approves_nothing_while_its_redis_is_down() {
     let bank = Bank::start(Stores::Redis, 100).await;
     let client = bank.client();
     bank.redis["A"].kill();
@@ -52,12 +52,13 @@ async fn while_its_redis_is_gone_a_node_says_nothing_that_rests_on_it() {
 }
 
 #[tokio::test]
-async fn a_redis_that_is_gone_is_told_of_though_nobody_writes() {
+async fn an_idle_node_reports_that_its_redis_is_down() {
     let bank = Bank::start(Stores::Redis, 100).await;
     bank.settled().await;
     bank.redis["A"].kill();
-    let told = |status: &Status| status.reason.as_ref().is_some_and(|told| told.contains("cannot write to its store"));
-    bank.until("A", told).await;
+    let has_reason =
+        |status: &Status| status.reason.as_ref().is_some_and(|text| text.contains("cannot write to its store"));
+    bank.until("A", has_reason).await;
     let (code, found) = bank.json(&["doctor"]).await;
     let checks = found["checks"].as_array().unwrap();
     let problems: Vec<_> = checks.iter().filter(|check| check["level"] == "problem").collect();
@@ -101,7 +102,7 @@ async fn the_chain_is_there_for_redis_cli() {
     }
 }
 
-fn alone(store: &str) -> Vec<String> {
+fn single_node(store: &str) -> Vec<String> {
     let arguments = ["--id", "A", "--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0", "--store", store];
     arguments.map(str::to_owned).into()
 }
@@ -110,10 +111,10 @@ fn alone(store: &str) -> Vec<String> {
 async fn a_node_waits_for_its_redis_and_then_gives_up_with_what_to_do() {
     let redis = RedisServer::start();
     redis.kill();
-    let (code, log) = fails_to_start(&alone(&redis.address_tcp())).await;
+    let (code, log) = fails_to_start(&single_node(&redis.address_tcp())).await;
     assert_eq!(code, Some(2), "{log}");
     assert!(log.contains(&redis.address_tcp()), "{log}");
-    let arguments = alone(&redis.address_unix());
+    let arguments = single_node(&redis.address_unix());
     let waits = tokio::spawn(async move { NodeProcess::start(&arguments, "info").await });
     redis.restart();
     let node = waits.await.unwrap();
@@ -124,7 +125,7 @@ async fn a_node_waits_for_its_redis_and_then_gives_up_with_what_to_do() {
 #[tokio::test]
 async fn a_redis_that_would_lose_acknowledged_writes_is_refused_by_the_name_of_its_setting() {
     let redis = RedisServer::start_with(&["--appendfsync", "everysec"]);
-    let (code, log) = fails_to_start(&alone(&redis.address_tcp())).await;
+    let (code, log) = fails_to_start(&single_node(&redis.address_tcp())).await;
     assert_eq!(code, Some(2), "{log}");
     assert!(log.contains("appendfsync"), "{log}");
 }

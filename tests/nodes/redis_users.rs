@@ -29,7 +29,7 @@ fn with_users() -> RedisServer {
     RedisServer::start_with(&overrides)
 }
 
-pub fn alone(store: &str, more: &[&str]) -> Vec<String> {
+pub fn single_node(store: &str, more: &[&str]) -> Vec<String> {
     let base = ["--id", "A", "--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0", "--store", store];
     base.iter().chain(more).map(|text| (*text).to_owned()).collect()
 }
@@ -40,7 +40,7 @@ pub fn password_file(directory: &Path, password: &str) -> String {
     path.to_str().unwrap().to_owned()
 }
 
-pub fn silent(text: &str) {
+pub fn assert_no_password(text: &str) {
     assert!(!text.contains(PASSWORD) && !text.contains(WRONG), "a password is shown: {text}");
 }
 
@@ -52,15 +52,15 @@ pub async fn paxbank(arguments: &[&str], environment: &[(&str, &str)]) -> (Optio
 }
 
 /// Checks that a node serves clients, and that not even its most detailed log contains the password.
-pub async fn serves(arguments: &[String]) {
+pub async fn assert_serves(arguments: &[String]) {
     let node = NodeProcess::start(arguments, "trace").await;
     node.logged("ready").await;
     let (code, status) = paxbank(&["status", "--nodes", &node.client_address, "--output", "json"], &[]).await;
     assert_eq!(code, Some(0), "{status}");
-    silent(&status);
+    assert_no_password(&status);
     let (status, log) = node.terminate().await;
     assert_eq!(status.code(), Some(0), "{log}");
-    silent(&log);
+    assert_no_password(&log);
 }
 
 #[tokio::test]
@@ -69,7 +69,7 @@ async fn a_node_logs_in_with_a_password_from_a_file() {
     let directory = tempfile::tempdir().unwrap();
     let (right, wrong) = (password_file(directory.path(), PASSWORD), password_file(directory.path(), "wrong"));
     for address in [redis.address_tcp(), redis.address_unix()] {
-        serves(&alone(&address, &["--redis-password-file", &right])).await;
+        assert_serves(&single_node(&address, &["--redis-password-file", &right])).await;
     }
     let address = redis.address_tcp();
     for (more, expected) in [
@@ -77,24 +77,24 @@ async fn a_node_logs_in_with_a_password_from_a_file() {
         (vec!["--redis-password-file", wrong.as_str()], "WRONGPASS"),
         (vec!["--redis-password-file", right.as_str(), "--redis-user", "nobody"], "check the user (--redis-user"),
     ] {
-        let (code, log) = fails_to_start(&alone(&address, &more)).await;
+        let (code, log) = fails_to_start(&single_node(&address, &more)).await;
         assert_eq!(code, Some(2), "{log}");
         assert!(log.contains("denies access to this node") && log.contains(expected), "{expected:?} is not in {log}");
-        silent(&log);
+        assert_no_password(&log);
     }
     let check = ["check", "--store", &address];
-    let (code, told) = paxbank(&check, &[("PAXBANK_REDIS_PASSWORD", PASSWORD)]).await;
-    assert_eq!(code, Some(0), "{told}");
-    assert!(told.contains("A: intact"), "{told}");
-    silent(&told);
-    let (code, told) = paxbank(&check, &[("PAXBANK_REDIS_PASSWORD", WRONG)]).await;
-    assert_eq!(code, Some(2), "{told}");
-    silent(&told);
+    let (code, output) = paxbank(&check, &[("PAXBANK_REDIS_PASSWORD", PASSWORD)]).await;
+    assert_eq!(code, Some(0), "{output}");
+    assert!(output.contains("A: intact"), "{output}");
+    assert_no_password(&output);
+    let (code, output) = paxbank(&check, &[("PAXBANK_REDIS_PASSWORD", WRONG)]).await;
+    assert_eq!(code, Some(2), "{output}");
+    assert_no_password(&output);
     let both = [&check[..], &["--redis-password-file", &right]].concat();
-    let (code, told) = paxbank(&both, &[("PAXBANK_REDIS_PASSWORD", PASSWORD)]).await;
-    assert_eq!(code, Some(2), "{told}");
-    assert!(told.contains("there are two passwords"), "{told}");
-    silent(&told);
+    let (code, output) = paxbank(&both, &[("PAXBANK_REDIS_PASSWORD", PASSWORD)]).await;
+    assert_eq!(code, Some(2), "{output}");
+    assert!(output.contains("there are two passwords"), "{output}");
+    assert_no_password(&output);
 }
 
 #[tokio::test]
@@ -104,22 +104,22 @@ async fn a_user_needs_no_more_than_the_documents_say() {
     let file = password_file(directory.path(), PASSWORD);
     let login = |user: &'static str| ["--redis-user", user, "--redis-password-file"].map(str::to_owned);
     let arguments = |user| {
-        let mut all = alone(&redis.address_tcp().replace("/0", "/3"), &[]);
+        let mut all = single_node(&redis.address_tcp().replace("/0", "/3"), &[]);
         all.extend(login(user));
         all.push(file.clone());
         all
     };
-    serves(&arguments("bank")).await;
+    assert_serves(&arguments("bank")).await;
     // Start again with the store that was written.
-    serves(&arguments("bank")).await;
+    assert_serves(&arguments("bank")).await;
     let (code, log) = fails_to_start(&arguments("poor")).await;
     assert_eq!(code, Some(2), "{log}");
     assert!(log.contains("NOPERM") && log.contains("docs/redis.md"), "{log}");
-    silent(&log);
+    assert_no_password(&log);
     let environment = [("PAXBANK_REDIS_USER", "bank"), ("PAXBANK_REDIS_PASSWORD", PASSWORD)];
-    let (code, told) = paxbank(&["check", "--store", &redis.address_tcp().replace("/0", "/3")], &environment).await;
-    assert_eq!(code, Some(0), "{told}");
-    silent(&told);
+    let (code, output) = paxbank(&["check", "--store", &redis.address_tcp().replace("/0", "/3")], &environment).await;
+    assert_eq!(code, Some(0), "{output}");
+    assert_no_password(&output);
 }
 
 #[tokio::test]
@@ -127,14 +127,14 @@ async fn a_password_for_a_server_that_needs_none_is_an_error_and_says_so() {
     let redis = RedisServer::start();
     let directory = tempfile::tempdir().unwrap();
     let file = password_file(directory.path(), PASSWORD);
-    let (code, log) = fails_to_start(&alone(&redis.address_tcp(), &["--redis-password-file", &file])).await;
+    let (code, log) = fails_to_start(&single_node(&redis.address_tcp(), &["--redis-password-file", &file])).await;
     assert_eq!(code, Some(2), "{log}");
     assert!(log.contains("does it need a password at all?"), "{log}");
-    silent(&log);
+    assert_no_password(&log);
 }
 
 #[tokio::test]
-async fn a_password_that_is_changed_stops_a_node_that_must_log_in_again_and_its_status_does_not_tell_it() {
+async fn a_changed_password_stops_a_node_at_its_next_login_and_is_never_logged() {
     let mut bank = Bank::start(Stores::Redis, 100).await;
     bank.redis["A"].cli(&["CONFIG", "SET", "requirepass", PASSWORD]);
     // Existing connections stay logged in.
@@ -152,5 +152,5 @@ async fn a_password_that_is_changed_stops_a_node_that_must_log_in_again_and_its_
     bank.run_with("A", &arguments).await;
     bank.all_ready().await;
     bank.approved(&bank.client(), "A", "B", 5, Wait::Settled).await;
-    silent(&bank.nodes["A"].log());
+    assert_no_password(&bank.nodes["A"].log());
 }

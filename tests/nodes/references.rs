@@ -19,8 +19,8 @@ async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {
         Payment::new(client.new_id(), account("A"), account("B"), Amount::new(amount)).with(invoice(number))
     };
     let payments: Vec<_> = (0..50).map(|number| payment(number, 1)).collect();
-    let told = client.pay_all(&payments, Wait::Local, PATIENCE).await;
-    assert!(told.iter().all(|told| told.as_ref().is_ok_and(|receipt| receipt.cause.is_none())), "{told:?}");
+    let reply = client.pay_all(&payments, Wait::Local, PATIENCE).await;
+    assert!(reply.iter().all(|reply| reply.as_ref().is_ok_and(|receipt| receipt.cause.is_none())), "{reply:?}");
     for round in 0..2 {
         // In the first round most payments are unsettled. In the second one, only the index has them.
         for name in NAMES {
@@ -40,16 +40,16 @@ async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {
         assert!(matches!(other, Err(ClientError::Conflict(_))), "{other:?}");
         bank.settled().await;
     }
-    let (_, told) = bank.json(&["balance", "B", "--read", "settled"]).await;
-    assert_eq!(told["settled"], json!(1_050), "{told}");
+    let (_, reply) = bank.json(&["balance", "B", "--read", "settled"]).await;
+    assert_eq!(reply["settled"], json!(1_050), "{reply}");
     let found = client.referred("R-7", PATIENCE).await.unwrap().told;
     assert!(found.len() == 1 && found[0].id == payments[7].id, "{found:?}");
-    let (_, told) = bank.json(&["outcome", &payments[7].id.to_string()]).await;
-    assert!(told["reference"] == json!("R-7") && told["time_ms"].as_u64() > Some(1_700_000_000_000), "{told}");
+    let (_, reply) = bank.json(&["outcome", &payments[7].id.to_string()]).await;
+    assert!(reply["reference"] == json!("R-7") && reply["time_ms"].as_u64() > Some(1_700_000_000_000), "{reply}");
 }
 
 #[tokio::test]
-async fn a_node_without_an_index_has_no_references_of_its_own_and_is_not_missed() {
+async fn a_node_without_an_index_accepts_no_references_and_searches_do_not_need_it() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
     std::fs::create_dir_all(bank.store_directory("C").join("C.redb.index")).unwrap();
     for name in NAMES {
@@ -59,9 +59,9 @@ async fn a_node_without_an_index_has_no_references_of_its_own_and_is_not_missed(
     assert_eq!(bank.json(&["upgrade"]).await.0, 0);
     assert_eq!(bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await.0, 0);
     for (reference, expected, count) in [("R-1", 0, 1), ("R-2", 1, 0)] {
-        let (status, told) = bank.json(&["find", "--reference", reference]).await;
-        assert_eq!((status, &told["not_heard"]), (expected, &json!([])), "{told}");
-        assert_eq!(told["payments"].as_array().unwrap().len(), count, "{told}");
+        let (status, output) = bank.json(&["find", "--reference", reference]).await;
+        assert_eq!((status, &output["not_heard"]), (expected, &json!([])), "{output}");
+        assert_eq!(output["payments"].as_array().unwrap().len(), count, "{output}");
     }
     let nodes = bank.client_address("C");
     let alone =
@@ -88,16 +88,16 @@ async fn refunds_go_back_to_the_payer_and_are_never_more_than_the_payment() {
     assert_eq!(refund(5, "A").await, None);
     assert_eq!(refund(1, "A").await.as_deref(), Some("refund_too_large"));
     bank.settled().await;
-    let (status, told) = bank.json(&["statement", "B"]).await;
-    let (refunds, id) = (told["entries"].as_array().unwrap(), json!(payment.id));
-    assert_eq!((status, refunds.iter().filter(|entry| entry["refund_of"] == id).count()), (0, 2), "{told}");
+    let (status, reply) = bank.json(&["statement", "B"]).await;
+    let (refunds, id) = (reply["entries"].as_array().unwrap(), json!(payment.id));
+    assert_eq!((status, refunds.iter().filter(|entry| entry["refund_of"] == id).count()), (0, 2), "{reply}");
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("chain.jsonl");
     let file = file.to_str().unwrap();
     assert_eq!(bank.json(&["export", file]).await.0, 0);
     assert!(std::fs::read_to_string(file).unwrap().contains(&format!("\"refund_of\":{id}")));
-    let (status, told) = bank.json(&["import", file, "--compare"]).await;
-    assert!(status == 0 && told["nodes"]["C"]["chain"] == json!("equal"), "{told}");
+    let (status, reply) = bank.json(&["import", file, "--compare"]).await;
+    assert!(status == 0 && reply["nodes"]["C"]["chain"] == json!("equal"), "{reply}");
 }
 
 #[tokio::test]
@@ -108,48 +108,52 @@ async fn payments_with_one_id_at_two_sites_can_both_be_refunded_and_no_more_than
     let (pay, back) = (format!("transfer A B 5 --id {id} --wait settled"), format!("transfer B A 4 --for {id}"));
     for (command, expected) in [(format!("{pay} --at C"), 0), (pay, 0), (back.clone(), 0), (back.clone(), 0), (back, 1)]
     {
-        let (status, told) = ask(command.clone()).await;
-        assert_eq!(status, expected, "{command}: {told}");
+        let (status, output) = ask(command.clone()).await;
+        assert_eq!(status, expected, "{command}: {output}");
     }
-    let (status, told) = ask(format!("transfer B A 2 --for {id}")).await;
-    assert_eq!(status, 0, "all of both payments: {told}");
+    let (status, output) = ask(format!("transfer B A 2 --for {id}")).await;
+    assert_eq!(status, 0, "all of both payments: {output}");
 }
 
 #[tokio::test]
-async fn a_file_says_why_and_run_again_it_pays_nothing() {
+async fn a_file_that_is_run_again_does_not_pay_its_references_again() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("pay.csv");
     std::fs::write(&file, "Reference;From;To;Amount;Note\nR-1;A;B;5;\"rent; May\"\nR-2;A;C;6;\n;B;C;7;\n").unwrap();
     let file = file.to_str().unwrap();
     for (paid_before, of_c) in [(0, 1_013), (2, 1_020)] {
-        let (status, told) = bank.json(&["run", file]).await;
-        assert_eq!((status, &told["approved"], &told["paid_before"]), (0, &json!(3), &json!(paid_before)), "{told}");
+        let (status, output) = bank.json(&["run", file]).await;
+        assert_eq!(
+            (status, &output["approved"], &output["paid_before"]),
+            (0, &json!(3), &json!(paid_before)),
+            "{output}"
+        );
         bank.settled().await;
         // A line without a reference is paid again.
-        let (_, told) = bank.json(&["balance", "C", "--read", "settled"]).await;
-        assert_eq!(told["settled"], json!(of_c), "{told}");
+        let (_, output) = bank.json(&["balance", "C", "--read", "settled"]).await;
+        assert_eq!(output["settled"], json!(of_c), "{output}");
     }
     let found = bank.paxbank(&["find", "--reference", "R-1"]).await;
     let text = String::from_utf8(found.stdout).unwrap();
     assert!(found.status.success() && text.contains("A→B 5 for R-1 (rent; May)"), "{text}");
     // The first amount was wrong. Taking back the difference corrects it.
     std::fs::write(file, "from,to,amount,reference\nA,B,2,R-1\nA,B,6,R-3\n").unwrap();
-    let (status, told) = bank.json(&["run", file]).await;
-    let message = told["transfers"][0]["reason"]["message"].as_str().unwrap();
-    assert!(status == 3 && message.starts_with("paid as 5; take 3 back with --for "), "{told}");
-    assert_eq!(told["transfers"][1]["outcome"], json!("approved"), "{told}");
+    let (status, output) = bank.json(&["run", file]).await;
+    let message = output["transfers"][0]["reason"]["message"].as_str().unwrap();
+    assert!(status == 3 && message.starts_with("paid as 5; take 3 back with --for "), "{output}");
+    assert_eq!(output["transfers"][1]["outcome"], json!("approved"), "{output}");
     let command: Vec<&str> = message.split("paxbank ").nth(1).unwrap().split(' ').collect();
     assert_eq!(bank.json(&command).await.0, 0, "{message}");
-    let (status, told) = bank.json(&["run", file]).await;
-    assert_eq!((status, &told["paid_before"]), (0, &json!(2)), "{told}");
+    let (status, output) = bank.json(&["run", file]).await;
+    assert_eq!((status, &output["paid_before"]), (0, &json!(2)), "{output}");
 }
 
 #[tokio::test]
 async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
-    let (status, told) = bank.json(&["upgrade", "--without", "X"]).await;
-    assert_eq!((status, &told["error"]["code"]), (2, &json!("unknown_node")), "{told}");
+    let (status, reply) = bank.json(&["upgrade", "--without", "X"]).await;
+    assert_eq!((status, &reply["error"]["code"]), (2, &json!("unknown_node")), "{reply}");
     // A and B know from their stores which level C can read, even after a restart.
     for name in ["A", "B", "C"] {
         bank.kill(name).await;
@@ -157,14 +161,14 @@ async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
     for name in ["A", "B"] {
         bank.run(name).await;
     }
-    let (status, told) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
-    assert_eq!((status, &told["outcome"]), (0, &json!("approved")), "{told}");
+    let (status, reply) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
+    assert_eq!((status, &reply["outcome"]), (0, &json!("approved")), "{reply}");
     assert_eq!(bank.until("A", |status| status.levels.is_some()).await.levels.unwrap().chain, 3);
     bank.run("C").await;
     bank.until("C", |status| status.levels.as_ref().is_some_and(|levels| levels.chain == 3)).await;
     bank.all_ready().await;
-    let (status, told) = bank.json(&["upgrade"]).await;
-    assert_eq!((status, &told["level"]), (0, &json!(3)), "{told}");
+    let (status, reply) = bank.json(&["upgrade"]).await;
+    assert_eq!((status, &reply["level"]), (0, &json!(3)), "{reply}");
     assert_eq!(bank.settled().await, Height(2), "the level is raised once");
     tokio::time::timeout(Duration::from_secs(60), bank.json(&["verify"])).await.unwrap();
 }
@@ -173,11 +177,11 @@ async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
 async fn a_redis_without_an_archive_takes_no_references_and_says_why() {
     let bank = Bank::start(Stores::Redis, 100).await;
     assert_eq!(bank.json(&["upgrade"]).await.0, 0);
-    let (status, told) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
-    let message = told["error"]["message"].as_str().unwrap();
-    assert!(status == 2 && message.contains("start it with --archive DIR"), "{told}");
-    let (status, told) = bank.json(&["transfer", "A", "B", "1", "--note", "thank you", "--wait", "settled"]).await;
-    assert_eq!((status, &told["outcome"]), (0, &json!("approved")), "{told}");
+    let (status, output) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
+    let message = output["error"]["message"].as_str().unwrap();
+    assert!(status == 2 && message.contains("start it with --archive DIR"), "{output}");
+    let (status, output) = bank.json(&["transfer", "A", "B", "1", "--note", "thank you", "--wait", "settled"]).await;
+    assert_eq!((status, &output["outcome"]), (0, &json!("approved")), "{output}");
 }
 
 #[tokio::test]

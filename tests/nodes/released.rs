@@ -39,7 +39,7 @@ async fn start(store: &[&str]) -> (NodeProcess, Client) {
     (node, client)
 }
 
-async fn has(client: &Client, balances: [(&str, u64); 3]) {
+async fn assert_balances(client: &Client, balances: [(&str, u64); 3]) {
     for (name, units) in balances {
         let balance = client.balance(account(name), ReadLevel::Fresh, PATIENCE).await.unwrap().told;
         assert_eq!(balance.settled, Amount::new(units), "{name}");
@@ -51,9 +51,9 @@ async fn has(client: &Client, balances: [(&str, u64); 3]) {
 
 /// Checks that everything that clients were told is still true. Starts the node twice, because the first start may
 /// migrate the store.
-async fn opens_whole(store: &[&str]) {
+async fn assert_intact(store: &[&str]) {
     let (node, client) = start(store).await;
-    has(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
+    assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
     // Repeated requests get their original outcomes.
     let requests = [
         ('0', "A", "bob@A", 100, true),
@@ -68,13 +68,13 @@ async fn opens_whole(store: &[&str]) {
         let outcome = client.transfers(&[again], Wait::Settled, PATIENCE).await.remove(0).unwrap();
         assert_eq!(matches!(outcome, Outcome::Approved(_)), was_approved, "{end}: {outcome:?}");
     }
-    has(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
+    assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
     let new = Transfer(client.new_id(), account("dora@A"), account("bob@A"), Amount::new(26));
     let outcome = client.transfers(&[new], Wait::Settled, PATIENCE).await.remove(0).unwrap();
     assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
     node.kill().await;
     let (node, client) = start(store).await;
-    has(&client, [("A", 880), ("bob@A", 370), ("dora@A", 0)]).await;
+    assert_balances(&client, [("A", 880), ("bob@A", 370), ("dora@A", 0)]).await;
     let (status, log) = node.terminate().await;
     assert_eq!(status.code(), Some(0), "{log}");
 }
@@ -84,7 +84,7 @@ async fn an_embedded_store_of_0_1_0_opens_whole() {
     let directory = tempfile::tempdir().unwrap();
     unpack("0.1.0-embedded", directory.path());
     let store = format!("redb:{}", directory.path().display());
-    opens_whole(&["--store", &store]).await;
+    assert_intact(&["--store", &store]).await;
 }
 
 #[tokio::test]
@@ -98,5 +98,5 @@ async fn a_redis_with_an_archive_of_0_1_0_opens_whole() {
     assert!(copied.success());
     server.restart();
     let archive = directory.path().join("archive");
-    opens_whole(&["--store", &server.address_tcp(), "--archive", archive.to_str().unwrap()]).await;
+    assert_intact(&["--store", &server.address_tcp(), "--archive", archive.to_str().unwrap()]).await;
 }

@@ -6,12 +6,12 @@ use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::{Instant, timeout};
 
-use crate::access::{Known, all_secured, write};
+use crate::access::{SecuredBank, all_secured, write};
 use crate::bank::NAMES;
 use crate::process::PATIENCE;
 
 /// Starts a long-running command of the administrator. Returns the process and its output.
-fn runs(known: &Known, arguments: &[&str]) -> (Child, Lines<BufReader<ChildStdout>>) {
+fn spawn_command(known: &SecuredBank, arguments: &[&str]) -> (Child, Lines<BufReader<ChildStdout>>) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
     command.args(arguments).args(["--identity", &known.file("admin.pem")]);
     command.env("PAXBANK_NODES", known.bank.addresses()).stdout(Stdio::piped()).kill_on_drop(true);
@@ -21,21 +21,21 @@ fn runs(known: &Known, arguments: &[&str]) -> (Child, Lines<BufReader<ChildStdou
 }
 
 #[tokio::test]
-async fn whoever_follows_a_bank_shows_the_certificate_that_its_file_holds_by_then() {
-    let mut known = Known::prepared().await;
+async fn following_commands_reconnect_with_the_renewed_certificate() {
+    let mut known = SecuredBank::prepared().await;
     for name in NAMES {
         known.run(name).await;
     }
     let admin = known.client("admin");
     known.until(&admin, crate::access::all_ready).await;
-    let open = async |known: &Known, account: &str| {
+    let open = async |known: &SecuredBank, account: &str| {
         let output = known.paxbank("admin", &["open", account, "--wait", "settled"]).await;
         assert!(output.status.success(), "{output:?}");
     };
     open(&known, "x@A").await;
     let file = known.file("chain.jsonl");
-    let (mut export, _) = runs(&known, &["export", "--follow", &file]);
-    let (mut follow, mut lines) = runs(&known, &["follow", "--from", "1"]);
+    let (mut export, _) = spawn_command(&known, &["export", "--follow", &file]);
+    let (mut follow, mut lines) = spawn_command(&known, &["follow", "--from", "1"]);
     let mut next = async || timeout(PATIENCE, lines.next_line()).await.expect("a block comes").unwrap();
     assert!(next().await.unwrap().contains("\"height\":1"));
     while known.bank.json(&["import", &file]).await.1["height"] != 1 {}
@@ -46,7 +46,7 @@ async fn whoever_follows_a_bank_shows_the_certificate_that_its_file_holds_by_the
     assert_ne!(admin_fingerprint(&known), old);
     let access = std::fs::read_to_string(known.file("access.toml")).unwrap();
     known.write_access(&access.replace("withdrawn = []", &format!("withdrawn = [\"admin {old}\"]")));
-    known.taken(1).await;
+    known.wait_for_reloads(1).await;
     while admin.status().await.is_err() {}
 
     open(&known, "y@A").await;
@@ -57,13 +57,13 @@ async fn whoever_follows_a_bank_shows_the_certificate_that_its_file_holds_by_the
     assert_eq!(follow.try_wait().unwrap(), None);
 }
 
-fn admin_fingerprint(known: &Known) -> String {
+fn admin_fingerprint(known: &SecuredBank) -> String {
     let identity = paxos_banking::access::Identity::read(known.file("admin.pem").as_ref()).unwrap();
     identity.fingerprint().unwrap().to_string()
 }
 
 /// Waits until this node has loaded `times` new versions of its files since its start.
-async fn taken(known: &Known, name: &str, times: usize) {
+async fn wait_for_reloads(known: &SecuredBank, name: &str, times: usize) {
     let began = Instant::now();
     while known.bank.nodes[name].log().matches("new credentials are in force").count() < times {
         assert!(began.elapsed() < PATIENCE, "{}", known.bank.nodes[name].log());
@@ -73,7 +73,7 @@ async fn taken(known: &Known, name: &str, times: usize) {
 
 #[tokio::test]
 async fn a_node_that_was_away_while_the_authority_was_renewed_takes_part_again_with_its_newest_file() {
-    let mut known = Known::prepared().await;
+    let mut known = SecuredBank::prepared().await;
     let own = known.file("own.pem");
     let copy = |from: &str| write(own.as_ref(), &std::fs::read_to_string(from).unwrap());
     copy(&known.file("C.pem"));
@@ -83,7 +83,7 @@ async fn a_node_that_was_away_while_the_authority_was_renewed_takes_part_again_w
         for step in 1..=steps {
             known.certs("renew", &["--authority"]).await;
             for name in ["A", "B"] {
-                taken(&known, name, taken_before + step).await;
+                wait_for_reloads(&known, name, taken_before + step).await;
             }
         }
         if steps == 0 {
@@ -101,7 +101,7 @@ async fn a_node_that_was_away_while_the_authority_was_renewed_takes_part_again_w
     }
 
     // A file of another bank has no effect while the node is connected.
-    let other = Known::prepared().await;
+    let other = SecuredBank::prepared().await;
     copy(&other.file("C.pem"));
     known.bank.nodes["C"].logged("is it of another bank?").await;
     known.until(&known.client("admin"), all_secured).await;

@@ -19,21 +19,21 @@ const STREAMS: [&str; 2] = ["/v1/events", "/v1/accounts/B/events"];
 async fn ids(http: &Http, path: &str, events: usize) -> Vec<String> {
     let mut curl = http.curl(path, &["--no-buffer"]).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(curl.stdout.take().unwrap()).lines();
-    let (mut ids, mut told) = (Vec::new(), 0);
+    let (mut ids, mut received) = (Vec::new(), 0);
     loop {
         let line = timeout(PATIENCE, lines.next_line()).await.expect("an event comes").unwrap().unwrap();
-        told += usize::from(line.starts_with("event: ") && line != "event: position");
+        received += usize::from(line.starts_with("event: ") && line != "event: position");
         if let Some(id) = line.strip_prefix("id: ") {
             ids.push(id.to_owned());
         }
-        if line.is_empty() && told >= events && ids.len() > told + 1 {
+        if line.is_empty() && received >= events && ids.len() > received + 1 {
             return ids;
         }
     }
 }
 
 /// Connects to a stream after this event. Returns the status, and the first line of the body.
-async fn goes_on(http: &Http, path: &str, last: &str) -> (u16, String) {
+async fn resume(http: &Http, path: &str, last: &str) -> (u16, String) {
     let mut curl = http.curl(path, &["--no-buffer", "--include", "--header", &format!("Last-Event-ID: {last}")]);
     let mut curl = curl.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(curl.stdout.take().unwrap()).lines();
@@ -46,8 +46,8 @@ async fn goes_on(http: &Http, path: &str, last: &str) -> (u16, String) {
 /// Restarts all nodes from a backup. A client that has received this event last connects before the nodes have met.
 async fn restore(bank: &mut Bank, file: &str, last: u64) {
     let genesis = bank.store_directory("genesis.toml").display().to_string();
-    let (status, told) = bank.json(&["restore", file, "--out", &genesis]).await;
-    assert_eq!(status, 0, "{told}");
+    let (status, reply) = bank.json(&["restore", file, "--out", &genesis]).await;
+    assert_eq!(status, 0, "{reply}");
     for name in NAMES {
         bank.kill(name).await;
         std::fs::remove_dir_all(bank.store_directory(name)).unwrap();
@@ -68,14 +68,14 @@ async fn restore(bank: &mut Bank, file: &str, last: u64) {
         }
     }
     bank.all_ready().await;
-    let told = timeout(PATIENCE, early.unwrap().wait_with_output()).await.expect("the stream ends").unwrap();
+    let reply = timeout(PATIENCE, early.unwrap().wait_with_output()).await.expect("the stream ends").unwrap();
     let position = format!("id: {last}\nevent: position\ndata: {{\"height\":{last}}}\n\n");
-    let told = String::from_utf8(told.stdout).unwrap();
-    assert!(!told.is_empty() && told.replace(&position, "").is_empty(), "this bank does not know it: {told}");
+    let reply = String::from_utf8(reply.stdout).unwrap();
+    assert!(!reply.is_empty() && reply.replace(&position, "").is_empty(), "this bank does not know it: {reply}");
 }
 
 #[tokio::test]
-async fn whoever_goes_on_with_a_number_of_the_bank_before_is_told_so() {
+async fn resuming_at_a_position_from_before_a_restore_is_an_error() {
     let mut bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let client = bank.client();
@@ -90,10 +90,10 @@ async fn whoever_goes_on_with_a_number_of_the_bank_before_is_told_so() {
         assert!(ids.contains(&events.to_string()), "each event has its own number: {ids:?}");
         kept.push((path, events, ids.last().unwrap().clone()));
     }
-    for (path, last, place) in &kept {
+    for (path, last, position_id) in &kept {
         // This bank accepts both forms, and continues after the event.
-        for last in [&last.to_string(), place] {
-            assert_eq!(goes_on(&http, path, last).await, (200, format!("id: {place}")), "{path} {last}");
+        for last in [&last.to_string(), position_id] {
+            assert_eq!(resume(&http, path, last).await, (200, format!("id: {position_id}")), "{path} {last}");
         }
     }
 
@@ -106,29 +106,29 @@ async fn whoever_goes_on_with_a_number_of_the_bank_before_is_told_so() {
     let ended = timeout(PATIENCE, export.wait_with_output()).await.expect("it ends").unwrap();
     let why = String::from_utf8(ended.stderr).unwrap();
     assert!(!ended.status.success() && why.contains("restored"), "{why}");
-    let (status, told) = bank.json(&["export", "--follow", &file]).await;
-    assert!(status == 2 && told.to_string().contains("restored"), "{told}");
+    let (status, reply) = bank.json(&["export", "--follow", &file]).await;
+    assert!(status == 2 && reply.to_string().contains("restored"), "{reply}");
 
     let http = Http::of(&bank, "A").await;
     for (path, last, _) in &kept {
         // A plain number is recognized as an old one only while this bank has no such event.
-        let (status, told) = http.get(&format!("{path}?after={}", last + 1)).await;
-        assert_eq!((status, &told["error"]["code"]), (410, &json!("other_bank")), "{told}");
+        let (status, reply) = http.get(&format!("{path}?after={}", last + 1)).await;
+        assert_eq!((status, &reply["error"]["code"]), (410, &json!("other_bank")), "{reply}");
     }
     let mut follow = Command::new(env!("CARGO_BIN_EXE_paxbank"));
     let follow = follow.args(["follow", "--from", &(height + 1).to_string()]).env("PAXBANK_NODES", bank.addresses());
     let mut follow = follow.stderr(Stdio::piped()).stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(follow.stderr.take().unwrap()).lines();
-    let told = timeout(PATIENCE, lines.next_line()).await.expect("it says something").unwrap().unwrap();
-    assert!(told.contains("restored"), "{told}");
+    let reply = timeout(PATIENCE, lines.next_line()).await.expect("it says something").unwrap().unwrap();
+    assert!(reply.contains("restored"), "{reply}");
 
     // Make the new chain longer than the old one was.
     let client = bank.client();
     while bank.settled().await.0 <= height {
         bank.approved(&client, "A", "B", 1, Wait::Settled).await;
     }
-    for (path, _, place) in &kept {
-        let (status, told) = goes_on(&http, path, place).await;
-        assert!(status == 410 && told.contains("restored"), "{path}: {told}");
+    for (path, _, position_id) in &kept {
+        let (status, reply) = resume(&http, path, position_id).await;
+        assert!(status == 410 && reply.contains("restored"), "{path}: {reply}");
     }
 }

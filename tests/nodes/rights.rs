@@ -9,7 +9,7 @@ use paxos_banking::access::identity::Fingerprint;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
-use crate::access::{Known, all_ready};
+use crate::access::{SecuredBank, all_ready};
 use crate::bank::NAMES;
 use crate::http::Http;
 use crate::process::PATIENCE;
@@ -142,8 +142,8 @@ pub fn token(client: &str) -> String {
 }
 
 /// Starts a bank with these clients. Node A serves HTTP.
-pub async fn bank() -> Known {
-    let mut known = Known::prepared().await;
+pub async fn bank() -> SecuredBank {
+    let mut known = SecuredBank::prepared().await;
     let section = |(name, rights, _): &(&str, &str, _)| {
         format!("[client.{name}]\ntokens = [\"{}\"]\n{rights}\n", Fingerprint::of(token(name).as_bytes()))
     };
@@ -158,7 +158,7 @@ pub async fn bank() -> Known {
 }
 
 /// Checks that a table and the program have the same entries.
-fn assert_whole<'a>(table: impl Iterator<Item = &'a str>, program: &BTreeSet<String>) {
+fn assert_complete<'a>(table: impl Iterator<Item = &'a str>, program: &BTreeSet<String>) {
     let table: BTreeSet<String> = table.map(str::to_owned).collect();
     let (missing, gone): (Vec<_>, Vec<_>) = (program.difference(&table).collect(), table.difference(program).collect());
     assert!(missing.is_empty() && gone.is_empty(), "say which right these need: {missing:?}; and delete {gone:?}");
@@ -180,11 +180,11 @@ fn commands() -> BTreeSet<String> {
 
 #[test]
 fn it_is_known_which_right_each_command_needs() {
-    assert_whole(COMMANDS.iter().map(|(name, ..)| *name), &commands());
+    assert_complete(COMMANDS.iter().map(|(name, ..)| *name), &commands());
 }
 
 /// Runs a command as one of these clients, with `lines` on stdin.
-pub async fn paxbank(known: &Known, client: &str, arguments: &str, lines: &str) -> Output {
+pub async fn paxbank(known: &SecuredBank, client: &str, arguments: &str, lines: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
     command.args(arguments.split_whitespace()).env("PAXBANK_NODES", known.bank.addresses()).kill_on_drop(true);
     command.env("PAXBANK_IDENTITY", known.file("bank.pem")).env("PAXBANK_TOKEN", token(client));
@@ -196,8 +196,8 @@ pub async fn paxbank(known: &Known, client: &str, arguments: &str, lines: &str) 
 }
 
 /// Returns true if the answer says that a right is missing.
-fn is_denied(told: &str) -> bool {
-    told.contains(" may not ")
+fn is_denied(output: &str) -> bool {
+    output.contains(" may not ")
 }
 
 #[tokio::test]
@@ -206,15 +206,15 @@ async fn each_command_is_denied_to_those_who_lack_its_right_and_to_nobody_else()
     let (admin, directory) = (known.client("admin"), tempfile::tempdir().unwrap());
     let asked = COMMANDS.iter().filter(|(_, needs, _)| *needs != Local);
     for (name, needs, arguments) in asked {
-        let told = CLIENTS.iter().map(async |(client, _, rights)| {
+        let checks = CLIENTS.iter().map(async |(client, _, rights)| {
             let arguments = arguments.replace("NEW", &admin.new_id().to_string()).replace("CLIENT", client);
             let arguments = arguments.replace("DIRECTORY", directory.path().to_str().unwrap());
             let lines = if *name == "run" { "(A, B, 1)\n" } else { "balance A\n" };
             let Output { stdout, stderr, .. } = paxbank(&known, client, &format!("{name} {arguments}"), lines).await;
-            let told = String::from_utf8([stdout, stderr].concat()).unwrap();
-            assert_eq!(is_denied(&told), *needs != Nothing && !rights.contains(needs), "{client}: {name}: {told}");
+            let output = String::from_utf8([stdout, stderr].concat()).unwrap();
+            assert_eq!(is_denied(&output), *needs != Nothing && !rights.contains(needs), "{client}: {name}: {output}");
         });
-        join_all(told).await;
+        join_all(checks).await;
     }
 }
 
@@ -227,10 +227,10 @@ async fn each_request_is_denied_to_those_who_lack_its_right_and_to_nobody_else()
     let paths = api["paths"].as_object().unwrap().iter();
     let methods =
         paths.flat_map(|(path, item)| item.as_object().unwrap().keys().map(move |method| format!("{method} {path}")));
-    assert_whole(REQUESTS.iter().map(|(name, ..)| *name), &methods.collect());
+    assert_complete(REQUESTS.iter().map(|(name, ..)| *name), &methods.collect());
 
     for (name, needs, path, body) in REQUESTS {
-        let told = CLIENTS.iter().map(async |(client, _, rights)| {
+        let checks = CLIENTS.iter().map(async |(client, _, rights)| {
             let path = path.replace("NEW", &admin.new_id().to_string());
             let (body, bearer) = (body.replace("CLIENT", client), format!("Authorization: Bearer {}", token(client)));
             // Streams do not end by themselves.
@@ -239,13 +239,13 @@ async fn each_request_is_denied_to_those_who_lack_its_right_and_to_nobody_else()
             if name.starts_with("post") {
                 arguments.extend(["--request", "POST", "--header", "Content-Type: application/json", "--data", &body]);
             }
-            let (status, told) = http.ask(&path, &arguments).await;
+            let (status, reply) = http.ask(&path, &arguments).await;
             let expected = *needs != Nothing && !rights.contains(needs);
             // The OpenAPI document also contains such texts, as explanations.
-            let is_denied = told["openapi"].is_null() && is_denied(&told.to_string());
-            assert_eq!(is_denied, expected, "{client}: {name}: {status} {told}");
-            assert!(status != 401 && status != 400 && status != 0, "{client}: {name}: {status} {told}");
+            let is_denied = reply["openapi"].is_null() && is_denied(&reply.to_string());
+            assert_eq!(is_denied, expected, "{client}: {name}: {status} {reply}");
+            assert!(status != 401 && status != 400 && status != 0, "{client}: {name}: {status} {reply}");
         });
-        join_all(told).await;
+        join_all(checks).await;
     }
 }

@@ -34,19 +34,19 @@ fn expected(chain: &[Block], account: AccountId, opening: u64) -> Vec<Line> {
 }
 
 /// Waits until this node alone returns a complete statement. Returns its lines, and the height that it is based on.
-async fn told_by(client: &Client, name: &str, account: AccountId) -> (Vec<Line>, Height) {
+async fn statement_from(client: &Client, name: &str, account: AccountId) -> (Vec<Line>, Height) {
     let began = Instant::now();
     let line = |entry: &StatementEntry| (entry.id, entry.credit.units(), entry.debit.units(), entry.balance.units());
     'again: loop {
         assert!(began.elapsed() < PATIENCE, "{name} tells no statement");
         let mut pages = client.statement(account, 0..u64::MAX, PATIENCE);
         let mut lines = Vec::new();
-        while let Some(Heard { node: teller, told }) = pages.next().await.unwrap() {
-            if teller != node(name) {
+        while let Some(Heard { node: responder, told: page }) = pages.next().await.unwrap() {
+            if responder != node(name) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 continue 'again;
             }
-            lines.extend(told.entries.iter().map(line));
+            lines.extend(page.entries.iter().map(line));
         }
         return (lines, pages.height().unwrap());
     }
@@ -58,7 +58,7 @@ async fn all_agree(bank: &Bank, opening: u64) {
     let chain = bank.chain("A").await;
     let client = bank.client();
     for name in NAMES {
-        let (lines, rests_on) = told_by(&client, name, account(name)).await;
+        let (lines, rests_on) = statement_from(&client, name, account(name)).await;
         assert_eq!(rests_on, height);
         assert!(lines == expected(&chain, account(name), opening), "the statement of {name}");
     }
@@ -69,12 +69,12 @@ async fn a_statement_is_the_same_after_kills_under_load_and_after_its_file_was_d
     let mut bank = Bank::start(Stores::Redb, 100_000).await;
     let load = Load::start(&bank);
     for victim in NAMES {
-        load.goes_on(&NAMES, 20).await;
+        load.wait_for_more(&NAMES, 20).await;
         bank.kill(victim).await;
         bank.run(victim).await;
         bank.ready(victim).await;
     }
-    load.goes_on(&NAMES, 20).await;
+    load.wait_for_more(&NAMES, 20).await;
     load.check(&bank, 100_000).await;
     all_agree(&bank, 100_000).await;
     // A has a chain without an index, as after an upgrade. B has stopped cleanly.
@@ -92,7 +92,7 @@ async fn a_statement_is_the_same_after_kills_under_load_and_after_its_file_was_d
 }
 
 #[tokio::test]
-async fn an_index_that_cannot_be_written_stops_no_payment_and_is_told_until_it_can() {
+async fn an_unwritable_index_stops_no_payment_and_is_reported_until_it_recovers() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
     let places = NAMES.map(|name| bank.store_directory(name).join(format!("{name}.redb.index")));
     places.iter().for_each(|place| std::fs::create_dir_all(place).unwrap());
@@ -102,9 +102,9 @@ async fn an_index_that_cannot_be_written_stops_no_payment_and_is_told_until_it_c
     bank.all_ready().await;
     let client = bank.client();
     bank.approved(&client, "A", "B", 20, Wait::Settled).await;
-    let (status, told) = bank.json(&["statement", "A"]).await;
-    let message = told["error"]["message"].as_str().unwrap();
-    assert!(status == 2 && told["error"]["code"] == "store" && message.contains(".redb.index: "), "{told}");
+    let (status, output) = bank.json(&["statement", "A"]).await;
+    let message = output["error"]["message"].as_str().unwrap();
+    assert!(status == 2 && output["error"]["code"] == "store" && message.contains(".redb.index: "), "{output}");
     places.iter().for_each(|place| std::fs::remove_dir(place).unwrap());
     let began = Instant::now();
     while bank.json(&["statement", "A"]).await.0 != 0 {
@@ -116,13 +116,13 @@ async fn an_index_that_cannot_be_written_stops_no_payment_and_is_told_until_it_c
 #[tokio::test]
 async fn a_redis_needs_its_archive_for_statements_and_the_answer_says_so() {
     let bank = Bank::start(Stores::Redis, 100).await;
-    let (status, told) = bank.json(&["balance", "A", "--at", "2024-11-30"]).await;
-    let message = told["error"]["message"].as_str().unwrap();
-    assert!(status == 2 && message.contains("start it with --archive DIR"), "{told}");
+    let (status, output) = bank.json(&["balance", "A", "--at", "2024-11-30"]).await;
+    let message = output["error"]["message"].as_str().unwrap();
+    assert!(status == 2 && message.contains("start it with --archive DIR"), "{output}");
 }
 
 #[tokio::test]
-async fn the_command_tells_a_statement_as_table_csv_and_json() {
+async fn the_command_prints_a_statement_as_table_csv_and_json() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();
     let open = bank.paxbank(&["open", "bob@B"]).await;
@@ -134,10 +134,10 @@ async fn the_command_tells_a_statement_as_table_csv_and_json() {
         let paid = bank.paxbank(&["transfer", "B", "bob@B", amount, "--id", &id, "--wait", "settled"]).await;
         assert!(paid.status.success(), "{paid:?}");
     }
-    let (status, told) = bank.json(&["statement", "bob@B", "--to", "2024-11-30", "--from", "2024-11-30"]).await;
-    assert_eq!((status, &told["settled"], &told["account"]), (0, &json!(30), &json!("bob@B")), "{told}");
-    let entries = told["entries"].as_array().unwrap();
-    assert_eq!(entries.len(), 1, "{told}");
+    let (status, output) = bank.json(&["statement", "bob@B", "--to", "2024-11-30", "--from", "2024-11-30"]).await;
+    assert_eq!((status, &output["settled"], &output["account"]), (0, &json!(30), &json!("bob@B")), "{output}");
+    let entries = output["entries"].as_array().unwrap();
+    assert_eq!(entries.len(), 1, "{output}");
     assert_eq!((&entries[0]["id"], &entries[0]["balance_text"]), (&json!(ids[0]), &json!("30")));
     assert_eq!((&entries[0]["time"], &entries[0]["other"]), (&json!("2024-11-30T23:59:59Z"), &json!("B")));
 
@@ -161,18 +161,18 @@ async fn the_command_tells_a_statement_as_table_csv_and_json() {
     assert!(text.lines().last().unwrap().starts_with("genesis"), "{text}");
 
     for (day, settled) in [("2024-11-29", 0), ("2024-11-30", 30), ("2024-12-01", 42)] {
-        let (status, told) = bank.json(&["balance", "bob@B", "--at", day]).await;
-        assert_eq!((status, &told["settled"], &told["spendable"]), (0, &json!(settled), &Value::Null), "{told}");
+        let (status, output) = bank.json(&["balance", "bob@B", "--at", day]).await;
+        assert_eq!((status, &output["settled"], &output["spendable"]), (0, &json!(settled), &Value::Null), "{output}");
     }
     // In Berlin, the first payment was also made on 1 December.
-    let (_, told) = bank.json(&["balance", "bob@B", "--at", "2024-11-30", "--zone", "Europe/Berlin"]).await;
-    assert_eq!(told["settled"], 0, "{told}");
+    let (_, output) = bank.json(&["balance", "bob@B", "--at", "2024-11-30", "--zone", "Europe/Berlin"]).await;
+    assert_eq!(output["settled"], 0, "{output}");
     let in_berlin = bank.paxbank(&["statement", "bob@B", "--zone", "Europe/Berlin", "--csv"]).await;
     let text = String::from_utf8(in_berlin.stdout).unwrap();
     assert!(text.starts_with("time,credit,") && text.contains("\n2024-12-01 00:59:59,30,0,30,"), "{text}");
 
     let month = ["report", "--from", "2024-12-01", "--to", "2024-12-31"];
-    let (status, told) = bank.json(&month).await;
+    let (status, output) = bank.json(&month).await;
     let of_bob = json!({
         "account": "bob@B", "before": 30, "credits": 12, "debits": 0, "after": 42,
         "before_text": "30", "credits_text": "12", "debits_text": "0", "after_text": "42",
@@ -181,16 +181,16 @@ async fn the_command_tells_a_statement_as_table_csv_and_json() {
         "account": "B@B", "before": 70, "credits": 0, "debits": 12, "after": 58,
         "before_text": "70", "credits_text": "0", "debits_text": "12", "after_text": "58",
     });
-    let lines = told["lines"].as_array().unwrap();
-    assert!(status == 0 && lines.len() == 4 && lines.contains(&of_bob) && lines.contains(&of_b), "{told}");
-    let (_, told) = bank.json(&[&month[..], &["--by", "site"]].concat()).await;
+    let lines = output["lines"].as_array().unwrap();
+    assert!(status == 0 && lines.len() == 4 && lines.contains(&of_bob) && lines.contains(&of_b), "{output}");
+    let (_, output) = bank.json(&[&month[..], &["--by", "site"]].concat()).await;
     let of_site = json!({
         "site": "B", "before": 100, "credits": 12, "debits": 12, "after": 100,
         "before_text": "100", "credits_text": "12", "debits_text": "12", "after_text": "100",
     });
-    assert!(told["lines"].as_array().unwrap().contains(&of_site), "{told}");
+    assert!(output["lines"].as_array().unwrap().contains(&of_site), "{output}");
 
-    let (status, told) = bank.json(&["statement", "nobody@A"]).await;
-    assert_eq!((status, &told["error"]["code"]), (1, &json!("unknown_account")), "{told}");
+    let (status, output) = bank.json(&["statement", "nobody@A"]).await;
+    assert_eq!((status, &output["error"]["code"]), (1, &json!("unknown_account")), "{output}");
     assert_eq!(Amount::new(42), client.balance_at(account("bob@B"), u64::MAX, PATIENCE).await.unwrap().told.settled);
 }

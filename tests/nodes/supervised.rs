@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::process::{NodeProcess, PATIENCE, Place};
 
 /// Creates a socket for messages to systemd, and the environment variables that a node needs to use it.
-pub fn notified(directory: &Path) -> (UnixDatagram, [(String, String); 2]) {
+pub fn notify_socket(directory: &Path) -> (UnixDatagram, [(String, String); 2]) {
     let path = directory.join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -16,7 +16,7 @@ pub fn notified(directory: &Path) -> (UnixDatagram, [(String, String); 2]) {
 }
 
 /// Returns the next message with this beginning.
-pub fn told(socket: &UnixDatagram, beginning: &str) -> String {
+pub fn next_message(socket: &UnixDatagram, beginning: &str) -> String {
     let mut bytes = [0; 1_000];
     loop {
         let count = match socket.recv(&mut bytes) {
@@ -32,16 +32,16 @@ pub fn told(socket: &UnixDatagram, beginning: &str) -> String {
 }
 
 #[tokio::test]
-async fn systemd_hears_that_a_node_listens_lives_and_stops() {
+async fn a_node_notifies_systemd_that_it_is_ready_alive_and_stopping() {
     let directory = tempfile::tempdir().unwrap();
-    let (socket, environment) = notified(directory.path());
+    let (socket, environment) = notify_socket(directory.path());
     let anywhere = "127.0.0.1:0";
     let arguments = ["--id", "A", "--peer-listen", anywhere, "--client-listen", anywhere, "--store", "memory"];
     let place = Place { environment: environment.into(), ..Place::default() };
     let node = NodeProcess::start_in(&arguments.map(str::to_owned), "info", &place).await;
-    assert_eq!(told(&socket, "READY"), "READY=1");
-    while !told(&socket, "WATCHDOG=1\n").ends_with("STATUS=ready at height 0") {}
+    assert_eq!(next_message(&socket, "READY"), "READY=1");
+    while !next_message(&socket, "WATCHDOG=1\n").ends_with("STATUS=ready at height 0") {}
     node.signal("-TERM");
-    assert_eq!(told(&socket, "STOPPING"), "STOPPING=1");
+    assert_eq!(next_message(&socket, "STOPPING"), "STOPPING=1");
     assert!(node.ended().await.0.success());
 }

@@ -72,8 +72,8 @@ async fn a_node_whose_files_are_moved_approves_nothing_until_they_are_back() {
     fs::rename(&place, &elsewhere).unwrap();
     let is_missing = |reason: &Option<String>| reason.as_ref().is_some_and(|why| why.contains("moved or replaced"));
     bank.until("B", |status| is_missing(&status.reason)).await;
-    let (code, told) = bank.json(&["transfer", "B", "A", "6", "--deadline", "1s"]).await;
-    assert_ne!(code, 0, "{told}");
+    let (code, reply) = bank.json(&["transfer", "B", "A", "6", "--deadline", "1s"]).await;
+    assert_ne!(code, 0, "{reply}");
     fs::rename(&elsewhere, &place).unwrap();
     bank.until("B", |status| !is_missing(&status.reason)).await;
     bank.approved(&client, "B", "A", 7, Wait::Local).await;
@@ -95,8 +95,8 @@ async fn a_deleted_log_beside_a_store_is_made_anew_and_a_killed_node_comes_back(
     bank.run("B").await;
     bank.ready("B").await;
     bank.settled().await;
-    let (_, told) = bank.json(&["balance", "B"]).await;
-    assert_eq!(told["settled"], 89, "{told}");
+    let (_, output) = bank.json(&["balance", "B"]).await;
+    assert_eq!(output["settled"], 89, "{output}");
 }
 
 #[tokio::test]
@@ -125,9 +125,9 @@ fn a_limit_on_file_sizes_is_an_error_with_what_to_do() {
     command.args(["-c", &limited, "sh", "--id", "A", "--store", &format!("redb:{}", directory.path().display())]);
     command.args(["--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0"]);
     let output = command.output().unwrap();
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(2), "{told}");
-    assert!(told.contains("File too large") && told.contains("ulimit -f"), "{told}");
+    let reply = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{reply}");
+    assert!(reply.contains("File too large") && reply.contains("ulimit -f"), "{reply}");
 }
 
 #[tokio::test]

@@ -3,24 +3,24 @@
 use serde_json::{Value, json};
 
 use crate::bank::{Bank, Stores};
-use crate::shares::told;
+use crate::shares::run_json;
 
 #[tokio::test]
-async fn people_write_sums_in_the_unit_and_programs_go_on_with_whole_numbers() {
+async fn commands_take_amounts_in_the_unit_and_json_keeps_whole_numbers() {
     let bank = Bank::start(Stores::Redb, 10_000).await;
-    assert_eq!(told(&bank, "transfer A B 50").await.0, 0);
-    assert_eq!(told(&bank, "unit").await.1["unit"], Value::Null);
-    let (status, named) = told(&bank, "unit EUR:2 --yes").await;
+    assert_eq!(run_json(&bank, "transfer A B 50").await.0, 0);
+    assert_eq!(run_json(&bank, "unit").await.1["unit"], Value::Null);
+    let (status, named) = run_json(&bank, "unit EUR:2 --yes").await;
     assert_eq!((status, &named["unit"]), (0, &json!("EUR")), "{named}");
-    let (status, other) = told(&bank, "unit USD:2 --yes").await;
+    let (status, other) = run_json(&bank, "unit USD:2 --yes").await;
     assert_eq!(status, 2, "{other}");
     // This can mean 50 cents or 50 euros.
-    let (status, unclear) = told(&bank, "transfer A B 50").await;
+    let (status, unclear) = run_json(&bank, "transfer A B 50").await;
     let message = unclear["error"]["message"].as_str().unwrap();
     assert!(status == 2 && message.contains("50.00") && message.contains("0.50"), "{unclear}");
-    let (status, paid) = told(&bank, "transfer A B 12.50 --wait settled").await;
+    let (status, paid) = run_json(&bank, "transfer A B 12.50 --wait settled").await;
     assert_eq!((status, &paid["outcome"]), (0, &json!("approved")), "{paid}");
-    let (_, balance) = told(&bank, "balance B --read fresh").await;
+    let (_, balance) = run_json(&bank, "balance B --read fresh").await;
     assert_eq!(balance["settled"].as_u64(), Some(11_300), "{balance}");
     let shown = bank.paxbank(&["balance", "B", "--read", "fresh"]).await;
     let shown = String::from_utf8(shown.stdout).unwrap();
@@ -47,30 +47,30 @@ async fn people_write_sums_in_the_unit_and_programs_go_on_with_whole_numbers() {
 }
 
 #[tokio::test]
-async fn more_money_comes_once_however_often_it_is_asked_for() {
+async fn a_repeated_supply_creates_money_only_once() {
     let bank = Bank::start(Stores::Redb, 100).await;
     for _ in 0..2 {
-        let (status, supplied) = told(&bank, "supply 1000 --at B").await;
+        let (status, supplied) = run_json(&bank, "supply 1000 --at B").await;
         assert_eq!((status, &supplied["total"]), (0, &json!(1_000)), "{supplied}");
     }
-    let (_, balance) = told(&bank, "balance B --read fresh").await;
+    let (_, balance) = run_json(&bank, "balance B --read fresh").await;
     assert_eq!(balance["spendable"], json!(800), "{balance}");
-    let (status, less) = told(&bank, "supply 999 --at B").await;
+    let (status, less) = run_json(&bank, "supply 999 --at B").await;
     assert!(status == 2 && less["error"]["message"].as_str().unwrap().contains("the total is already"), "{less}");
-    let (_, statement) = told(&bank, "statement B").await;
+    let (_, statement) = run_json(&bank, "statement B").await;
     assert!(statement["entries"].as_array().unwrap().iter().any(|entry| entry["credit"] == json!(700)), "{statement}");
-    let (status, verified) = told(&bank, "verify").await;
+    let (status, verified) = run_json(&bank, "verify").await;
     assert_eq!(status, 0, "{verified}");
 }
 
 #[tokio::test]
 async fn a_report_balances_with_new_money_and_with_a_turnover_above_64_bits() {
     let bank = Bank::start(Stores::Redb, 100).await;
-    assert_eq!(told(&bank, "supply 12000000000000000300 --at A").await.0, 0);
+    assert_eq!(run_json(&bank, "supply 12000000000000000300 --at A").await.0, 0);
     for accounts in ["A B", "B A", "A B", "B A"] {
-        assert_eq!(told(&bank, &format!("transfer {accounts} 11000000000000000000 --wait settled")).await.0, 0);
+        assert_eq!(run_json(&bank, &format!("transfer {accounts} 11000000000000000000 --wait settled")).await.0, 0);
     }
-    let (_, report) = told(&bank, "report --from 2020-01-01 --to 2999-01-01").await;
+    let (_, report) = run_json(&bank, "report --from 2020-01-01 --to 2999-01-01").await;
     let figures = |line: &Value| {
         let texts = ["account", "before_text", "credits_text", "debits_text", "after_text"];
         texts.map(|field| line[field].as_str().unwrap()).join(" ")
@@ -90,6 +90,6 @@ async fn a_report_balances_with_new_money_and_with_a_turnover_above_64_bits() {
         all,
         ["all", "12000000000000000300", "56000000000000000000", "56000000000000000000", "12000000000000000300"]
     );
-    let (_, later) = told(&bank, "report --from 2999-01-01 --to 2999-01-01").await;
+    let (_, later) = run_json(&bank, "report --from 2999-01-01 --to 2999-01-01").await;
     assert_eq!(later["lines"].as_array().unwrap().len(), 3, "earlier money needs no line: {later}");
 }

@@ -100,7 +100,7 @@ fn nodes_are_killed_revived_cut_off_and_heard_again_as_a_script_says() {
 }
 
 #[test]
-fn what_cannot_be_done_to_nodes_is_told_with_what_to_do() {
+fn impossible_commands_for_nodes_are_reported_with_advice() {
     let script = "kill D\nkill C\nkill C\nrevive A\npartition A B C\nbalance C\nC A 5\nbalance x@A\nlog B\nsettle\n\
                   outcome 01ARZ3NDEKTSV4RRFFQ69G5FAV\nstatus\nkill B\nsettle\n";
     let (status, stdout, stderr) = interactive(&["--keep-going"], script);
@@ -114,9 +114,9 @@ fn what_cannot_be_done_to_nodes_is_told_with_what_to_do() {
         "line 8: there is no account x@A after block 0",
         "line 14: A hears no majority: nothing was settled",
     ];
-    let told: Vec<_> = stderr.lines().map(|line| line.trim_start_matches("three_nodes: ")).collect();
-    assert_eq!(told.len(), expected.len(), "{stderr}");
-    for (line, expected) in told.iter().zip(expected) {
+    let output: Vec<_> = stderr.lines().map(|line| line.trim_start_matches("three_nodes: ")).collect();
+    assert_eq!(output.len(), expected.len(), "{stderr}");
+    for (line, expected) in output.iter().zip(expected) {
         assert!(line.starts_with(expected), "{line:?} is not {expected:?}");
     }
     assert_eq!(status, Some(4));

@@ -102,11 +102,11 @@ fn the_worked_example_ends_as_it_should() {
 }
 
 #[test]
-fn the_story_tells_the_figures_and_the_messages_of_each_round() {
+fn the_example_prints_the_figures_and_the_messages_of_each_round() {
     let output = run(&[]);
     assert!(output.status.success());
     let story = String::from_utf8(output.stdout).unwrap();
-    let told = [
+    let wanted = [
         "A→C 20     approved as entry A:1, A can still spend 80",
         "A→B 30     A can see only 20: it runs Paxos for block 1",
         "A > B  PREPARE",
@@ -129,7 +129,7 @@ fn the_story_tells_the_figures_and_the_messages_of_each_round() {
         "C is ready at height 4",
     ];
     let mut rest = story.as_str();
-    for line in told {
+    for line in wanted {
         let at = rest.find(line).unwrap_or_else(|| panic!("{line:?} is missing, or too early, in:\n{story}"));
         rest = &rest[at + line.len()..];
     }
@@ -228,8 +228,8 @@ fn a_file_is_read_however_it_was_saved() {
     for text in [&b"# wages\r(A, B, 4)\r(B, C, 12)\r"[..], &utf16] {
         let path = directory.path().join("transfers.txt");
         std::fs::write(&path, text).unwrap();
-        let told = json_of(&[path.to_str().unwrap(), "--store", "memory"]);
-        assert_eq!(told["transfers"].as_array().map(Vec::len), Some(2), "{told}");
+        let output = json_of(&[path.to_str().unwrap(), "--store", "memory"]);
+        assert_eq!(output["transfers"].as_array().map(Vec::len), Some(2), "{output}");
     }
     let stderr = refused(&[&file(directory.path(), "(A, B, 4)\n(B, C, 1,000)\n"), "--store", "memory"]);
     assert!(stderr.contains("line 2: \"(B, C, 1,000)\" is not a transfer; is its amount 1000?"), "{stderr}");
@@ -267,7 +267,7 @@ fn a_damaged_store_is_named_and_nothing_is_served_from_it() {
 }
 
 #[test]
-fn a_process_that_is_killed_at_any_moment_loses_no_approval_that_it_told() {
+fn a_process_that_is_killed_at_any_moment_loses_no_acknowledged_approval() {
     let directory = tempfile::tempdir().unwrap();
     kill_at_any_moment(&format!("redb:{}", directory.path().join("bank").display()));
 }
@@ -282,7 +282,7 @@ fn kill_at_any_moment(store: &str) {
     let directory = tempfile::tempdir().unwrap();
     let lines: String = (0..2_000).map(|n| ["(A, B, 3)\n", "(B, C, 5)\n", "(C, A, 4)\n"][n % 3]).collect();
     let transfers = file(directory.path(), &lines);
-    let mut told = 0;
+    let mut acknowledged = 0;
     for round in 1..=3u32 {
         let mut running = Command::new(example())
             .args([&transfers, "--store", store])
@@ -294,7 +294,7 @@ fn kill_at_any_moment(store: &str) {
         let stdout = std::io::BufReader::new(running.stdout.take().unwrap());
         let outcomes = std::io::BufRead::lines(stdout).map(Result::unwrap);
         for outcome in outcomes.take(40 * round as usize + 7) {
-            told += usize::from(outcome.contains("approved"));
+            acknowledged += usize::from(outcome.contains("approved"));
         }
         running.kill().unwrap();
         running.wait().unwrap();
@@ -304,7 +304,10 @@ fn kill_at_any_moment(store: &str) {
     let settled: usize = blocks(&after).iter().map(Vec::len).sum();
     let logs: usize =
         after["nodes"].as_object().unwrap().values().map(|node| node["log"].as_array().unwrap().len()).sum();
-    assert!(settled + logs > told, "{told} approvals were told, {settled} are settled and {logs} are not");
+    assert!(
+        settled + logs > acknowledged,
+        "{acknowledged} approvals were told, {settled} are settled and {logs} are not"
+    );
 }
 
 fn check(store: &str) -> Output {
