@@ -277,7 +277,7 @@ struct WaitFor {
 struct Forget(NodeId);
 
 impl EventBoard {
-    fn review(&mut self) {
+    fn wake_waiters(&mut self) {
         let nodes = &self.nodes;
         let met =
             |wait: &mut WaitFor| nodes.get(&wait.node).is_some_and(|known| known.meets(&wait.condition).is_some());
@@ -310,7 +310,7 @@ impl Handler<NodeEvent> for EventBoard {
             Happened::Applied(block) => known.height = block.height(),
             Happened::Halted(reason) => known.halted = Some(reason),
         }
-        self.review();
+        self.wake_waiters();
     }
 }
 
@@ -319,7 +319,7 @@ impl Handler<WaitFor> for EventBoard {
 
     fn handle(&mut self, wait: WaitFor, _: &mut Context<Self>) {
         self.waiting.push(wait);
-        self.review();
+        self.wake_waiters();
     }
 }
 

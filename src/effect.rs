@@ -93,7 +93,7 @@ pub enum Record {
         /// The first record to keep.
         first_live: u64,
     },
-    /// The largest forgotten id of an account (R10).
+    /// The horizon of an account: the largest id whose outcome was forgotten (R10).
     Horizon {
         /// The account, or `None` for all debit accounts that do not exist.
         owner: Option<AccountId>,
@@ -197,7 +197,7 @@ impl fmt::Display for HaltReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Diverged(fault) => {
-                write!(f, "a chosen block does not follow on this node's chain: {fault}; compare the nodes' chains")
+                write!(f, "a chosen block does not continue this node's chain: {fault}; compare the nodes' chains")
             }
             Self::OtherBlock { height, ours, theirs, peer } => write!(
                 f,
@@ -211,7 +211,7 @@ impl fmt::Display for HaltReason {
             }
             Self::ForeignOwnEntry(seq) => write!(
                 f,
-                "a settled block holds entry {seq} of this node with a content that its own log does not hold: the \
+                "a settled block holds entry {seq} of this node that differs from its own log: the \
                  store went back or was replaced. Put the newest store back; if it is gone, start the node with a new, empty store, and let it in"
             ),
             Self::WentBack { peer, known, held } => write!(
@@ -223,7 +223,7 @@ impl fmt::Display for HaltReason {
                 f,
                 "{peer} has heard another process of this node, with epoch {known}, this one has {own}: another process \
                  has taken this store since, or the store went back. If no other process of this node runs, put the \
-                 newest store back. If the node ran on an older copy meanwhile, the newest one may be turned away a few \
+                 newest store back. If the node ran on an older copy meanwhile, the newest one may be rejected a few \
                  times: start it again, up to {} times. If it is gone, start the node with a new, empty store, and let it in",
                 (known + 1).saturating_sub(*own).max(1)
             ),
@@ -237,8 +237,8 @@ impl fmt::Display for HaltReason {
                 if *nothing_settled {
                     write!(
                         f,
-                        "No block is settled yet, as far as {peer} has told: if no approval is worth keeping, stop all \
-                         nodes, wipe their stores and start afresh"
+                        "No block is settled yet, as far as {peer} has reported: if no approval is worth keeping, stop \
+                         all nodes, wipe their stores and start afresh"
                     )
                 } else {
                     f.write_str(

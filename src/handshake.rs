@@ -1,6 +1,8 @@
 //! The link to one peer, without IO: the HELLO that opens it, the known state of the peer, and checks of the messages
 //! that pass. Rules R3, R11, R13.
 //!
+//! An incarnation identifies the store of a node, and an epoch identifies the process that has opened this store.
+//!
 //! - [`Link::hello`] returns this node's HELLO. [`Link::judge`] accepts the peer's, or returns a [`LinkRefusal`].
 //! - [`Link::send`] and [`Link::receive`] pass messages, and return [`LinkAction`]s.
 //! - [`Link::on_connection`] and [`Link::on_heartbeat`] take the events of the network and the clock.
@@ -81,12 +83,12 @@ pub struct Link {
     /// The stores of the nodes, according to this node's chain.
     members: Members,
     /// The height of the last change of the nodes that the peer knew of when it was let in.
-    members_there: Height,
+    peer_members_height: Height,
     peer: NodeId,
     connected: bool,
     /// The highest version of the protocol that both sides know.
     version: u32,
-    /// The peer's process whose HELLO opened the link.
+    /// The epoch of the peer's process whose HELLO opened the link, and whether that process votes.
     greeted: Option<(Epoch, bool)>,
     /// Heartbeats since the peer was last heard.
     silent: u32,
@@ -128,7 +130,7 @@ impl Link {
             height,
             level,
             members,
-            members_there: Height(0),
+            peer_members_height: Height(0),
             peer,
             connected,
             version,
@@ -147,10 +149,10 @@ impl Link {
         Self { newest, ..self }
     }
 
-    /// This node votes from now on, which its next HELLO says.
+    /// Marks this node as a voter, and sends a HELLO that announces it.
     pub fn admit(&mut self) -> Effects {
         self.votes = true;
-        self.greet()
+        self.send_hello()
     }
 
     /// Sets the known wall clocks for the next HELLOs.
@@ -178,17 +180,17 @@ impl Link {
     pub fn set_members(&mut self, members: Members) -> Effects {
         let store = members.store_of(self.peer).filter(|store| self.known.incarnation != Some(*store));
         // A peer that knows of a later change is right about itself, and this node catches up.
-        let store = store.filter(|_| self.members_there <= members.changed());
+        let store = store.filter(|_| self.peer_members_height <= members.changed());
         self.members = members;
         let Some(store) = store else { return Vec::new() };
         let was_up = self.is_up();
-        self.know_store(store);
+        self.set_peer_store(store);
         (self.greeted, self.refused) = (None, None);
         was_up.then_some(act(LinkAction::Down)).into_iter().collect()
     }
 
     /// Sets the known store of the peer, and forgets the known state of another one. Clocks do not belong to a store.
-    fn know_store(&mut self, incarnation: Incarnation) {
+    fn set_peer_store(&mut self, incarnation: Incarnation) {
         let clocks = std::mem::take(&mut self.known.clocks);
         self.known = KnownOfYou { incarnation: Some(incarnation), clocks, ..KnownOfYou::default() };
     }
@@ -213,7 +215,7 @@ impl Link {
         let was_up = self.is_up();
         (self.greeted, self.gone) = (None, false);
         let down = was_up.then_some(act(LinkAction::Down));
-        down.into_iter().chain(self.greet()).collect()
+        down.into_iter().chain(self.send_hello()).collect()
     }
 
     /// Repeats the HELLO. So a lost HELLO and an unreported height do no harm, and a peer that disappeared without
@@ -222,7 +224,7 @@ impl Link {
         self.silent = self.silent.saturating_add(1);
         let gone = self.silent > SILENT_MAX && self.is_up();
         self.gone |= gone;
-        gone.then_some(act(LinkAction::Down)).into_iter().chain(self.greet()).collect()
+        gone.then_some(act(LinkAction::Down)).into_iter().chain(self.send_hello()).collect()
     }
 
     /// Sends a message of this node's roles. Without a link it is dropped, because roles repeat what matters.
@@ -230,7 +232,7 @@ impl Link {
         if self.is_up() && self.is_known_to_peer(&message) { vec![act(LinkAction::Send(message))] } else { Vec::new() }
     }
 
-    /// Asks the peer for money, which accounts of this node are short of (S5).
+    /// Asks the peer for money for accounts of this node that have too little (S5).
     pub fn pull(&self, lacks: Vec<Lack>) -> Effects {
         let mut hello = self.hello();
         hello.known.lacks = lacks;
@@ -244,7 +246,7 @@ impl Link {
             return Vec::new();
         }
         let mut effects = self.on_bytes();
-        effects.extend(self.take(message));
+        effects.extend(self.handle_message(message));
         effects
     }
 
@@ -258,12 +260,12 @@ impl Link {
         }
     }
 
-    fn take(&mut self, message: Message) -> Effects {
+    fn handle_message(&mut self, message: Message) -> Effects {
         if let Message::Hello(hello) = message {
             return self.on_hello(*hello);
         }
-        // The connection that a REFUSED ends is the network's business. Before the link is up, the peer's HELLO was lost, or is on
-        // its way: the sender repeats what matters.
+        // The network handles REFUSED. Other messages are dropped until the peer's HELLO has arrived; the sender
+        // repeats the important ones.
         if matches!(message, Message::Refused(_)) || !self.is_up() {
             return Vec::new();
         }
@@ -271,7 +273,7 @@ impl Link {
             let refusal = LinkRefusal::Message { peer: self.peer, message: message.name(), what };
             return vec![act(LinkAction::Refused(refusal))];
         }
-        self.note(&message);
+        self.record_peer_state(&message);
         vec![act(LinkAction::Deliver(message))]
     }
 
@@ -280,7 +282,7 @@ impl Link {
     /// # Errors
     /// The reason for a refusal. The link keeps its connection.
     pub fn judge(&self, hello: &Hello) -> Result<(), LinkRefusal> {
-        if let Some(refusal) = self.objection(hello) {
+        if let Some(refusal) = self.refusal_for(hello) {
             return Err(refusal);
         }
         match self.known.epoch {
@@ -291,7 +293,7 @@ impl Link {
         }
     }
 
-    fn objection(&self, hello: &Hello) -> Option<LinkRefusal> {
+    fn refusal_for(&self, hello: &Hello) -> Option<LinkRefusal> {
         let peer = self.peer;
         if hello.version > PROTOCOL_NEWEST || hello.newest < PROTOCOL_VERSION {
             Some(LinkRefusal::Version { peer, theirs: hello.version, ours: PROTOCOL_VERSION })
@@ -312,17 +314,21 @@ impl Link {
 
     fn on_hello(&mut self, hello: Hello) -> Effects {
         let peer = self.peer;
-        if let Some(refusal) = self.objection(&hello) {
-            // The peer hears why from the HELLOs that this node sends anyhow; an answer to each of its own would be
-            // answered in turn, without end.
-            let told = self.refused.replace(refusal.clone());
-            return if told.as_ref() == Some(&refusal) { Vec::new() } else { vec![act(LinkAction::Refused(refusal))] };
+        if let Some(refusal) = self.refusal_for(&hello) {
+            // Do not reply: the two nodes would answer each other's HELLOs for ever. The peer learns the reason from
+            // this node's regular HELLOs.
+            let previous = self.refused.replace(refusal.clone());
+            return if previous.as_ref() == Some(&refusal) {
+                Vec::new()
+            } else {
+                vec![act(LinkAction::Refused(refusal))]
+            };
         }
         if self.greeted.is_some_and(|(epoch, _)| hello.epoch.number < epoch.number) {
             return Vec::new();
         }
         let mut effects = Vec::new();
-        self.members_there = hello.members;
+        self.peer_members_height = hello.members;
         let is_new_store = self.known.incarnation != Some(hello.incarnation);
         if is_new_store || self.newest != hello.newest {
             let Hello { incarnation, newest, .. } = hello;
@@ -330,7 +336,7 @@ impl Link {
             self.newest = newest;
         }
         if is_new_store {
-            self.know_store(hello.incarnation);
+            self.set_peer_store(hello.incarnation);
         }
         self.version = hello.newest.clamp(PROTOCOL_VERSION, PROTOCOL_NEWEST);
         self.known.epoch = Some(hello.epoch);
@@ -359,13 +365,14 @@ impl Link {
         if before != Some(now) {
             effects.push(act(LinkAction::Up { votes }));
         }
-        effects.extend(self.answer(&hello));
+        effects.extend(self.reply_to_hello(&hello));
         effects
     }
 
-    /// Every process raises the epoch of the store that it takes. If the peer has heard another one, as late as this or
-    /// later, then that one took the store from this one, or the store went back (R13). It is the only sign of the latter
-    /// where nothing but approvals was lost that no peer had seen yet.
+    /// Returns a halt if the peer has seen another process of this node with the same epoch or a later one.
+    ///
+    /// Every process raises the epoch of its store. So the other process has taken the store over, or the store was
+    /// rolled back (R13). If a rollback only lost approvals that no peer had seen, this is the only sign of it.
     fn overtaken(&self, hello: &Hello) -> Option<Effect<LinkAction>> {
         let (own, known) = (self.own.epoch, hello.known.epoch?);
         let overtaken = known != own && known.number >= own.number;
@@ -377,11 +384,11 @@ impl Link {
     }
 
     /// Returns a HELLO, unless the peer has already heard this process.
-    fn answer(&self, hello: &Hello) -> Effects {
-        if hello.known.epoch == Some(self.own.epoch) { Vec::new() } else { self.greet() }
+    fn reply_to_hello(&self, hello: &Hello) -> Effects {
+        if hello.known.epoch == Some(self.own.epoch) { Vec::new() } else { self.send_hello() }
     }
 
-    fn greet(&self) -> Effects {
+    fn send_hello(&self) -> Effects {
         if self.connected { vec![act(LinkAction::Send(self.hello().into()))] } else { Vec::new() }
     }
 

@@ -32,7 +32,7 @@ fn hello_of(effects: &[Effect<LinkAction>]) -> Hello {
     hello.expect("a HELLO")
 }
 
-fn says_hello(effects: &[Effect<LinkAction>]) -> bool {
+fn sends_hello(effects: &[Effect<LinkAction>]) -> bool {
     effects.iter().any(|effect| matches!(effect, Effect::Act(LinkAction::Send(Message::Hello(_)))))
 }
 
@@ -84,11 +84,11 @@ fn r11_the_peers_incarnation_is_durable_before_the_link_is_used() {
     let answer = hello_of(&effects);
     assert_eq!(answer.known.incarnation, Some(Incarnation(65)));
     let effects = a.receive(Message::from(answer));
-    assert!(!says_hello(&effects), "B has heard A already");
+    assert!(!sends_hello(&effects), "B has heard A already");
 }
 
 #[test]
-fn r13_what_a_peer_has_seen_of_another_incarnation_is_no_witness() {
+fn r13_what_a_peer_has_seen_of_another_incarnation_is_ignored() {
     let (mut a, mut b) = (link("A", "B", 1), link("B", "A", 1));
     let (_, hello) = (a.on_connection(true), hello_of(&b.on_connection(true)));
     let witness = |incarnation| {
@@ -102,7 +102,7 @@ fn r13_what_a_peer_has_seen_of_another_incarnation_is_no_witness() {
 }
 
 #[test]
-fn a_peer_hears_of_votes_for_others_if_its_version_has_that() {
+fn a_peer_gets_votes_for_other_proposers_if_its_version_supports_them() {
     let (mut a, mut b) = (link("A", "B", 1), link("B", "A", 1));
     let (_, hello) = (a.on_connection(true), hello_of(&b.on_connection(true)));
     let own = accepted(Ballot { round: 1, node: node("B") });
@@ -171,7 +171,7 @@ fn nothing_passes_before_hello() {
 }
 
 #[test]
-fn whoever_does_not_belong_is_refused_once_with_the_reason() {
+fn a_mismatching_peer_is_refused_once_with_the_reason() {
     let mut b = link("B", "A", 1);
     let hello = hello_of(&b.on_connection(true));
     let wrong = [
@@ -217,7 +217,7 @@ fn a_restarted_peer_replaces_its_older_process_and_learns_what_was_seen_of_it() 
 }
 
 #[test]
-fn a_message_with_a_ballot_that_cannot_be_is_refused() {
+fn a_message_with_an_impossible_ballot_is_refused() {
     let prepare = |ballot| Message::Prepare(Prepare { ballot, height: Height(1), collection: CollectionNumber(1) });
     let asks: [fn(Ballot) -> Message; 3] = [
         prepare,
@@ -249,7 +249,7 @@ fn a_message_with_a_ballot_that_cannot_be_is_refused() {
 }
 
 #[test]
-fn r13_each_message_that_tells_of_the_peers_store_is_remembered_for_it() {
+fn r13_the_durable_state_that_a_message_reveals_is_recorded_for_the_peer() {
     let (one, two) = (ballot(1, "A"), ballot(2, "C"));
     let slot = Slot { ballot: two, block: block(3) };
     let of_store = up().hello().known;
@@ -304,7 +304,7 @@ fn r11_a_baby_that_is_admitted_says_so_at_once() {
 }
 
 #[test]
-fn r11_a_process_votes_from_its_first_word_of_that_on() {
+fn r11_a_process_stays_a_voter_once_a_hello_has_announced_it() {
     let mut a = link("A", "B", 1);
     let _ = a.on_connection(true);
     let mut ups = |epoch, votes| {
@@ -362,7 +362,7 @@ fn a_peer_that_falls_silent_is_taken_for_gone_until_it_speaks_again() {
     let _ = a.on_connection(true);
     let _ = a.receive(hello.clone());
     for _ in 0..SILENT_MAX {
-        assert!(says_hello(&a.on_heartbeat()) && a.is_up());
+        assert!(sends_hello(&a.on_heartbeat()) && a.is_up());
     }
     assert_eq!(a.on_heartbeat()[0], act(LinkAction::Down));
     assert!(a.receive(hello).contains(&act(LinkAction::Up { votes: true })));
@@ -388,7 +388,7 @@ fn r11_a_new_connection_is_judged_before_anything_is_changed() {
 }
 
 #[test]
-fn r13_who_was_overtaken_by_another_process_of_its_name_stops() {
+fn r13_a_process_stops_if_another_process_of_its_node_has_overtaken_it() {
     let known = |incarnation, number, token| {
         let mut a = link("A", "B", 3);
         let _ = a.on_connection(true);
@@ -423,7 +423,7 @@ fn a_peer_that_was_only_slow_is_heard_at_once() {
 }
 
 #[test]
-fn an_address_that_no_name_has_is_not_passed_on() {
+fn an_invalid_client_address_is_not_passed_on() {
     let (mut a, mut b) = (link("A", "B", 1), link("B", "A", 1));
     let (_, hello) = (a.on_connection(true), hello_of(&b.on_connection(true)));
     let mut heard = |address: &str| {
@@ -451,7 +451,7 @@ fn replaced() -> [Replacement; 2] {
 }
 
 #[test]
-fn r16_a_peer_is_the_store_that_the_chain_names_and_what_was_seen_of_the_one_before_is_forgotten() {
+fn r16_a_peer_must_have_the_store_in_the_chain_and_its_old_store_is_forgotten() {
     let mut a = up();
     let _ = a.receive(promise(ballot(1, "A"), None));
     let [c, b] = replaced();

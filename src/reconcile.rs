@@ -2,6 +2,8 @@
 //!
 //! A node with a new store starts as a baby. A node with stored data starts as a zombie. A running node also reconciles
 //! when it notices that blocks are missing.
+//!
+//! An incarnation is the random number that identifies a store. It shows peers that a store was lost or replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -61,7 +63,7 @@ struct PeerProgress {
     /// True if the peer has failed to deliver blocks since this node last asked all peers.
     failed: bool,
     /// True if the peer has not answered a request for blocks.
-    owes: bool,
+    has_open_request: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -180,7 +182,7 @@ impl Reconcile {
             (Standing::Baby, Some(named)) if named <= self.height => self.admit(),
             _ => self.admit_if_cleared(),
         });
-        effects.extend(self.ask());
+        effects.extend(self.request_heights());
         effects.extend(self.review());
         effects
     }
@@ -221,13 +223,13 @@ impl Reconcile {
 
     /// Handles a change of a connection.
     pub fn on_link(&mut self, from: NodeId, up: bool) -> Effects {
-        let asking = self.asking();
+        let needs_answers = self.needs_answers();
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
         (peer.up, peer.ack, peer.failed) = (up, None, false);
         if up {
-            return if asking { vec![self.request(from)] } else { Vec::new() };
+            return if needs_answers { vec![self.request(from)] } else { Vec::new() };
         }
-        self.lost(from)
+        self.abandon_fetch(from)
     }
 
     /// Handles the news that a peer has blocks up to `height`.
@@ -235,9 +237,9 @@ impl Reconcile {
         if height <= self.wanted {
             return Vec::new();
         }
-        let asked_already = self.asking();
+        let asked_already = self.needs_answers();
         self.wanted = height;
-        if asked_already { Vec::new() } else { self.ask() }
+        if asked_already { Vec::new() } else { self.request_heights() }
     }
 
     /// Handles RECONCILE_REQUEST. Babies and zombies answer it too.
@@ -278,9 +280,9 @@ impl Reconcile {
     /// Handles R_BLOCKS_RESP. Ignores all of its blocks if one of them is invalid.
     pub fn on_blocks(&mut self, from: NodeId, response: BlocksResponse) -> Effects {
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
-        let (owed, ack) = (std::mem::take(&mut peer.owes), peer.ack);
+        let (was_requested, ack) = (std::mem::take(&mut peer.has_open_request), peer.ack);
         let awaited = self.fetch.as_ref().is_some_and(|fetch| fetch.from == from && fetch.awaited);
-        let late = owed && self.asking();
+        let late = was_requested && self.needs_answers();
         if !awaited && !late {
             return Vec::new();
         }
@@ -307,7 +309,7 @@ impl Reconcile {
                 effects.extend(self.fetch_more());
                 effects
             }
-            _ if awaited => self.failed(from),
+            _ if awaited => self.mark_failed(from),
             _ => Vec::new(),
         }
     }
@@ -322,7 +324,7 @@ impl Reconcile {
                 self.fetch = None;
                 let effects = self.review();
                 // The chain may have grown meanwhile, and no answer shows the newest blocks yet.
-                if effects.is_empty() { self.ask() } else { effects }
+                if effects.is_empty() { self.request_heights() } else { effects }
             }
             Some(fetch) => {
                 fetch.delivered.retain(|delivered| *delivered > height);
@@ -336,7 +338,7 @@ impl Reconcile {
     pub fn on_named(&mut self, height: Height) -> Effects {
         self.named = self.named.max(Some(height));
         match self.standing {
-            Standing::Baby => self.admit().into_iter().chain(self.ask()).collect(),
+            Standing::Baby => self.admit().into_iter().chain(self.request_heights()).collect(),
             _ => Vec::new(),
         }
     }
@@ -358,7 +360,7 @@ impl Reconcile {
         (fetch.awaited, fetch.parts) = (true, 0);
         let from = fetch.from;
         if let Some(peer) = self.peers.get_mut(&from) {
-            peer.owes = true;
+            peer.has_open_request = true;
         }
         Some(act(ReconcileAction::Send(from, Message::BlocksRequest(request))))
     }
@@ -366,13 +368,13 @@ impl Reconcile {
     /// Handles the end of a timer.
     pub fn on_timer(&mut self, timer: ReconcileTimer) -> Effects {
         match timer {
-            ReconcileTimer::Retry if !self.asking() => Vec::new(),
+            ReconcileTimer::Retry if !self.needs_answers() => Vec::new(),
             ReconcileTimer::Retry if std::mem::take(&mut self.progress) => {
                 vec![act(ReconcileAction::Start(ReconcileTimer::Retry))]
             }
             ReconcileTimer::Retry => {
                 self.fetch = None;
-                self.ask()
+                self.request_heights()
             }
             ReconcileTimer::GiveUp => match self.standing {
                 Standing::Baby => {
@@ -380,19 +382,19 @@ impl Reconcile {
                     self.admit_if_cleared()
                 }
                 Standing::Ready => Vec::new(),
-                Standing::Zombie => self.ready(),
+                Standing::Zombie => self.become_ready(),
             },
         }
     }
 
     /// Returns the connected peers, which can be asked for an old block. Returns none while this node is reconciling.
     pub fn at_leisure(&self) -> Vec<NodeId> {
-        let up = self.peers.iter().filter(|(_, peer)| peer.up && !self.asking());
+        let up = self.peers.iter().filter(|(_, peer)| peer.up && !self.needs_answers());
         up.map(|(node, _)| *node).collect()
     }
 
     /// Returns true while this node needs answers.
-    fn asking(&self) -> bool {
+    fn needs_answers(&self) -> bool {
         self.standing == Standing::Zombie || self.wanted > self.height
     }
 
@@ -401,8 +403,8 @@ impl Reconcile {
     }
 
     /// Asks all connected peers for their heights. Earlier answers and failures no longer count.
-    fn ask(&mut self) -> Effects {
-        if !self.asking() {
+    fn request_heights(&mut self) -> Effects {
+        if !self.needs_answers() {
             return Vec::new();
         }
         for peer in self.peers.values_mut() {
@@ -424,33 +426,34 @@ impl Reconcile {
         if self.fetch.is_some() || !is_enough {
             return Vec::new();
         }
-        let able = self.peers.iter().filter(|(_, peer)| peer.up && !peer.failed);
+        let candidates = self.peers.iter().filter(|(_, peer)| peer.up && !peer.failed);
         // If several chains have the same length, take the first node. `max_by_key` alone would take the last one.
-        let longest = able.filter_map(|(node, peer)| Some((peer.ack?, *node))).rev().max_by_key(|(height, _)| *height);
+        let longest =
+            candidates.filter_map(|(node, peer)| Some((peer.ack?, *node))).rev().max_by_key(|(height, _)| *height);
         match longest {
             Some((target, from)) if target > self.height => {
                 self.fetch = Some(Fetch { from, target, awaited: false, parts: 0, delivered: Vec::new() });
                 let retry = act(ReconcileAction::Start(ReconcileTimer::Retry));
                 self.fetch_more().into_iter().chain([retry]).collect()
             }
-            _ if self.peers.values().all(|peer| peer.ack <= Some(self.height)) => self.ready(),
+            _ if self.peers.values().all(|peer| peer.ack <= Some(self.height)) => self.become_ready(),
             // A peer with more blocks has failed to deliver them. The retry timer asks again.
             _ => Vec::new(),
         }
     }
 
-    fn lost(&mut self, from: NodeId) -> Effects {
+    fn abandon_fetch(&mut self, from: NodeId) -> Effects {
         if self.fetch.as_ref().is_some_and(|fetch| fetch.from == from) {
             self.fetch = None;
         }
         self.review()
     }
 
-    fn failed(&mut self, from: NodeId) -> Effects {
+    fn mark_failed(&mut self, from: NodeId) -> Effects {
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.failed = true;
         }
-        self.lost(from)
+        self.abandon_fetch(from)
     }
 
     fn admit_if_cleared(&mut self) -> Effects {
@@ -458,7 +461,7 @@ impl Reconcile {
             return Vec::new();
         }
         let mut effects = self.admit();
-        effects.extend(self.ask());
+        effects.extend(self.request_heights());
         effects
     }
 
@@ -479,7 +482,7 @@ impl Reconcile {
         ]
     }
 
-    fn ready(&mut self) -> Effects {
+    fn become_ready(&mut self) -> Effects {
         if self.standing != Standing::Zombie {
             return Vec::new();
         }

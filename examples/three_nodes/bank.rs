@@ -61,8 +61,8 @@ impl Bank {
         timing.proposer.grace = None;
         let mut entropy = Entropy::from_os();
         let wire = Rc::new(RefCell::new(Wire::default()));
-        let ear = wire.clone();
-        let tap = Box::new(move |message: &Outgoing| ear.borrow_mut().pass(message));
+        let tapped_wire = wire.clone();
+        let tap = Box::new(move |message: &Outgoing| tapped_wire.borrow_mut().pass(message));
         let config = ClusterConfig { genesis, limits, timing, store };
         let cluster = Cluster::start(config, entropy.split(), tap).await?;
         cluster.complete().await?;
@@ -91,16 +91,16 @@ impl Bank {
 
     /// Waits until all running nodes have applied the last block.
     pub async fn level(&self) -> Result<Height> {
-        self.level_of(self.cluster.nodes()).await
+        self.wait_for_same_height(self.cluster.nodes()).await
     }
 
     /// Waits until all nodes that are connected with `with` have applied the last block.
     pub async fn level_with(&self, with: NodeId) -> Result<Height> {
-        let hear = |node: &NodeId| self.cluster.hears(with, *node);
-        self.level_of(self.cluster.nodes().into_iter().filter(hear).collect()).await
+        let is_reachable = |node: &NodeId| self.cluster.hears(with, *node);
+        self.wait_for_same_height(self.cluster.nodes().into_iter().filter(is_reachable).collect()).await
     }
 
-    async fn level_of(&self, nodes: BTreeSet<NodeId>) -> Result<Height> {
+    async fn wait_for_same_height(&self, nodes: BTreeSet<NodeId>) -> Result<Height> {
         let mut height = Height(0);
         for node in &nodes {
             height = height.max(self.view(*node).await?.height);

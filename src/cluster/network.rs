@@ -52,11 +52,11 @@ impl InProcessNetwork {
     /// Informs a node and all nodes that it can reach that they are connected, or no longer connected.
     fn connect(&self, node: NodeId, connected: bool) {
         for peer in self.ports.keys().filter(|peer| **peer != node && self.cut.lets_pass(node, **peer)) {
-            self.tell(node, *peer, connected);
+            self.notify_pair(node, *peer, connected);
         }
     }
 
-    fn tell(&self, one: NodeId, other: NodeId, connected: bool) {
+    fn notify_pair(&self, one: NodeId, other: NodeId, connected: bool) {
         for (node, peer) in [(one, other), (other, one)] {
             if let Some(port) = self.ports.get(&node).and_then(|(_, links)| links.get(&peer)) {
                 port.connected.do_send(Connected(connected));
@@ -99,7 +99,7 @@ impl Handler<Cut> for InProcessNetwork {
             for other in &nodes[at + 1..] {
                 let now = self.cut.lets_pass(*one, *other);
                 if now != before.lets_pass(*one, *other) {
-                    self.tell(*one, *other, now);
+                    self.notify_pair(*one, *other, now);
                 }
             }
         }

@@ -23,11 +23,11 @@ impl Apart {
     pub(crate) async fn start<T: 'static>(
         start: impl Future<Output = Result<T, StoreError>> + 'static,
     ) -> Result<(T, Self), StoreError> {
-        let (started, made) = oneshot::channel();
+        let (started, result) = oneshot::channel();
         let run = async {
-            let made = start.await;
-            let runs = made.is_ok();
-            drop(started.send(made));
+            let result = start.await;
+            let runs = result.is_ok();
+            drop(started.send(result));
             if runs {
                 std::future::pending::<()>().await;
             }
@@ -35,8 +35,8 @@ impl Apart {
         let gate = Rc::new(Gate::default());
         let run = Box::pin(async move { LocalSet::new().run_until(run).await });
         let task = tokio::task::spawn_local(Gated { run, gate: gate.clone() });
-        let made = made.await.unwrap_or_else(|_| Err(StoreError::Unknown("the start was cut off".to_owned())))?;
-        Ok((made, Self { task, gate }))
+        let result = result.await.unwrap_or_else(|_| Err(StoreError::Unknown("the start was cut off".to_owned())))?;
+        Ok((result, Self { task, gate }))
     }
 
     /// Ends all tasks at once.
@@ -50,7 +50,7 @@ impl Apart {
 /// A node that can be crashed and paused.
 pub struct RunningNode {
     node: Node,
-    life: Apart,
+    tasks: Apart,
 }
 
 impl RunningNode {
@@ -59,8 +59,8 @@ impl RunningNode {
     /// # Errors
     /// Errors of the store.
     pub async fn start(config: NodeConfig, seams: Seams) -> Result<Self, StoreError> {
-        let (node, life) = Apart::start(Node::start(config, seams)).await?;
-        Ok(Self { node, life })
+        let (node, tasks) = Apart::start(Node::start(config, seams)).await?;
+        Ok(Self { node, tasks })
     }
 
     /// Returns the node.
@@ -71,7 +71,7 @@ impl RunningNode {
     /// Pauses or resumes the node, as SIGSTOP and SIGCONT do with a process. While it is paused, messages wait in its
     /// mailboxes. Timers that end meanwhile take effect afterwards.
     pub fn pause(&self, paused: bool) {
-        let gate = &self.life.gate;
+        let gate = &self.tasks.gate;
         gate.paused.set(paused);
         if let Some(waker) = gate.waker.take().filter(|_| !paused) {
             waker.wake();
@@ -80,7 +80,7 @@ impl RunningNode {
 
     /// Crashes the node, even if it is paused. Only its store is left, which is closed when this function returns.
     pub async fn kill(self) {
-        self.life.kill().await;
+        self.tasks.kill().await;
     }
 }
 

@@ -98,7 +98,7 @@ impl<A> ReleaseQueue<A> {
         }
         released.writes.extend(self.write(&mut records, urgency));
         if urgency != Urgency::Later && self.held.len() > held {
-            released.writes.extend(self.hurry(self.last_ticket));
+            released.writes.extend(self.make_urgent(self.last_ticket));
         }
         released
     }
@@ -114,7 +114,7 @@ impl<A> ReleaseQueue<A> {
             return released;
         }
         self.overtaking.push_back((self.last_other_write, action));
-        released.writes.extend(self.hurry(self.last_other_write));
+        released.writes.extend(self.make_urgent(self.last_other_write));
         released
     }
 
@@ -151,7 +151,7 @@ impl<A> ReleaseQueue<A> {
     }
 
     /// Returns a write without records if this write was postponed and is now urgent.
-    fn hurry(&mut self, ticket: u64) -> Option<Write> {
+    fn make_urgent(&mut self, ticket: u64) -> Option<Write> {
         if ticket <= self.urgent {
             return None;
         }

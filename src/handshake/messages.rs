@@ -20,7 +20,7 @@ impl Link {
     pub(super) fn is_known_to_peer(&self, message: &Message) -> bool {
         match message {
             Message::Accepted(accepted) => accepted.ballot.node == self.peer || self.version >= 3,
-            // Until such a block is applied, a peer that cannot read it is let in.
+            // A peer that cannot read a block of a newer format stays connected until that block is applied.
             Message::Accept(accept) => self.version >= protocol_of(&accept.block),
             Message::Commit(Commit { block: Some(block), .. }) => self.version >= protocol_of(block),
             Message::Promise(Promise { accepted: Some(slot), .. }) => self.version >= protocol_of(&slot.block),
@@ -42,11 +42,12 @@ impl Link {
     /// Returns the fault of a message that no honest peer sends.
     pub(super) fn fault(&self, message: &Message) -> Option<&'static str> {
         // A peer that is ahead may know nodes that were added since.
-        let is_node = |node: NodeId| self.own.nodes.contains(&node) || self.members_there > self.members.changed();
-        let sound = |ballot: Ballot| ballot.round <= ROUND_MAX && is_node(ballot.node);
+        let is_node =
+            |node: NodeId| self.own.nodes.contains(&node) || self.peer_members_height > self.members.changed();
+        let is_valid = |ballot: Ballot| ballot.round <= ROUND_MAX && is_node(ballot.node);
         let of_peer = Some((self.peer, "a ballot of another node"));
         let of_own = Some((self.own.node, "an answer to another node's ballot"));
-        let (ballot, promised, whose) = match message {
+        let (ballot, promised, expected_owner) = match message {
             Message::Prepare(Prepare { ballot, .. })
             | Message::Accept(Accept { ballot, .. })
             | Message::Idle(Idle { ballot, .. }) => (ballot, None, of_peer),
@@ -62,16 +63,16 @@ impl Link {
             | Message::BlocksRequest(_)
             | Message::BlocksResponse(_) => return None,
         };
-        if !sound(*ballot) || !promised.is_none_or(sound) {
-            return Some("a ballot that cannot be");
+        if !is_valid(*ballot) || !promised.is_none_or(is_valid) {
+            return Some("an impossible ballot");
         }
-        whose.filter(|(node, _)| ballot.node != *node).map(|(_, what)| what)
+        expected_owner.filter(|(node, _)| ballot.node != *node).map(|(_, what)| what)
     }
 
     /// Remembers what the message shows of the peer's durable state. A COMMIT, a PROMISE and an outbid show no height,
     /// because the chosen block below may not be durable yet at their sender (R3). A vote is written after the block
     /// below it.
-    pub(super) fn note(&mut self, message: &Message) {
+    pub(super) fn record_peer_state(&mut self, message: &Message) {
         let known = &mut self.known;
         let below = |height: Height| Height(height.0.saturating_sub(1));
         match message {
@@ -84,7 +85,7 @@ impl Link {
                     known.height = known.height.max(below(slot.block.height()));
                 }
             }
-            // Its own acceptor promised before it proposed.
+            // The peer's own acceptor has promised the ballot before the peer proposed.
             Message::Accept(accept) => known.promised = known.promised.max(Some(accept.ballot)),
             Message::Accepted(accepted) => {
                 known.promised = known.promised.max(Some(accepted.ballot));

@@ -43,7 +43,7 @@ pub enum LinkRefusal {
         ours: Hash,
     },
     /// Another node answers where the peer was expected.
-    #[error("{expected} was expected at this address, {found} is there; compare the addresses of the peers")]
+    #[error("{expected} was expected at this address, but {found} is there; compare the addresses of the peers")]
     Node {
         /// The expected node.
         expected: NodeId,
@@ -62,7 +62,7 @@ pub enum LinkRefusal {
     },
     /// The peer's process is older than one that was heard before.
     #[error(
-        "{peer} comes with epoch {found}, epoch {known} of it was heard: it is an older process, or its store went back"
+        "{peer} has epoch {found}, but epoch {known} was already seen: it is an older process, or its store went back"
     )]
     Epoch {
         /// The peer.
@@ -73,7 +73,7 @@ pub enum LinkRefusal {
         known: u64,
     },
     /// The peer introduces itself with another store than before.
-    #[error("{peer} comes with incarnation {found}, it is known with {known}: this store is new, or was replaced")]
+    #[error("{peer} has incarnation {found}, but is known with {known}: this store is new, or was replaced")]
     Incarnation {
         /// The peer.
         peer: NodeId,
@@ -82,7 +82,7 @@ pub enum LinkRefusal {
         /// The known store.
         known: Incarnation,
     },
-    /// This node waits until the others know it with the store that it has.
+    /// This node has a new store, and waits until the other nodes admit it.
     #[error("{own} has a new store, and waits to be let in")]
     Outside {
         /// This node.

@@ -224,7 +224,7 @@ impl Node {
         let kind = if admitted { "zombie" } else { "baby" };
         info!(node = %config.id, kind, fresh, height = height.0, log, epoch = recovered.epoch.number, "starting");
         if fresh {
-            info!(node = %config.id, "the store was empty: a new one was made in it");
+            info!(node = %config.id, "the store was empty and has been initialized");
         }
         let what = Happened::Started { admitted, height, tip: home.bank.tip() };
         events.do_send(NodeEvent { node: config.id, what });
@@ -236,7 +236,7 @@ impl Node {
         self.id
     }
 
-    /// Returns the incarnation of the node's store.
+    /// Returns the incarnation of the node's store: the random number that identifies it.
     pub fn incarnation(&self) -> Incarnation {
         self.incarnation
     }
@@ -354,8 +354,8 @@ impl Node {
         self.ledger.do_send(UseClock(wall_ms));
     }
 
-    /// Sets the steady clock for the deadlines of clients. Call it before any client connects. The default is the clock
-    /// of the runtime.
+    /// Sets the steady (monotonic) clock for the deadlines of clients. Call it before any client connects. The default
+    /// is the clock of the runtime.
     pub fn use_steady_clock(&mut self, clock: SteadyClock) {
         self.steady = clock;
         self.ledger.do_send(UseSteadyClock(clock));

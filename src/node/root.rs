@@ -21,7 +21,7 @@ use crate::types::NodeId;
 ///
 /// A peer that has heard a later process of this node may also have seen data that this store does not have. The other
 /// roles check this before they stop.
-const SECOND_REASON: Duration = Duration::from_millis(100);
+const SECOND_REASON_WAIT: Duration = Duration::from_millis(100);
 
 /// Knows all roles of a node, so that all of them stop if one does.
 pub(super) struct Root {
@@ -35,7 +35,7 @@ pub(super) struct Root {
     /// The reason for the stop, until it is reported.
     halting: Option<HaltReason>,
     /// True if the node has to be started again; see [`Node::let_in`](super::Node::let_in).
-    outdated: bool,
+    needs_restart: bool,
     waiting: Vec<oneshot::Sender<BTreeSet<NodeId>>>,
     /// Nodes that know this node with another store.
     met: BTreeSet<NodeId>,
@@ -55,8 +55,8 @@ impl Root {
         links: Vec<Addr<PeerLinkActor>>,
         events: Recipient<NodeEvent>,
     ) -> Self {
-        let (voters, linked, halting, outdated, waiting, met, asks_strangers) = Default::default();
-        Self { id, voters, roles, links, events, linked, halting, outdated, waiting, met, asks_strangers }
+        let (voters, linked, halting, needs_restart, waiting, met, asks_strangers) = Default::default();
+        Self { id, voters, roles, links, events, linked, halting, needs_restart, waiting, met, asks_strangers }
     }
 
     /// Sets whether the new store also waits for nodes outside its chain.
@@ -64,18 +64,18 @@ impl Root {
         Self { asks_strangers, ..self }
     }
 
-    fn halted(&mut self, ctx: &mut Context<Self>) {
+    fn report_halt(&mut self, ctx: &mut Context<Self>) {
         let Some(reason) = self.halting.take() else { return };
         error!(node = %self.id, "stopped for good: {}", halt_text(&reason));
         let waits_outside = matches!(reason, HaltReason::LostDisk { .. });
-        self.tell(Happened::Halted(reason));
+        self.emit(Happened::Halted(reason));
         if !waits_outside {
             ctx.stop();
         }
     }
 
-    fn start_again(&mut self) {
-        self.outdated = true;
+    fn request_restart(&mut self) {
+        self.needs_restart = true;
         for waiting in self.waiting.drain(..) {
             // An error means that the caller has stopped waiting.
             let _ = waiting.send(self.met.clone());
@@ -87,19 +87,19 @@ impl Root {
         self.links.drain(..).for_each(|link| link.do_send(Stop));
     }
 
-    fn note_link(&mut self, link: LinkChanged) {
+    fn on_link_changed(&mut self, link: LinkChanged) {
         let LinkChanged { peer, up, votes } = link;
-        self.tell(Happened::Link(link));
+        self.emit(Happened::Link(link));
         if up {
             self.linked.insert(peer);
         }
         let changed = if up && votes { self.voters.insert(peer) } else { self.voters.remove(&peer) };
         if changed {
-            self.tell(Happened::Voters(self.voters.clone()));
+            self.emit(Happened::Voters(self.voters.clone()));
         }
     }
 
-    fn tell(&self, what: Happened) {
+    fn emit(&self, what: Happened) {
         let event = NodeEvent { node: self.id, what };
         match event.what {
             // These events are rare, and no observer may miss them.
@@ -130,10 +130,10 @@ impl Handler<Halt> for Root {
         let may_be_old = matches!(&reason, HaltReason::Overtaken { peer, .. } if !self.linked.contains(peer));
         if may_be_old {
             self.halting.get_or_insert(reason);
-            ctx.run_later(SECOND_REASON, Self::halted);
+            ctx.run_later(SECOND_REASON_WAIT, Self::report_halt);
         } else {
             self.halting = Some(reason);
-            self.halted(ctx);
+            self.report_halt(ctx);
         }
     }
 }
@@ -143,7 +143,7 @@ impl Handler<Stop> for Root {
 
     fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
         self.stop_roles();
-        self.halted(ctx);
+        self.report_halt(ctx);
         ctx.stop();
     }
 }
@@ -152,7 +152,7 @@ impl Handler<LetIn> for Root {
     type Result = ();
 
     fn handle(&mut self, _: LetIn, _: &mut Context<Self>) {
-        self.start_again();
+        self.request_restart();
     }
 }
 
@@ -163,7 +163,7 @@ impl Handler<Acquainted> for Root {
         // A stopped node already waits for its admission.
         if !self.roles.is_empty() {
             self.met.insert(peer);
-            self.start_again();
+            self.request_restart();
         }
     }
 }
@@ -172,7 +172,7 @@ impl Handler<WhenLetIn> for Root {
     type Result = ();
 
     fn handle(&mut self, WhenLetIn(reply_to): WhenLetIn, _: &mut Context<Self>) {
-        match self.outdated {
+        match self.needs_restart {
             true => _ = reply_to.send(self.met.clone()),
             false => self.waiting.push(reply_to),
         }
@@ -186,20 +186,20 @@ impl Handler<ToRoot> for Root {
         match message {
             ToRoot::Halt(reason) => self.handle(Halt(reason), ctx),
             ToRoot::Admitted => {
-                self.tell(Happened::Admitted);
+                self.emit(Happened::Admitted);
                 if self.asks_strangers {
                     // The restarted node has no links to nodes outside the bank.
-                    self.start_again();
+                    self.request_restart();
                 }
             }
-            ToRoot::Ready => self.tell(Happened::Ready),
-            ToRoot::LinkChanged(link) => self.note_link(link),
-            ToRoot::HelloHeard(hello) => self.tell(Happened::Heard(hello)),
+            ToRoot::Ready => self.emit(Happened::Ready),
+            ToRoot::LinkChanged(link) => self.on_link_changed(link),
+            ToRoot::HelloHeard(hello) => self.emit(Happened::Heard(hello)),
             ToRoot::Applied(block) => {
                 let has_other_nodes = block.change().is_some_and(Change::has_other_nodes);
-                self.tell(Happened::Applied(block));
+                self.emit(Happened::Applied(block));
                 if has_other_nodes {
-                    self.start_again();
+                    self.request_restart();
                 }
             }
         }

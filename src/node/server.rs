@@ -66,7 +66,7 @@ pub struct MoreListeners {
     pub others: Others,
     /// Identities and rights of peers and clients. Without it, everyone who can connect is trusted.
     pub access: Option<Access>,
-    /// The free bytes on the disk of the store, which are updated.
+    /// The current number of free bytes on the disk of the store.
     pub room: Option<watch::Receiver<Option<u64>>>,
 }
 
@@ -99,7 +99,7 @@ impl Server {
         node.client_address.get_or_insert_with(|| addresses.client.to_string());
 
         let (id, genesis) = (node.id, Arc::new(node.genesis.clone()));
-        info!(node = %id, store = store.describe(), "this is its store");
+        info!(node = %id, store = store.describe(), "using this store");
         let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()).start());
         let board = new_board(&node, store.describe(), &addresses, &more, peers.is_empty());
         let board = board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient())).start();
@@ -214,17 +214,17 @@ impl Server {
         self.end(BRIEF_FAREWELL).await
     }
 
-    async fn end(self, farewell: Duration) -> bool {
-        let (drained, all_told) = oneshot::channel();
+    async fn end(self, drain_timeout: Duration) -> bool {
+        let (drained, all_answered) = oneshot::channel();
         self.listener.do_send(Drain(drained));
-        if timeout(farewell, all_told).await.is_err() {
-            info!("not every client has read its answers; they ask again with the same ids");
+        if timeout(drain_timeout, all_answered).await.is_err() {
+            info!("some clients have not read their responses; they will retry with the same ids");
         }
         let closed = match timeout(FAREWELL, self.node.close_store()).await {
             // A node that has stopped for good has already closed its store.
             Ok(Ok(()) | Err(NotRunning(_))) => true,
             Err(_) => {
-                warn!("the store does not come to an end; what it was told to write was promised to nobody");
+                warn!("timed out closing the store; none of its pending writes was acknowledged");
                 false
             }
         };
@@ -270,7 +270,7 @@ impl LocalAddresses {
     fn log(&self, node: NodeId) {
         info!(%node, peers = %self.peer, clients = %self.client, "listening");
         if !(self.more_peers.is_empty() && self.more_clients.is_empty()) {
-            info!(%node, peers = ?self.more_peers, clients = ?self.more_clients, "listening there as well");
+            info!(%node, peers = ?self.more_peers, clients = ?self.more_clients, "listening on additional addresses");
         }
     }
 }

@@ -30,7 +30,7 @@ pub(crate) struct Start {
     others: Others,
     pub(super) epoch: Epoch,
     pub(super) incarnation: Incarnation,
-    /// See [`Node`](super::Node).
+    /// The format level to which the node may raise the chain by itself; see [`Node`](super::Node).
     pub(super) rises_to: u8,
     /// False for a baby, whose new store was not admitted yet (R11), and for a node that does not belong to the bank.
     admitted: bool,

@@ -127,8 +127,8 @@ impl Acceptor {
         if collection == CollectionNumber::UNASKED && (height <= view.height || self.promise != Some(ballot)) {
             return Vec::new();
         }
-        let asked = BallotRequest { from, ballot, height, message: Message::Prepare(prepare) };
-        if let Some(effects) = self.decline(asked, view.height, view.state) {
+        let request = BallotRequest { from, ballot, height, message: Message::Prepare(prepare) };
+        if let Some(effects) = self.decline(request, view.height, view.state) {
             return effects;
         }
         let mut effects = self.raise_promise(from, ballot, height);
@@ -146,15 +146,15 @@ impl Acceptor {
         if !self.votes {
             return Vec::new();
         }
-        let asked = BallotRequest { from, ballot, height, message: Message::Accept(accept.clone()) };
-        if let Some(effects) = self.decline(asked, verdict.height, verdict.state) {
+        let request = BallotRequest { from, ballot, height, message: Message::Accept(accept.clone()) };
+        if let Some(effects) = self.decline(request, verdict.height, verdict.state) {
             return effects;
         }
         if verdict.fault.is_some() {
             return vec![self.nack(from, ballot, height, NackKind::Invalid, verdict.height, verdict.state)];
         }
         let hash = accept.block.hash();
-        let voted = tell_vote(ballot, &accept.block);
+        let voted = announce_vote(ballot, &accept.block);
         if let Some(slot) = self.slot.as_ref().filter(|slot| slot.ballot == ballot && slot.block.height() == height) {
             // R6: a proposer sends only one block for a ballot and height. A second one is a bug of the proposer, and
             // gets no vote.
@@ -219,8 +219,8 @@ impl Acceptor {
 
     /// Returns an answer without promise or vote if the message does not fit the height or the promise. Returns `None`
     /// if it fits.
-    fn decline(&mut self, asked: BallotRequest, own: Height, state: Hash) -> Option<Effects> {
-        let BallotRequest { from, ballot, height, message } = asked;
+    fn decline(&mut self, request: BallotRequest, own: Height, state: Hash) -> Option<Effects> {
+        let BallotRequest { from, ballot, height, message } = request;
         // The ledger's answer waited for the log, and is older than a vote at a later height. That vote has replaced an
         // earlier one that the answer would have to mention. So ask the ledger again.
         if own < self.height {
@@ -275,11 +275,11 @@ impl Acceptor {
 
 /// Sends ACCEPTED to the proposer, and to the homes whose entries are in the block. These can count a majority
 /// themselves, a round trip before COMMIT arrives.
-fn tell_vote(ballot: Ballot, block: &Block) -> Effects {
+fn announce_vote(ballot: Ballot, block: &Block) -> Effects {
     let vote = Accepted { ballot, height: block.height(), hash: block.hash() };
     let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node);
-    let told = std::iter::once(ballot.node).chain(homes);
-    told.map(|node| act(AcceptorAction::Send(node, Message::Accepted(vote)))).collect()
+    let receivers = std::iter::once(ballot.node).chain(homes);
+    receivers.map(|node| act(AcceptorAction::Send(node, Message::Accepted(vote)))).collect()
 }
 
 /// The common parts of PREPARE and ACCEPT.

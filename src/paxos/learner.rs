@@ -44,9 +44,9 @@ pub struct Learner {
     /// proposers have sent other blocks since.
     asked_for: BTreeMap<NodeId, Arc<Block>>,
     /// For each other proposer, the newest vote for one of its blocks, and the nodes that have cast this vote.
-    overheard: BTreeMap<NodeId, (Accepted, BTreeSet<NodeId>)>,
+    foreign_votes: BTreeMap<NodeId, (Accepted, BTreeSet<NodeId>)>,
     /// Height and hash of the last COMMIT that came too early: its block or a block below was still missing.
-    told: Option<(Height, Hash)>,
+    early_commit: Option<(Height, Hash)>,
     /// Height of the last block that was handed to the ledger.
     handed: Height,
     /// Number of entries in blocks that were handed to the ledger and are not durable yet.
@@ -73,8 +73,8 @@ impl Learner {
             tip,
             proposals: Vec::new(),
             asked_for,
-            overheard: BTreeMap::new(),
-            told: None,
+            foreign_votes: BTreeMap::new(),
+            early_commit: None,
             handed: height,
             unapplied: 0,
             unapplied_max: HomeLimits::default().unapplied_max,
@@ -106,7 +106,7 @@ impl Learner {
             return Vec::new();
         }
         self.asked_for.insert(proposer, block);
-        self.hand_over_told()
+        self.apply_early_commit()
     }
 
     /// Handles ACCEPTED. A block is chosen when a majority has voted for it under one ballot.
@@ -118,32 +118,34 @@ impl Learner {
             let proposed = (proposal.ballot, proposal.block.height(), proposal.block.hash());
             proposed == (accepted.ballot, accepted.height, accepted.hash)
         };
-        let Some(proposal) = self.proposals.iter_mut().find(voted_for) else { return self.overhear(from, accepted) };
+        let Some(proposal) = self.proposals.iter_mut().find(voted_for) else {
+            return self.count_foreign_vote(from, accepted);
+        };
         proposal.voters.insert(from);
         if proposal.chosen || !self.voters.are_enough(&proposal.voters) {
             return Vec::new();
         }
         proposal.chosen = true;
         let block = proposal.block.clone();
-        let mut actions: Actions = self.peers.iter().map(|peer| tell(*peer, &block, None)).collect();
+        let mut actions: Actions = self.peers.iter().map(|peer| send_commit(*peer, &block, None)).collect();
         actions.extend(self.hand_over(block, Urgency::Later));
         actions
     }
 
     /// Counts a vote for another proposer's block. Acceptors also send their votes to the nodes whose entries are in
     /// the block, so that these nodes need not wait for COMMIT.
-    fn overhear(&mut self, from: NodeId, accepted: Accepted) -> Actions {
+    fn count_foreign_vote(&mut self, from: NodeId, accepted: Accepted) -> Actions {
         let Accepted { ballot, height, hash } = accepted;
         // Only votes for the next height count. Blocks above it wait for their COMMIT.
         if !self.peers.contains(&ballot.node) || height != self.handed.next() {
             return Vec::new();
         }
-        let (of, voters) = self.overheard.entry(ballot.node).or_insert((accepted, BTreeSet::new()));
-        if *of != accepted {
-            if (of.height, of.ballot) >= (height, ballot) {
+        let (vote, voters) = self.foreign_votes.entry(ballot.node).or_insert((accepted, BTreeSet::new()));
+        if *vote != accepted {
+            if (vote.height, vote.ballot) >= (height, ballot) {
                 return Vec::new();
             }
-            (*of, *voters) = (accepted, BTreeSet::new());
+            (*vote, *voters) = (accepted, BTreeSet::new());
         }
         voters.insert(from);
         match self.voters.are_enough(&*voters) {
@@ -159,19 +161,19 @@ impl Learner {
             return self.compare(from, height, hash);
         }
         if height > self.handed.next() {
-            self.told = Some((height, hash));
+            self.early_commit = Some((height, hash));
             return vec![LearnerAction::Gap(height)];
         }
         // A COMMIT without the block is sent before any node has written the block. So the block cannot be fetched yet,
         // but it will arrive without a request.
-        let follows = block.is_none();
+        let block_follows = block.is_none();
         let brought = block.filter(|block| block.height() == height && block.hash() == hash);
         let known = brought.or_else(|| self.asked_for.values().find(|block| block.hash() == hash).cloned());
         match known {
             _ if height <= self.handed => Vec::new(),
             Some(block) if self.unapplied < self.unapplied_max => self.hand_over(block, Urgency::Later),
-            None if follows => {
-                self.told = Some((height, hash));
+            None if block_follows => {
+                self.early_commit = Some((height, hash));
                 Vec::new()
             }
             Some(_) | None => vec![LearnerAction::Gap(height)],
@@ -181,7 +183,7 @@ impl Learner {
     /// Handles blocks that reconciliation has fetched from a peer.
     pub fn on_fetched(&mut self, blocks: Vec<Arc<Block>>) -> Actions {
         let mut actions: Actions = blocks.into_iter().flat_map(|block| self.hand_over(block, Urgency::Now)).collect();
-        actions.extend(self.hand_over_told());
+        actions.extend(self.apply_early_commit());
         actions
     }
 
@@ -191,11 +193,11 @@ impl Learner {
         (self.height, self.tip) = (height, block.hash());
         self.handed = self.handed.max(self.height);
         self.unapplied = self.unapplied.saturating_sub(block.entry_count());
-        let mut actions = self.hand_over_told();
+        let mut actions = self.apply_early_commit();
         let over: Vec<_> = self.proposals.extract_if(.., |proposal| proposal.block.height() <= height).collect();
         if let Some(own) = over.iter().find(|proposal| proposal.block.hash() == block.hash()) {
             let unheard = self.peers.iter().filter(|peer| !own.voters.contains(*peer));
-            actions.extend(unheard.map(|peer| tell(*peer, block, Some(block.clone()))));
+            actions.extend(unheard.map(|peer| send_commit(*peer, block, Some(block.clone()))));
         }
         actions
     }
@@ -214,15 +216,15 @@ impl Learner {
         }
         self.handed = block.height();
         self.asked_for.retain(|_, asked_for| asked_for.height() > block.height());
-        self.told.take_if(|(height, _)| *height <= block.height());
+        self.early_commit.take_if(|(height, _)| *height <= block.height());
         self.unapplied += block.entry_count();
         vec![LearnerAction::Apply(block, urgency)]
     }
 
     /// Hands over the block of an earlier COMMIT, if it has arrived and is the next one.
-    fn hand_over_told(&mut self) -> Actions {
-        let is_told = |block: &&Arc<Block>| Some((block.height(), block.hash())) == self.told;
-        match self.asked_for.values().find(is_told) {
+    fn apply_early_commit(&mut self) -> Actions {
+        let is_committed = |block: &&Arc<Block>| Some((block.height(), block.hash())) == self.early_commit;
+        match self.asked_for.values().find(is_committed) {
             Some(block) if self.unapplied < self.unapplied_max => self.hand_over(block.clone(), Urgency::Later),
             _ => Vec::new(),
         }
@@ -230,7 +232,7 @@ impl Learner {
 }
 
 /// Returns the action that sends COMMIT to a peer.
-fn tell(peer: NodeId, chosen: &Block, block: Option<Arc<Block>>) -> LearnerAction {
+fn send_commit(peer: NodeId, chosen: &Block, block: Option<Arc<Block>>) -> LearnerAction {
     let (height, hash) = (chosen.height(), chosen.hash());
     LearnerAction::Send(peer, Message::Commit(Commit { height, hash, block }))
 }
@@ -322,7 +324,7 @@ mod tests {
     fn r3_commit_is_sent_after_a_majority_has_voted_and_the_applied_block_to_peers_without_a_vote() {
         let (mut learner, block) = (learner(), block(1, Hash::ZERO));
         learner.on_proposed(ballot(1), block.clone());
-        let commit = |to: &str, with: Option<&Arc<Block>>| tell(node(to), &block, with.cloned());
+        let commit = |to: &str, with: Option<&Arc<Block>>| send_commit(node(to), &block, with.cloned());
         assert_eq!(learner.on_accepted(node("A"), vote(1, &block)), []);
         let mut with_c = learner.clone();
         let apply = LearnerAction::Apply(block.clone(), Urgency::Later);
@@ -357,13 +359,13 @@ mod tests {
     fn a_commit_before_its_block_or_before_the_blocks_below_is_remembered() {
         let (mut learner, first) = (learner(), block(1, Hash::ZERO));
         let second = block(2, first.hash());
-        let told = |block: &Block| Commit { height: block.height(), hash: block.hash(), block: None };
+        let commit_message = |block: &Block| Commit { height: block.height(), hash: block.hash(), block: None };
         let apply = |block: &Arc<Block>| [LearnerAction::Apply(block.clone(), Urgency::Later)];
         let mut fetches = learner.clone();
-        assert_eq!(learner.on_commit(node("B"), told(&first)), [], "its sender has not written it either");
+        assert_eq!(learner.on_commit(node("B"), commit_message(&first)), [], "its sender has not written it either");
         assert_eq!(learner.on_asked_for(node("B"), first.clone()), apply(&first));
         assert_eq!(learner.on_asked_for(node("B"), first.clone()), [], "once");
-        assert_eq!(fetches.on_commit(node("B"), told(&second)), [LearnerAction::Gap(Height(2))]);
+        assert_eq!(fetches.on_commit(node("B"), commit_message(&second)), [LearnerAction::Gap(Height(2))]);
         assert_eq!(fetches.on_asked_for(node("B"), second.clone()), []);
         let mut learns = fetches.clone();
         let both = [LearnerAction::Apply(first.clone(), Urgency::Now), apply(&second)[0].clone()];
@@ -381,7 +383,7 @@ mod tests {
         }
         learner.on_proposed(ballot(1), second.clone());
         let mut too_late = learner.clone();
-        assert_eq!(learner.on_applied(&first), [tell(node("C"), &first, Some(first.clone()))]);
+        assert_eq!(learner.on_applied(&first), [send_commit(node("C"), &first, Some(first.clone()))]);
         let _ = too_late.on_accepted(node("C"), vote(1, &first));
         assert_eq!(too_late.on_applied(&first), []);
         learner.on_proposed(ballot(2), second.clone());
@@ -407,9 +409,9 @@ mod tests {
         for applied in [&first, &second] {
             let _ = learner.on_applied(applied);
         }
-        let told = |block: &Block| Commit { height: block.height(), hash: block.hash(), block: None };
-        assert_eq!(learner.on_commit(node("B"), told(&second)), [], "the same block");
-        assert_eq!(learner.on_commit(node("B"), told(&first)), [], "an older one is not the tip");
+        let commit_message = |block: &Block| Commit { height: block.height(), hash: block.hash(), block: None };
+        assert_eq!(learner.on_commit(node("B"), commit_message(&second)), [], "the same block");
+        assert_eq!(learner.on_commit(node("B"), commit_message(&first)), [], "an older one is not the tip");
     }
 
     #[test]
@@ -430,8 +432,8 @@ mod tests {
         let commit = |with: &Arc<Block>| Commit { height: Height(1), hash: first.hash(), block: Some(with.clone()) };
         assert_eq!(learner.on_commit(node("B"), commit(&other)), gap, "it brings another");
         assert_eq!(learner.on_asked_for(node("B"), other.clone()), []);
-        let follows = Commit { block: None, ..commit(&other) };
-        assert_eq!(learner.on_commit(node("B"), follows), [], "another was asked for");
+        let block_follows = Commit { block: None, ..commit(&other) };
+        assert_eq!(learner.on_commit(node("B"), block_follows), [], "another was asked for");
         assert_eq!(learner.on_commit(node("B"), commit(&first)), [LearnerAction::Apply(first.clone(), Urgency::Later)]);
         let unheard = Commit { hash: other.hash(), block: None, ..commit(&first) };
         assert_eq!(learner.on_asked_for(node("B"), first.clone()), []);
@@ -439,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn while_the_store_hangs_blocks_are_left_where_they_are_and_fetched_once_it_goes_on() {
+    fn blocks_are_not_applied_while_the_store_hangs_and_are_fetched_afterwards() {
         let mut learner = learner().with_unapplied_max(2);
         let mut chain = vec![block(1, Hash::ZERO)];
         for height in 2..=3 {
@@ -471,9 +473,9 @@ mod tests {
         assert_eq!(learner.on_asked_for(node("B"), second.clone()), []);
         learner.on_proposed(ballot(1), second.clone());
         assert_eq!(learner.on_applied(&first), [], "nothing of its own");
-        let told = Commit { height: Height(2), hash: second.hash(), block: None };
+        let commit_message = Commit { height: Height(2), hash: second.hash(), block: None };
         assert_eq!(
-            learner.clone().on_commit(node("B"), told),
+            learner.clone().on_commit(node("B"), commit_message),
             [LearnerAction::Apply(second.clone(), Urgency::Later)],
             "it was asked for"
         );

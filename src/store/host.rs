@@ -64,11 +64,11 @@ impl StoreThread {
     pub fn spawn(store: Box<dyn Store>) -> Result<Self, StoreError> {
         let (jobs, queue) = mpsc::channel::<Job>();
         let (path, damaged) = (store.describe(), store.damaged_blocks());
-        let (tell, closed) = oneshot::channel();
+        let (notify_closed, closed) = oneshot::channel();
         let run = move || {
             BackgroundWorker { store, has_work: false, failures: 0, skip_calls: 0, fault: None }.run(&queue);
             // Usually nobody waits for this.
-            let _ = tell.send(());
+            let _ = notify_closed.send(());
         };
         // The simulation must be deterministic. It uses another `StoreHost`, without a thread.
         let thread = std::thread::Builder::new().name("store".to_owned()).spawn(run);
@@ -178,13 +178,13 @@ impl StoreHost for StoreThread {
 
     fn read_blocks(&mut self, request: BlocksRequest, bytes_max: usize) -> StoreFuture<Vec<Arc<Block>>> {
         self.call(move |store| {
-            up_to_damage(store, request, |store, to| read_blocks(store, request.from, to, bytes_max))
+            read_until_damage(store, request, |store, to| read_blocks(store, request.from, to, bytes_max))
         })
     }
 
     fn read_stored(&mut self, request: BlocksRequest, bytes_max: usize) -> StoreFuture<Vec<SentBlock>> {
         self.call(move |store| {
-            up_to_damage(store, request, |store, to| read_stored(store, request.from, to, bytes_max))
+            read_until_damage(store, request, |store, to| read_stored(store, request.from, to, bytes_max))
         })
     }
 
@@ -196,7 +196,7 @@ impl StoreHost for StoreThread {
 /// Reads blocks, and stops before a damaged one.
 ///
 /// If the first requested block is damaged, the caller gets an error, and can ask another node.
-fn up_to_damage<T>(
+fn read_until_damage<T>(
     store: &mut dyn Store,
     request: BlocksRequest,
     read: impl Fn(&mut dyn Store, Height) -> Result<Vec<T>, StoreError>,
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_store_tidies_while_nobody_calls_and_what_makes_that_impossible_is_told_to_the_next_caller() {
+    async fn background_work_runs_between_calls_and_its_permanent_failure_reaches_the_next_caller() {
         let (give, given) = channel();
         let (asked, was_asked) = channel();
         let mut store = Disk::new().open();

@@ -50,7 +50,7 @@ impl Calm {
         let nodes = names.iter().map(|name| (node(name), Node::new(node(name), genesis))).collect();
         let mut calm = Self { names, nodes, links: BTreeMap::new(), sent: 0, asked: 0, answered: BTreeMap::new() };
         calm.nodes.values_mut().for_each(Node::start);
-        calm.quieten();
+        calm.run_until_idle();
         calm
     }
 
@@ -65,20 +65,20 @@ impl Calm {
             Request { id: self.asked.into(), from: account(from), to: account(to), amount: Amount::new(amount), wait };
         let number = self.asked;
         self.at(from).submit(number, request);
-        self.listen();
+        self.collect_events();
         number
     }
 
     fn flush(&mut self, name: &str) {
         self.at(name).flush();
-        self.listen();
+        self.collect_events();
     }
 
     /// Delivers the next message of a link, if there is one.
     fn deliver(&mut self, from: &str, to: &str) {
         if let Some(message) = self.links.get_mut(&(node(from), node(to))).and_then(VecDeque::pop_front) {
             self.at(to).receive(node(from), message);
-            self.listen();
+            self.collect_events();
         }
     }
 
@@ -88,7 +88,7 @@ impl Calm {
         }
     }
 
-    pub fn listen(&mut self) {
+    pub fn collect_events(&mut self) {
         for (name, node) in &mut self.nodes {
             for event in node.events.drain(..) {
                 match event {
@@ -105,7 +105,7 @@ impl Calm {
     }
 
     /// Lets each disk write its queued records, and delivers one message on each link.
-    fn go_on(&mut self) {
+    fn step(&mut self) {
         for name in self.names {
             self.flush(name);
             self.names.iter().for_each(|from| self.deliver(from, name));
@@ -113,11 +113,11 @@ impl Calm {
     }
 
     /// Runs until there are no messages and no records to write.
-    pub fn quieten(&mut self) {
-        self.listen();
+    pub fn run_until_idle(&mut self) {
+        self.collect_events();
         let before = self.sent;
         while self.nodes.values().any(Node::writes) || self.links.values().any(|link| !link.is_empty()) {
-            self.go_on();
+            self.step();
             assert!(self.sent - before < MESSAGES_MAX, "they keep each other busy");
         }
     }
@@ -127,13 +127,13 @@ impl Calm {
         let payee = |home: &str| if home == "A" { "B" } else { "A" };
         // A home without money refuses its payment, which is an answer, too.
         let asked: Vec<_> = homes.iter().map(|home| self.pay(home, payee(home), 1, Wait::Settled)).collect();
-        self.quieten();
+        self.run_until_idle();
         asked.into_iter().filter(|number| !self.answered.contains_key(number)).collect()
     }
 
     /// Makes payments with and without sufficient funds, and starts settlements, while one disk is slower than the
     /// others.
-    fn bustle(&mut self, rng: &mut Entropy) {
+    fn run_random_load(&mut self, rng: &mut Entropy) {
         let mut below = |bound: usize| usize::try_from(rng.number() % bound as u64).unwrap();
         let count = self.names.len();
         let slow = below(count);
@@ -154,7 +154,7 @@ impl Calm {
                         2 => self.at(one_name).collect(),
                         _ => (0..self.asked as usize).for_each(|batch| self.at(one_name).stop_waiting(batch)),
                     }
-                    self.listen();
+                    self.collect_events();
                 }
                 _ => {
                     let amount = if below(3) == 0 { 100 + below(20) } else { 1 + below(20) };
@@ -167,15 +167,15 @@ impl Calm {
 }
 
 #[test]
-fn whatever_was_under_way_a_settlement_gets_through_by_messages_alone() {
+fn a_settlement_needs_no_timer_after_any_earlier_activity() {
     let seeds = match number_from("CALM_SEED") {
         Some(seed) => seed..seed + 1,
         None => 0..number_from("CALM_SEEDS").unwrap_or(3_000),
     };
     for seed in seeds {
         let mut calm = Calm::new(if seed % 4 == 0 { 5 } else { 3 });
-        calm.bustle(&mut Entropy::from_seed(seed));
-        calm.quieten();
+        calm.run_random_load(&mut Entropy::from_seed(seed));
+        calm.run_until_idle();
         for homes in calm.names.chunks(1).chain([calm.names]) {
             let unanswered = calm.clone().unanswered(homes);
             let replay = format!("CALM_SEED={seed} cargo test --test core_random calm");
@@ -185,10 +185,10 @@ fn whatever_was_under_way_a_settlement_gets_through_by_messages_alone() {
 }
 
 #[test]
-fn who_took_the_ballot_for_what_anothers_block_brings_settles_what_it_is_offered() {
+fn a_node_that_took_the_ballot_settles_offers_after_a_rivals_block_ended_its_round() {
     let mut calm = Calm::new(3);
     calm.pay("A", "B", 1, Wait::Settled);
-    calm.quieten();
+    calm.run_until_idle();
     calm.pay("A", "C", 50, Wait::Settled);
     calm.flush("A");
     // C has only 100, so it collects all logs. Its own acceptor is the last to promise the new ballot.
@@ -201,16 +201,16 @@ fn who_took_the_ballot_for_what_anothers_block_brings_settles_what_it_is_offered
     calm.flush("A");
     calm.deliver("B", "A");
     (0..3).for_each(|_| calm.deliver("A", "C"));
-    calm.quieten();
+    calm.run_until_idle();
     assert!(calm.answered.contains_key(&short), "the block of A brings what C lacked");
     assert_eq!(calm.unanswered(calm.names), [0; 0]);
 }
 
 #[test]
-fn who_has_the_height_that_a_new_ballot_was_asked_for_offers_nothing_under_the_old_one() {
+fn a_node_that_is_ahead_of_a_new_ballots_prepare_offers_nothing_under_the_old_ballot() {
     let mut calm = Calm::new(3);
     calm.pay("A", "B", 1, Wait::Settled);
-    calm.quieten();
+    calm.run_until_idle();
     calm.pay("A", "C", 50, Wait::Settled);
     calm.flush("A");
     let short = calm.pay("C", "B", 120, Wait::Local);
@@ -224,7 +224,7 @@ fn who_has_the_height_that_a_new_ballot_was_asked_for_offers_nothing_under_the_o
     calm.flush("A");
     calm.deliver("A", "B");
     calm.flush("B");
-    calm.quieten();
+    calm.run_until_idle();
     assert!(calm.answered.contains_key(&short));
     assert_eq!(calm.unanswered(&["B"]), [0; 0]);
 }
@@ -233,7 +233,7 @@ fn who_has_the_height_that_a_new_ballot_was_asked_for_offers_nothing_under_the_o
 fn an_offer_that_the_own_acceptor_drops_for_a_new_ballot_is_not_waited_for() {
     let mut calm = Calm::new(3);
     calm.pay("A", "B", 1, Wait::Settled);
-    calm.quieten();
+    calm.run_until_idle();
     calm.pay("A", "C", 50, Wait::Settled);
     calm.flush("A");
     calm.deliver("A", "B");
@@ -245,22 +245,22 @@ fn an_offer_that_the_own_acceptor_drops_for_a_new_ballot_is_not_waited_for() {
     calm.deliver("B", "A");
     calm.deliver("A", "B");
     let offered = calm.pay("B", "A", 1, Wait::Settled);
-    calm.quieten();
+    calm.run_until_idle();
     assert!(calm.answered.contains_key(&short) && calm.answered.contains_key(&offered));
 }
 
 #[test]
-fn who_is_left_the_ballot_takes_it_though_nobody_there_waits_for_anything() {
+fn a_node_takes_a_ballot_that_is_left_to_it_even_without_waiting_clients() {
     let mut calm = Calm::new(5);
     calm.pay("A", "B", 1, Wait::Settled);
-    calm.quieten();
+    calm.run_until_idle();
     // After that many settlements for B alone, A leaves its ballot to B.
     for _ in 0..8 {
         calm.pay("B", "A", 1, Wait::Settled);
-        calm.quieten();
+        calm.run_until_idle();
     }
     calm.at("A").collect();
-    calm.listen();
+    calm.collect_events();
     for peer in ["B", "C", "D", "E"] {
         calm.deliver("A", peer);
         calm.flush(peer);
@@ -277,7 +277,7 @@ fn who_is_left_the_ballot_takes_it_though_nobody_there_waits_for_anything() {
     calm.flush("C");
     calm.deliver("B", "A");
     calm.deliver("C", "A");
-    calm.quieten();
+    calm.run_until_idle();
     assert!(calm.answered.contains_key(&offered));
 }
 
@@ -290,7 +290,7 @@ fn homes_that_always_want_the_logs_of_all_each_get_their_turn() {
             for (to, name) in calm.names.iter().enumerate() {
                 if !calm.at(name).is_collecting() {
                     calm.at(name).collect();
-                    calm.listen();
+                    calm.collect_events();
                 }
                 calm.flush(name);
                 for (from, other) in calm.names.iter().enumerate() {
@@ -306,7 +306,7 @@ fn homes_that_always_want_the_logs_of_all_each_get_their_turn() {
 }
 
 #[test]
-fn a_round_that_is_over_is_not_waited_for_because_somebody_calls_it_open_later() {
+fn a_late_nack_that_calls_a_finished_round_open_causes_no_wait() {
     let mut calm = Calm::new(3);
     let short = calm.pay("A", "B", 104, Wait::Settled);
     calm.flush("A");
@@ -324,12 +324,12 @@ fn a_round_that_is_over_is_not_waited_for_because_somebody_calls_it_open_later()
     calm.deliver("B", "C");
     // The collection of C has found nothing. A learns that before it learns from B that C has outbid it.
     calm.deliver("C", "A");
-    calm.quieten();
+    calm.run_until_idle();
     assert!(calm.answered.contains_key(&short));
 }
 
 #[test]
-fn a_wish_that_waited_for_blocks_which_settled_all_of_it_is_forgotten() {
+fn a_pending_settlement_is_dropped_when_other_blocks_have_settled_its_entries() {
     let mut calm = Calm::new(3);
     let settle_at_a = |calm: &mut Calm| {
         calm.flush("A");
@@ -338,7 +338,7 @@ fn a_wish_that_waited_for_blocks_which_settled_all_of_it_is_forgotten() {
         calm.deliver_all("C", "A");
     };
     calm.pay("A", "C", 1, Wait::Settled);
-    calm.quieten();
+    calm.run_until_idle();
     calm.pay("A", "C", 1, Wait::Settled);
     settle_at_a(&mut calm);
     calm.pay("A", "C", 1, Wait::Settled);
@@ -351,20 +351,20 @@ fn a_wish_that_waited_for_blocks_which_settled_all_of_it_is_forgotten() {
     // B receives three blocks while it is still writing the first of them.
     calm.deliver_all("A", "B");
     assert!(calm.answered.contains_key(&offered));
-    calm.quieten();
+    calm.run_until_idle();
     assert_eq!(calm.unanswered(&["B"]), [0; 0]);
 }
 
 /// Clients of A make payments all the time, so that its log is always full.
 #[test]
-fn r9_a_refusal_comes_though_another_home_always_has_more_than_a_block_takes() {
+fn r9_a_request_is_refused_although_another_log_never_fits_in_a_block() {
     let mut calm = Calm::with_opening(3, 1 << 40);
     let refused = calm.pay("B", "C", 1 << 50, Wait::Local);
     while !calm.answered.contains_key(&refused) {
         while calm.at("A").home().log().len() < 100_000 {
             calm.pay("A", "C", 1, Wait::Local);
         }
-        calm.go_on();
+        calm.step();
         assert!(calm.at("B").home().bank().height() < Height(15), "B still waits");
     }
 }

@@ -23,12 +23,12 @@ const STEPS: usize = 3_000;
 
 /// A client's request. It includes the event that the client waits for, because a retry may differ in that alone.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Asked {
+enum ClientRequest {
     Transfer(Request),
     Open(Opening),
 }
 
-impl Asked {
+impl ClientRequest {
     /// Returns the identity of the request (R10): the debit account or the account to open, and the id.
     fn identity(&self) -> (AccountId, TransferId) {
         match self {
@@ -57,7 +57,7 @@ struct World {
     genesis: Genesis,
     nodes: BTreeMap<NodeId, Node>,
     network: Vec<(NodeId, NodeId, Message)>,
-    asked: BTreeMap<u128, Asked>,
+    asked: BTreeMap<u128, ClientRequest>,
     answers: BTreeMap<u128, Answer>,
     crashes: usize,
     refused: usize,
@@ -90,7 +90,7 @@ impl World {
         usize::try_from(self.rng.number() % bound as u64).unwrap()
     }
 
-    fn some_node(&mut self) -> NodeId {
+    fn random_node(&mut self) -> NodeId {
         let index = self.below(self.nodes.len());
         *self.nodes.keys().nth(index).unwrap()
     }
@@ -99,17 +99,17 @@ impl World {
         match self.below(100) {
             0..=54 => self.deliver(true),
             55..=79 => {
-                let node = self.some_node();
+                let node = self.random_node();
                 self.nodes.get_mut(&node).unwrap().flush();
             }
             80..=89 => self.submit(),
             90..=97 => {
-                let node = self.some_node();
+                let node = self.random_node();
                 let index = self.below(8);
                 self.nodes.get_mut(&node).unwrap().fire_timer(index);
             }
             98 => {
-                let (node, batch) = (self.some_node(), self.below(40));
+                let (node, batch) = (self.random_node(), self.below(40));
                 let what = self.below(3);
                 let node = self.nodes.get_mut(&node).unwrap();
                 match what {
@@ -119,7 +119,7 @@ impl World {
                 }
             }
             _ => {
-                let node = self.some_node();
+                let node = self.random_node();
                 self.crashes += 1;
                 self.nodes.get_mut(&node).unwrap().crash_and_restart(&self.genesis);
             }
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// Runs without faults and timers until there are no messages and no records to write.
-    fn carry_through(&mut self) {
+    fn run_until_idle(&mut self) {
         self.collect_events();
         while self.nodes.values().any(Node::writes) || !self.network.is_empty() {
             self.nodes.values_mut().for_each(Node::flush);
@@ -154,61 +154,61 @@ impl World {
     }
 
     /// Returns a random account: mostly a node's own one, which has money, and sometimes a share of it at another site.
-    fn some_account(&mut self) -> AccountId {
-        let (home, which) = (self.some_node(), self.below(4 * MORE_ACCOUNTS.len()));
+    fn random_account(&mut self) -> AccountId {
+        let (home, which) = (self.random_node(), self.below(4 * MORE_ACCOUNTS.len()));
         if which == MORE_ACCOUNTS.len() {
-            return AccountId::of_node(home).at(self.some_node()).unwrap();
+            return AccountId::of_node(home).at(self.random_node()).unwrap();
         }
         MORE_ACCOUNTS.get(which).map_or(AccountId::of_node(home), |name| AccountId::new(name, home).unwrap())
     }
 
-    fn something_asked(&mut self) -> Option<Asked> {
+    fn random_earlier_request(&mut self) -> Option<ClientRequest> {
         let index = self.below(self.asked.len().max(1));
         self.asked.values().nth(index).copied()
     }
 
     fn submit(&mut self) {
-        let mut asked = match (self.below(8), self.something_asked()) {
+        let mut asked = match (self.below(8), self.random_earlier_request()) {
             (0 | 1, Some(before)) => before,
             // This request reuses an earlier identity, mostly with other content.
             (2, Some(before)) if self.below(3) == 0 => {
                 let (from, id) = before.identity();
-                self.something_new(from, id)
+                self.random_new_request(from, id)
             }
             _ => {
-                let (from, id) = (self.some_account(), self.asked.len() as u128 + 1);
-                self.something_new(from, id.into())
+                let (from, id) = (self.random_account(), self.asked.len() as u128 + 1);
+                self.random_new_request(from, id.into())
             }
         };
         if self.below(8) == 0 {
             let wait = Wait::Settled;
             asked = match asked {
-                Asked::Transfer(request) => Asked::Transfer(Request { wait, ..request }),
-                Asked::Open(opening) => Asked::Open(Opening { wait, ..opening }),
+                ClientRequest::Transfer(request) => ClientRequest::Transfer(Request { wait, ..request }),
+                ClientRequest::Open(opening) => ClientRequest::Open(Opening { wait, ..opening }),
             };
         }
-        if matches!(asked, Asked::Transfer(Request { from, to, .. }) if from == to) {
+        if matches!(asked, ClientRequest::Transfer(Request { from, to, .. }) if from == to) {
             return;
         }
         // Requests that differ only in the event that the client waits for share a number, because they must have the
         // same outcome.
-        let same = |(_, other): &(&u128, &Asked)| other.operation() == asked.operation();
+        let same = |(_, other): &(&u128, &ClientRequest)| other.operation() == asked.operation();
         let number = self.asked.iter().find(same).map_or(self.asked.len() as u128 + 1, |(number, _)| *number);
         self.asked.insert(number, asked);
         let home = self.nodes.get_mut(&asked.identity().0.home()).unwrap();
         match asked {
-            Asked::Transfer(request) => home.submit(number, request),
-            Asked::Open(opening) => home.open(number, opening),
+            ClientRequest::Transfer(request) => home.submit(number, request),
+            ClientRequest::Open(opening) => home.open(number, opening),
         }
     }
 
-    fn something_new(&mut self, account: AccountId, id: TransferId) -> Asked {
+    fn random_new_request(&mut self, account: AccountId, id: TransferId) -> ClientRequest {
         let wait = Wait::Local;
         if self.below(12) == 0 {
-            return Asked::Open(Opening { id, account, wait });
+            return ClientRequest::Open(Opening { id, account, wait });
         }
         let amount = Amount::new(1 + self.below(150) as u64);
-        Asked::Transfer(Request { id, from: account, to: self.some_account(), amount, wait })
+        ClientRequest::Transfer(Request { id, from: account, to: self.random_account(), amount, wait })
     }
 
     fn collect_events(&mut self) {
@@ -307,8 +307,8 @@ impl World {
         for (number, asked) in &self.asked {
             let found = executed.remove(&asked_for(&asked.operation()));
             match self.answers.get(number) {
-                Some(Answer::Approved(told)) => {
-                    assert_eq!(found, Some(*told), "R7, R10: {asked:?}; {}", replay(self.seed));
+                Some(Answer::Approved(approval)) => {
+                    assert_eq!(found, Some(*approval), "R7, R10: {asked:?}; {}", replay(self.seed));
                 }
                 Some(Answer::Refused(_)) => assert_eq!(found, None, "R9, R10: {asked:?}; {}", replay(self.seed)),
                 Some(other) => panic!("{asked:?} {other:?}; {}", replay(self.seed)),
@@ -328,7 +328,7 @@ impl World {
         (opened.count(), with_money)
     }
 
-    fn heights_reached(&self) -> Height {
+    fn max_height(&self) -> Height {
         self.nodes.values().map(|node| node.home().bank().height()).max().unwrap()
     }
 }
@@ -356,7 +356,7 @@ fn random_schedules_keep_one_history_and_every_promise() {
             world.check();
         }
         world.heal_and_check();
-        blocks += world.heights_reached().0;
+        blocks += world.max_height().0;
         crashes += world.crashes;
         approved += world.answers.values().filter(|answer| matches!(answer, Answer::Approved(_))).count();
         refused += world.refused;
@@ -383,15 +383,15 @@ fn random_schedules_keep_one_history_and_every_promise() {
 #[test]
 fn homes_that_settle_in_turns_share_a_ballot_until_one_of_them_settles_alone() {
     let mut world = World::new(1);
-    world.carry_through();
+    world.run_until_idle();
     let mut settle = |homes: &[&str]| {
         for home in homes {
             let (from, id): (AccountId, _) = (home.parse().unwrap(), world.asked.len() as u128 + 1);
             let to = if *home == "A" { "B" } else { "A" }.parse().unwrap();
             let request = Request { id: id.into(), from, to, amount: Amount::new(1), wait: Wait::Settled };
-            world.asked.insert(id, Asked::Transfer(request));
+            world.asked.insert(id, ClientRequest::Transfer(request));
             world.nodes.get_mut(&from.home()).unwrap().submit(id, request);
-            world.carry_through();
+            world.run_until_idle();
             assert!(matches!(world.answers.get(&id), Some(Answer::Approved(_))), "{request:?} is not settled");
         }
         let ballots = world.nodes.values().filter_map(|node| node.disk.promise);

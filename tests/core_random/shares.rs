@@ -1,5 +1,8 @@
 //! Payments out of accounts that have a share at every site. All messages take the same time, so chance never decides
 //! between two homes.
+//!
+//! A site is a node at which a customer pays. A share is the part of an account that another site can spend, and a
+//! purse is an account together with its shares.
 
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Answer, Genesis, Reason, Request, Wait};
@@ -35,12 +38,12 @@ impl Calm {
         self.asked += 1;
         let (number, amount) = (self.asked, Amount::new(amount));
         self.at(site).submit(number, Request { id: id.into(), from, to, amount, wait: Wait::Local });
-        self.listen();
+        self.collect_events();
         number
     }
 
     /// Makes a payment of the customer at a site.
-    fn shops(&mut self, site: &str, id: u128, amount: u64) -> u128 {
+    fn pay_at_site(&mut self, site: &str, id: u128, amount: u64) -> u128 {
         self.ask(site, id, alice(site), shop(site), amount)
     }
 
@@ -63,8 +66,8 @@ impl Calm {
         for _ in 0..3 {
             for name in self.names {
                 self.at(name).settle();
-                self.listen();
-                self.quieten();
+                self.collect_events();
+                self.run_until_idle();
             }
         }
         let logs: Vec<_> = self.nodes.values().map(|node| node.home().log().len()).collect();
@@ -73,7 +76,7 @@ impl Calm {
 }
 
 #[test]
-fn one_payment_after_the_other_gets_the_answer_of_one_account() {
+fn sequential_payments_get_the_same_answers_as_from_a_single_account() {
     for seed in 0..number_from("CORE_SEEDS").unwrap_or(60) {
         let mut rng = Entropy::from_seed(seed);
         let mut below = |bound: u64| rng.number() % bound;
@@ -86,14 +89,14 @@ fn one_payment_after_the_other_gets_the_answer_of_one_account() {
             if below(4) == 0 {
                 let amount = 5 + below(30);
                 let paid = calm.ask(site, id, shop(site), alice("A"), amount);
-                calm.quieten();
+                calm.run_until_idle();
                 assert!(calm.was_approved(paid));
                 total += amount;
                 continue;
             }
             let amount = [total, total + 1, total / 2, total / 4, 3][below(5) as usize].max(1);
-            let (before, paid) = (calm.height(), calm.shops(site, id, amount));
-            calm.quieten();
+            let (before, paid) = (calm.height(), calm.pay_at_site(site, id, amount));
+            calm.run_until_idle();
             let took = calm.height().0 - before.0;
             assert_eq!(calm.was_approved(paid), amount <= total, "seed {seed}: {amount} of {total} at {site}");
             assert!(took <= SETTLEMENTS_MAX, "seed {seed}: {took} settlements");
@@ -114,8 +117,8 @@ fn one_payment_after_the_other_gets_the_answer_of_one_account() {
 /// Makes payments at the same moment, each given as site, id and amount. Returns the number of approved ones.
 fn at_once(money: &[u64], payments: &[(&str, u128, u64)]) -> usize {
     let mut calm = purse(&money.iter().copied().map(Some).collect::<Vec<_>>());
-    let asked: Vec<_> = payments.iter().map(|(site, id, amount)| calm.shops(site, *id, *amount)).collect();
-    calm.quieten();
+    let asked: Vec<_> = payments.iter().map(|(site, id, amount)| calm.pay_at_site(site, *id, *amount)).collect();
+    calm.run_until_idle();
     let approved = asked.into_iter().filter(|number| calm.was_approved(*number)).count();
     calm.settle_all();
     approved
@@ -152,12 +155,12 @@ fn nothing_is_kept_for_a_payment_that_the_purse_cannot_cover() {
 #[test]
 fn a_first_payment_opens_the_share_of_the_site_and_fills_it() {
     let mut calm = purse(&[Some(50), None, None]);
-    let paid = calm.shops("B", 1, 20);
-    calm.quieten();
+    let paid = calm.pay_at_site("B", 1, 20);
+    calm.run_until_idle();
     assert!(calm.was_approved(paid) && calm.height() <= Height(2), "{}", calm.height());
     let unknown = AccountId::new("nobody", node("A")).unwrap();
     let refused = calm.ask("B", 2, unknown.at(node("B")).unwrap(), shop("B"), 1);
-    calm.quieten();
+    calm.run_until_idle();
     let Answer::Refused(Reason::UnknownAccount { account, .. }) = calm.answered[&refused] else { panic!() };
     assert_eq!(account, unknown);
 }

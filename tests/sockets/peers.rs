@@ -134,7 +134,7 @@ async fn a_restarted_peer_replaces_its_older_process_but_not_the_reverse() {
     let mut older = Stranger::at(&address).await;
     older.send(&Message::from(hello("A", "B", 1, 5))).await;
     let reason = older.refusal().await.unwrap();
-    assert!(reason.contains("epoch 6 of it was heard"), "{reason}");
+    assert!(reason.contains("epoch 6 was already seen"), "{reason}");
 
     let mut lost = Stranger::at(&address).await;
     lost.send(&Message::from(hello("A", "B", 2, 9))).await;

@@ -176,18 +176,18 @@ fn read_identity(certificate: &Path, key: &Path) -> Result<ClientIdentity, Redis
 /// Connects to the port again if the error alone does not show the cause.
 pub(super) fn misunderstanding(address: &RedisAddress, error: &RedisError) -> Option<String> {
     match &address.place {
-        RedisPlace::Tls { host, port } => match of_tls(error) {
-            Some(rustls::Error::InvalidCertificate(why)) => Some(untrusted(why, host, address)),
-            Some(rustls::Error::AlertReceived(alert)) => Some(turned_away(*alert, address)),
+        RedisPlace::Tls { host, port } => match tls_cause(error) {
+            Some(rustls::Error::InvalidCertificate(why)) => Some(certificate_advice(why, host, address)),
+            Some(rustls::Error::AlertReceived(alert)) => Some(alert_advice(*alert, address)),
             // A Redis without TLS waits for the end of a line, or returns an error.
-            _ if speaks_plainly(host, *port) => Some(
+            _ if is_plaintext_redis(host, *port) => Some(
                 "a Redis without TLS listens there; give the port of its tls-port, or redis:// for this one".into(),
             ),
             Some(rustls::Error::InvalidMessage(_)) => Some("the server does not speak TLS; check host and port".into()),
             Some(error) => Some(format!("TLS: {error}")),
             None => None,
         },
-        RedisPlace::Tcp { host, port } if !error.is_timeout() && speaks_tls(host, *port) => {
+        RedisPlace::Tcp { host, port } if !error.is_timeout() && is_tls_server(host, *port) => {
             Some("the server speaks TLS; give rediss:// for it, or the port of a Redis without TLS".into())
         }
         RedisPlace::Tcp { .. } | RedisPlace::Unix(_) => {
@@ -199,15 +199,15 @@ pub(super) fn misunderstanding(address: &RedisAddress, error: &RedisError) -> Op
 /// Returns advice if the connection failed before it used the network.
 pub(super) fn not_tried(address: &RedisAddress, error: &RedisError) -> Option<String> {
     let RedisPlace::Tls { .. } = address.place else { return None };
-    let of_network = cause(error).is_none_or(|cause| cause.is::<std::io::Error>());
+    let is_network_error = cause(error).is_none_or(|cause| cause.is::<std::io::Error>());
     // The client library reads these files for each connection, even if other authorities are configured.
     let advice = "this system's trusted certificates are read from SSL_CERT_FILE and SSL_CERT_DIR, or else from its \
                   default directory";
-    (!of_network).then(|| format!("{error}; {advice}"))
+    (!is_network_error).then(|| format!("{error}; {advice}"))
 }
 
 /// Returns the TLS error that caused this error.
-fn of_tls(error: &RedisError) -> Option<&rustls::Error> {
+fn tls_cause(error: &RedisError) -> Option<&rustls::Error> {
     let mut cause = cause(error)?;
     loop {
         if let Some(found) = cause.downcast_ref::<rustls::Error>() {
@@ -229,7 +229,7 @@ fn cause(error: &RedisError) -> Option<&(dyn Error + 'static)> {
     }
 }
 
-fn untrusted(why: &CertificateError, host: &str, address: &RedisAddress) -> String {
+fn certificate_advice(why: &CertificateError, host: &str, address: &RedisAddress) -> String {
     use CertificateError as E;
     match why {
         // `BadSignature` occurs if another authority has the same name.
@@ -270,7 +270,7 @@ fn untrusted(why: &CertificateError, host: &str, address: &RedisAddress) -> Stri
 }
 
 /// Returns advice for a TLS alert, with which the server has closed the connection.
-fn turned_away(alert: AlertDescription, address: &RedisAddress) -> String {
+fn alert_advice(alert: AlertDescription, address: &RedisAddress) -> String {
     use AlertDescription as A;
     match (alert, address.tls.identity.as_deref()) {
         (A::CertificateRequired | A::HandshakeFailure, None) => {
@@ -292,14 +292,14 @@ pub(super) fn has_name(host: &str) -> bool {
 }
 
 /// Returns true if a Redis without TLS listens on this port. Sends no password.
-fn speaks_plainly(host: &str, port: u16) -> bool {
-    matches!(answer_to(b"PING\r\n", host, port), Some(b'+' | b'-'))
+fn is_plaintext_redis(host: &str, port: u16) -> bool {
+    matches!(probe(b"PING\r\n", host, port), Some(b'+' | b'-'))
 }
 
 /// Returns true if a TLS server listens on this port.
-fn speaks_tls(host: &str, port: u16) -> bool {
+fn is_tls_server(host: &str, port: u16) -> bool {
     // Types of TLS records: handshake and alert.
-    hello(host).is_some_and(|hello| matches!(answer_to(&hello, host, port), Some(0x16 | 0x15)))
+    hello(host).is_some_and(|hello| matches!(probe(&hello, host, port), Some(0x16 | 0x15)))
 }
 
 /// Returns the first message of a TLS connection.
@@ -312,11 +312,11 @@ fn hello(host: &str) -> Option<Vec<u8>> {
 }
 
 /// Sends some bytes and returns the first byte of the answer.
-fn answer_to(words: &[u8], host: &str, port: u16) -> Option<u8> {
+fn probe(request: &[u8], host: &str, port: u16) -> Option<u8> {
     let mut addresses = (host, port).to_socket_addrs().ok()?;
     let mut stream = addresses.find_map(|address| TcpStream::connect_timeout(&address, ANSWER_WITHIN).ok())?;
     stream.set_read_timeout(Some(ANSWER_WITHIN)).ok()?;
-    stream.write_all(words).ok()?;
+    stream.write_all(request).ok()?;
     let mut first = [0];
     stream.read_exact(&mut first).ok()?;
     Some(first[0])

@@ -176,12 +176,12 @@ impl Model {
         if let Some(outcome) = shard.lock().unwrap().get(&key) {
             return outcome.clone();
         }
-        let outcome = Arc::new(self.work_out(local, input));
+        let outcome = Arc::new(self.compute_outcome(local, input));
         shard.lock().unwrap().insert(key, outcome.clone());
         outcome
     }
 
-    fn work_out(&self, local: &Arc<Shared<Local>>, input: &Input) -> Outcome {
+    fn compute_outcome(&self, local: &Arc<Shared<Local>>, input: &Input) -> Outcome {
         let (mut next, mut sent) = (local.value.clone(), Vec::new());
         match input {
             Input::Deliver(sent) => {
@@ -205,7 +205,7 @@ impl Model {
         if self.scope.reduced {
             next.drop_idle_timers();
         }
-        next.look_at_balances(self.genesis.total());
+        next.check_balances(self.genesis.total());
         sent.retain(|sent| !(self.scope.loses)(&sent.message));
         (Shared::new(next), sent.into_iter().map(Shared::new).collect())
     }
@@ -227,7 +227,7 @@ impl Model {
         next.nodes[step.node] = local.clone();
         match step.input {
             Input::Crash => next.crashes += 1,
-            Input::Fire(timer) if counts(timer) => next.timers += 1,
+            Input::Fire(timer) if is_limited(timer) => next.timers += 1,
             Input::Ask(index) => next.asked |= 1 << index,
             _ if local == &state.nodes[step.node] && sent.is_empty() => return None,
             _ => {}
@@ -259,7 +259,7 @@ impl Model {
 }
 
 /// Returns true if the scope limits the number of these timeouts. The others can happen only once.
-fn counts(timer: Timer) -> bool {
+fn is_limited(timer: Timer) -> bool {
     use paxos_banking::paxos::ProposerTimer::Wait;
     use paxos_banking::reconcile::ReconcileTimer::Retry;
     matches!(timer, Timer::Proposer(Wait { .. }) | Timer::Reconcile(Retry) | Timer::Watch(..))
@@ -289,7 +289,7 @@ impl stateright::Model for Model {
         }));
         for (node, local) in state.nodes.iter().enumerate() {
             let timers = local.value.node.timers().iter();
-            let timers = timers.filter(|timer| !counts(**timer) || state.timers < self.scope.timers);
+            let timers = timers.filter(|timer| !is_limited(**timer) || state.timers < self.scope.timers);
             steps.extend(timers.map(|timer| Step { node, input: Input::Fire(*timer) }));
             if local.value.node.writes() {
                 steps.push(Step { node, input: Input::Flush });

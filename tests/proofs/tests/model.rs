@@ -218,7 +218,7 @@ fn a_node_that_comes_back_gets_the_chain_though_the_peer_that_answers_first_lags
 }
 
 #[test]
-fn nothing_is_said_between_a_write_and_its_flush() {
+fn nothing_is_sent_between_a_write_and_its_flush() {
     explore("slow disks", slow_disks(), 92_253);
     if large() {
         let asks = &[("A", Ask::Settle), ("B", Ask::Transfer("C", 1))];
@@ -268,7 +268,7 @@ fn a_kept_ballot_settles_what_is_approved_between_its_rounds() {
 /// Checks the reduction that makes the other scopes small enough. It removes messages and timers without effect, and
 /// the nodes must reach the same states with and without it.
 #[test]
-fn what_is_left_out_of_a_state_changes_nothing_for_the_nodes() {
+fn the_state_reduction_does_not_change_the_reachable_node_states() {
     let mut scopes = vec![Scope { asks: &[("A", Ask::Settle)], reaches: &[], ..two_proposers() }];
     if large() {
         scopes.push(Scope { crashes: 0, reaches: &[], ..two_proposers() });

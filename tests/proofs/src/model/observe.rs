@@ -98,7 +98,7 @@ impl Local {
         for event in std::mem::take(&mut self.node.events) {
             match event {
                 Event::Sent(to, message) => {
-                    self.require(Rule::DurableBeforeSaid, self.backs(&message));
+                    self.require(Rule::DurableBeforeSaid, self.is_backed_by_disk(&message));
                     self.said = self.said.max(match &message {
                         Message::Promise(promise) => Some(promise.ballot),
                         Message::Accepted(accepted) => Some(accepted.ballot),
@@ -153,7 +153,7 @@ impl Local {
         }
     }
 
-    pub(super) fn look_at_balances(&mut self, total: Amount) {
+    pub(super) fn check_balances(&mut self, total: Amount) {
         let home = self.node.home();
         let sum = home.bank().balances().values().try_fold(Amount::ZERO, |sum, amount| sum.checked_add(*amount));
         let conserved = sum == Some(total);
@@ -175,7 +175,7 @@ impl Local {
     }
 
     /// Returns true if the disk contains everything that a message states (R3).
-    fn backs(&self, message: &Message) -> bool {
+    fn is_backed_by_disk(&self, message: &Message) -> bool {
         let (promised, height) = (self.node.disk.promise, self.height());
         match message {
             // A block from this node's log alone is sent only after these entries are durable (R7).
@@ -184,7 +184,7 @@ impl Local {
                 promised >= Some(accept.ballot) && own.all(|entry| self.holds_entry(entry.seq))
             }
             Message::Promise(promise) => {
-                promised >= Some(promise.ballot) && self.tells_vote(promise) && self.holds_log(&promise.log)
+                promised >= Some(promise.ballot) && self.reports_highest_vote(promise) && self.holds_log(&promise.log)
             }
             Message::Accepted(accepted) => {
                 let (height, ballot, hash) = (accepted.height, accepted.ballot, accepted.hash);
@@ -206,11 +206,12 @@ impl Local {
 
     /// Returns true if a PROMISE reports a durable vote, and no vote below the promised ballot is higher. Votes for
     /// this ballot or a higher one may have become durable together with the promise.
-    fn tells_vote(&self, promise: &Promise) -> bool {
-        let told = promise.accepted.as_ref().map(Vote::of);
+    fn reports_highest_vote(&self, promise: &Promise) -> bool {
+        let reported = promise.accepted.as_ref().map(Vote::of);
         let due = |vote: &&Vote| vote.height == promise.height && vote.ballot < promise.ballot;
         let highest = self.votes.iter().filter(due).map(|vote| vote.ballot).max();
-        told.is_none_or(|told| self.votes.contains(&told)) && told.map(|told| told.ballot) >= highest
+        reported.is_none_or(|reported| self.votes.contains(&reported))
+            && reported.map(|reported| reported.ballot) >= highest
     }
 
     fn hash_at(&self, height: Height) -> Option<Hash> {

@@ -39,13 +39,15 @@ pub(super) fn properties(scope: &Scope) -> Vec<Property<Model>> {
         Property::always("R6: at most one block is chosen at a height", |_, state| one_chosen(state)),
         Property::always("R6: one block per ballot and height", |_, state| one_block_per_ballot(state)),
         Property::always("R5: what is applied was chosen", |_, state| applied_was_chosen(state)),
-        Property::always("R3: what COMMIT tells was chosen", |_, state| told_was_chosen(state)),
-        Property::always("R3: no promise falls below what was said", |_, state| promises_stand(state)),
-        Property::always("R1: votes are for the next height", |_, state| keep(state, Rule::VotesAtTheNextHeight)),
-        Property::always("R3, R7: durable before said", |_, state| keep(state, Rule::DurableBeforeSaid)),
-        Property::always("R12: conservation", |_, state| keep(state, Rule::Conservation)),
-        Property::always("R12: no overdraft", |_, state| keep(state, Rule::NoOverdraft)),
-        Property::always("nobody stops", |_, state| keep(state, Rule::NobodyStops)),
+        Property::always("R3: what COMMIT tells was chosen", |_, state| committed_was_chosen(state)),
+        Property::always("R3: no promise falls below what was said", |_, state| promises_are_kept(state)),
+        Property::always("R1: votes are for the next height", |_, state| {
+            all_nodes_obey(state, Rule::VotesAtTheNextHeight)
+        }),
+        Property::always("R3, R7: durable before said", |_, state| all_nodes_obey(state, Rule::DurableBeforeSaid)),
+        Property::always("R12: conservation", |_, state| all_nodes_obey(state, Rule::Conservation)),
+        Property::always("R12: no overdraft", |_, state| all_nodes_obey(state, Rule::NoOverdraft)),
+        Property::always("nobody stops", |_, state| all_nodes_obey(state, Rule::NobodyStops)),
     ];
     properties.extend(scope.reaches.iter().map(|reached| match reached {
         Reached::BlockOfA => Property::sometimes("a block of A is chosen", |_, state| chosen_of(state, "A")),
@@ -79,7 +81,7 @@ fn promise_before_block(model: &Model, state: &State) -> bool {
     })
 }
 
-fn keep(state: &State, rule: Rule) -> bool {
+fn all_nodes_obey(state: &State, rule: Rule) -> bool {
     state.nodes.iter().all(|local| !local.value.broken.contains(&rule))
 }
 
@@ -112,7 +114,7 @@ fn applied_was_chosen(state: &State) -> bool {
     blocks.into_iter().all(|block| chosen.contains(&(block.height(), block.hash())))
 }
 
-fn told_was_chosen(state: &State) -> bool {
+fn committed_was_chosen(state: &State) -> bool {
     let chosen = chosen(state);
     state.sent.iter().all(|sent| match &sent.value.message {
         Message::Commit(commit) => chosen.contains(&(commit.height, commit.hash)),
@@ -130,7 +132,7 @@ fn one_block_per_ballot(state: &State) -> bool {
     accepts.chain(voted).all(|(ballot, height, hash)| *proposed.entry((ballot, height)).or_insert(hash) == hash)
 }
 
-fn promises_stand(state: &State) -> bool {
+fn promises_are_kept(state: &State) -> bool {
     state.nodes.iter().all(|local| local.value.node.disk.promise >= local.value.said)
 }
 
