@@ -24,7 +24,7 @@ const HELD_MAX: usize = 32;
 
 /// Time in which the outcome of a vote should be known, as a multiple of a peer's answer time: the votes of the others,
 /// the COMMIT, and a reserve for a proposer that is far from them.
-const ANSWERS_TO_AN_OUTCOME: u32 = 4;
+const ROUND_TRIPS_PER_OUTCOME: u32 = 4;
 
 /// The actor of the Acceptor role.
 pub struct AcceptorActor {
@@ -34,7 +34,7 @@ pub struct AcceptorActor {
     watch: Duration,
     /// Timer that checks if the last vote has an outcome. Earlier votes need none, and an actor polls all its timers
     /// whenever it runs.
-    watching: Option<SpawnHandle>,
+    watch_timer: Option<SpawnHandle>,
     distances: Distances,
 }
 
@@ -47,7 +47,7 @@ impl AcceptorActor {
         watch: Duration,
     ) -> Self {
         let outbox = Outbox::new(neighbours.clone(), own);
-        Self { core, neighbours, outbox, watch, watching: None, distances: Distances::default() }
+        Self { core, neighbours, outbox, watch, watch_timer: None, distances: Distances::default() }
     }
 
     /// Passes a PREPARE or ACCEPT to the Ledger, unless too many answers wait for the store.
@@ -80,15 +80,15 @@ impl AcceptorActor {
 
     /// Asks for a round from time to time, until the outcome of this vote is known.
     fn watch_vote(&mut self, ballot: Ballot, height: Height, ctx: &mut Context<Self>) {
-        let watch = self.watch.max(self.distances.majority_answers_within() * ANSWERS_TO_AN_OUTCOME);
-        let watching = ctx.run_later(watch, move |actor, ctx| {
+        let watch = self.watch.max(self.distances.majority_answers_within() * ROUND_TRIPS_PER_OUTCOME);
+        let watch_timer = ctx.run_later(watch, move |actor, ctx| {
             if actor.core.unresolved(ballot, height) {
                 warn!(%ballot, %height, "a vote has no outcome yet: starting a round to find out");
                 actor.neighbours.send(RoleMessage::Settle(Some(0)));
                 actor.watch_vote(ballot, height, ctx);
             }
         });
-        if let Some(previous) = self.watching.replace(watching) {
+        if let Some(previous) = self.watch_timer.replace(watch_timer) {
             ctx.cancel_future(previous);
         }
     }

@@ -46,7 +46,7 @@ fn accepted(ballot: Ballot, block: &Block) -> Message {
 }
 
 #[actix_rt::test]
-async fn what_a_proposer_wants_goes_through_the_ledger_first() {
+async fn prepare_and_accept_go_through_the_ledger_first() {
     let recorder = Recorder::new(tokio::time::pause);
     let acceptor = acceptor(&recorder);
     let (ballot, block) = (ballot(1, "B"), chain(1).remove(0));
@@ -86,7 +86,7 @@ async fn r3_no_accepted_leaves_before_it_is_durable() {
 }
 
 #[actix_rt::test]
-async fn r3_after_a_failed_write_nothing_is_said_not_even_a_nack_that_was_queued_behind_it() {
+async fn r3_after_a_failed_write_nothing_is_sent_not_even_a_queued_nack() {
     let recorder = Recorder::new(tokio::time::pause);
     let acceptor = acceptor(&recorder);
     acceptor.tell(prepared(ballot(5, "B"), 1, 0));
@@ -248,8 +248,7 @@ async fn a_vote_found_in_the_store_is_watched_from_the_start() {
 }
 
 #[actix_rt::test]
-async fn r1_a_vote_above_a_block_that_is_not_durable_yet_takes_its_place_and_a_witness_of_the_one_below_is_no_contradiction()
- {
+async fn r1_a_vote_above_an_unwritten_block_does_not_conflict_with_a_report_of_the_previous_vote() {
     let recorder = Recorder::new(tokio::time::pause);
     let acceptor = acceptor(&recorder);
     let (ballot, blocks) = (ballot(1, "B"), chain(2));
@@ -287,7 +286,7 @@ async fn r13_a_witness_that_has_seen_more_halts_and_nothing_is_voted_afterwards(
 }
 
 #[actix_rt::test]
-async fn r13_a_halt_waits_for_no_write_and_what_stood_behind_one_is_never_said() {
+async fn r13_a_halt_is_immediate_and_drops_messages_that_wait_for_a_write() {
     let recorder = Recorder::new(tokio::time::pause);
     let acceptor = acceptor(&recorder);
     acceptor.tell(accepting(ballot(8, "B"), &chain(1)[0]));

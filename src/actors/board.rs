@@ -68,7 +68,7 @@ pub(crate) struct BankSummary {
     pub(crate) voteless: Option<NodeId>,
     /// The nodes that were added, in this order.
     pub(crate) added: Vec<NodeId>,
-    /// The heir of each node that has left.
+    /// For each node that has left, its heir: the node that took over its accounts.
     pub(crate) heirs: BTreeMap<NodeId, NodeId>,
     /// The height of the last block that changed the nodes.
     pub(crate) changed: Height,
@@ -84,16 +84,16 @@ impl Handler<BankSummary> for Board {
     fn handle(&mut self, summary: BankSummary, _: &mut Context<Self>) {
         let BankSummary { nodes, dials, voteless, heirs, money, newest, .. } = summary;
         for (node, newest) in newest {
-            self.speaks.entry(node).or_insert(newest);
+            self.peer_versions.entry(node).or_insert(newest);
         }
         (self.dials, self.status.voteless, self.money) = (dials, voteless, Some(money));
         self.status.homes.retain(|node, _| !heirs.contains_key(node) || *node == self.status.node);
-        self.away.retain(|node, _| !heirs.contains_key(node));
+        self.down_since.retain(|node, _| !heirs.contains_key(node));
         self.status.heirs = heirs;
         for node in nodes.into_iter().filter(|node| *node != self.status.node) {
             self.status.homes.entry(node).or_default();
             if !self.status.peers_up.contains(&node) {
-                self.away.entry(node).or_insert_with(Instant::now);
+                self.down_since.entry(node).or_insert_with(Instant::now);
             }
         }
     }
@@ -111,14 +111,14 @@ pub struct Board {
     status: Status,
     heights: BTreeMap<NodeId, Height>,
     /// The newest version of the protocol that each peer speaks, or spoke when it was last connected.
-    speaks: BTreeMap<NodeId, u32>,
+    peer_versions: BTreeMap<NodeId, u32>,
     /// The peers that have confirmed that they know this node.
-    cleared: BTreeSet<NodeId>,
+    confirmed_by: BTreeSet<NodeId>,
     troubles: BTreeMap<NodeId, String>,
     /// The peers to which this process ever had a link.
     linked: BTreeSet<NodeId>,
     /// The time since which each other peer has no link.
-    away: BTreeMap<NodeId, Instant>,
+    down_since: BTreeMap<NodeId, Instant>,
     /// The peers that this node dials. The others dial it.
     dials: BTreeSet<NodeId>,
     stores: Stores,
@@ -166,16 +166,16 @@ impl Board {
             access: None,
         };
         let now = Instant::now();
-        let away = nodes.iter().filter(|peer| **peer != node).map(|peer| (*peer, now)).collect();
+        let down_since = nodes.iter().filter(|peer| **peer != node).map(|peer| (*peer, now)).collect();
         let dials = nodes.iter().filter(|peer| **peer > node).copied().collect();
         Self {
             status,
             heights: BTreeMap::new(),
-            speaks: BTreeMap::new(),
-            cleared: BTreeSet::new(),
+            peer_versions: BTreeMap::new(),
+            confirmed_by: BTreeSet::new(),
             troubles: BTreeMap::new(),
             linked: BTreeSet::new(),
-            away,
+            down_since,
             dials,
             stores: Stores::default(),
             halted: None,
@@ -217,7 +217,7 @@ impl Board {
             None => status.open = self.is_reachable,
         }
         status.peers_at.clone_from(&self.peers_at);
-        let troubles = status.trouble.into_iter().chain(self.room.is_little());
+        let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
         status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
         Some(status).filter(|status| *status != AccessStatus::default())
     }
@@ -236,8 +236,8 @@ impl Board {
         let peers = peers.into_iter().filter(|peer| **peer != self.status.node);
         let of = |peer: &NodeId| {
             let mut seen = PeerStatus::default();
-            let away = self.away.get(peer).map(Instant::elapsed);
-            seen.away_ms = away.map(|away| u64::try_from(away.as_millis()).unwrap_or(u64::MAX));
+            let downtime = self.down_since.get(peer).map(Instant::elapsed);
+            seen.away_ms = downtime.map(|downtime| u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX));
             self.stores.describe(peer, self.status.peers_up.contains(peer), &mut seen);
             (*peer, seen)
         };
@@ -245,9 +245,9 @@ impl Board {
         seen.filter(|(peer, seen)| seen.newcomer.is_some() || self.status.homes.contains_key(peer)).collect()
     }
 
-    fn hears_a_majority(&self) -> bool {
-        let there = self.status.peers_up.iter().chain([&self.status.node]);
-        self.status.are_a_majority(there)
+    fn has_majority(&self) -> bool {
+        let present = self.status.peers_up.iter().chain([&self.status.node]);
+        self.status.are_a_majority(present)
     }
 
     /// Returns the reason why a node that has not stopped does less than its state promises.
@@ -259,11 +259,11 @@ impl Board {
         match state {
             State::Baby => {
                 let rule = "its store is new: it starts once it has met all other nodes";
-                Some(format!("{rule}{}", self.missing("; missing: ", &self.cleared)))
+                Some(format!("{rule}{}", self.missing("; missing: ", &self.confirmed_by)))
             }
-            State::Zombie | State::Ready if !self.hears_a_majority() => {
+            State::Zombie | State::Ready if !self.has_majority() => {
                 let rule = if *state == State::Zombie {
-                    "no majority can be reached, of whom it would hear what it missed: nothing is decided until then"
+                    "no majority can be reached to learn which blocks it missed: nothing is decided until then"
                 } else {
                     "no majority can be reached: nothing is settled, and only what the balance covers is approved"
                 };
@@ -280,28 +280,28 @@ impl Board {
                 ))
             }
             // The warning comes before the disk is full.
-            _ => self.room.is_almost_gone(),
+            _ => self.room.critical_space_warning(),
         }
     }
 
-    /// Lists the peers that are not among `there`, each with the reason, after a heading. Empty if none is missing.
-    fn missing(&self, heading: &str, there: &BTreeSet<NodeId>) -> String {
+    /// Lists the peers that are not among `present`, each with the reason, after a heading. Empty if none is missing.
+    fn missing(&self, heading: &str, present: &BTreeSet<NodeId>) -> String {
         let Status { node, homes, peers_up, .. } = &self.status;
-        let missing: Vec<&NodeId> = homes.keys().filter(|peer| *peer != node && !there.contains(*peer)).collect();
-        let why = |peer: &&NodeId| match self.troubles.get(*peer) {
+        let missing: Vec<&NodeId> = homes.keys().filter(|peer| *peer != node && !present.contains(*peer)).collect();
+        let describe = |peer: &&NodeId| match self.troubles.get(*peer) {
             Some(trouble) => format!("{peer} ({trouble})"),
-            None if peers_up.contains(*peer) => format!("{peer} (it is there, and has not said it yet)"),
+            None if peers_up.contains(*peer) => format!("{peer} (connected, but has not confirmed this store yet)"),
             None if !self.dials.contains(*peer) => format!("{peer} (it has to connect to this node, and has not)"),
             None => peer.to_string(),
         };
-        let mut told: Vec<String> = missing.iter().take(NAMED_MAX).map(why).collect();
+        let mut names: Vec<String> = missing.iter().take(NAMED_MAX).map(describe).collect();
         if missing.len() > NAMED_MAX {
-            told.push(format!("{} more", missing.len() - NAMED_MAX));
+            names.push(format!("{} more", missing.len() - NAMED_MAX));
         }
-        if told.is_empty() { String::new() } else { format!("{heading}{}", told.join(", ")) }
+        if names.is_empty() { String::new() } else { format!("{heading}{}", names.join(", ")) }
     }
 
-    fn take(&mut self, event: Happened) {
+    fn record(&mut self, event: Happened) {
         let status = &mut self.status;
         match event {
             Happened::Started { admitted, height, tip } => {
@@ -315,16 +315,16 @@ impl Board {
                 if up {
                     status.peers_up.insert(peer);
                     self.linked.insert(peer);
-                    self.away.remove(&peer);
+                    self.down_since.remove(&peer);
                 } else {
                     status.peers_up.remove(&peer);
-                    self.away.entry(peer).or_insert_with(Instant::now);
+                    self.down_since.entry(peer).or_insert_with(Instant::now);
                 }
             }
             Happened::Heard(HelloHeard { peer, knows, height, client_address, newest, .. }) => {
-                self.speaks.insert(peer, newest);
+                self.peer_versions.insert(peer, newest);
                 if knows.is_some() {
-                    self.cleared.insert(peer);
+                    self.confirmed_by.insert(peer);
                 }
                 let highest = self.heights.entry(peer).or_default();
                 *highest = height.max(*highest);
@@ -374,7 +374,7 @@ impl Handler<NodeEvent> for Board {
     type Result = ();
 
     fn handle(&mut self, NodeEvent { what, .. }: NodeEvent, _: &mut Context<Self>) {
-        self.take(what);
+        self.record(what);
     }
 }
 
@@ -393,7 +393,7 @@ impl Handler<StoreShown> for Board {
     type Result = ();
 
     fn handle(&mut self, shown: StoreShown, _: &mut Context<Self>) {
-        self.stores.take(shown, self.status.peers_up.contains(&shown.peer));
+        self.stores.record(shown, self.status.peers_up.contains(&shown.peer));
     }
 }
 
@@ -404,7 +404,7 @@ impl Handler<ReadStatus> for Board {
         let longest = self.heights.values().max().copied().unwrap_or_default();
         let behind = longest.0.saturating_sub(self.status.height.0);
         let reason = self.status.reason.clone().or_else(|| self.trouble());
-        let read = self.speaks.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
+        let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
         // The level of the chain is known to the store, and not to the Board.
         let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());
         if let Some((unit, total)) = self.money {
@@ -466,7 +466,7 @@ mod tests {
         Board::new(node("A"), genesis().nodes(), "memory".to_owned(), Some("here:1".to_owned())).start()
     }
 
-    fn tell(board: &actix::Addr<Board>, what: Happened) {
+    fn send_event(board: &actix::Addr<Board>, what: Happened) {
         board.do_send(NodeEvent { node: node("A"), what });
     }
 
@@ -483,7 +483,7 @@ mod tests {
             (Happened::Ready, State::Stopped),
         ];
         for (what, state) in steps {
-            tell(&board, what);
+            send_event(&board, what);
             assert_eq!(board.send(ReadStatus).await.unwrap().state, state);
         }
         let (reply_to, halted) = oneshot::channel();
@@ -496,9 +496,9 @@ mod tests {
     async fn peers_their_addresses_and_the_longest_chain_are_remembered() {
         let board = board();
         let (peer, knows) = (node("B"), Some(Incarnation(1)));
-        tell(&board, Happened::Link(LinkChanged { peer, up: true, votes: true }));
+        send_event(&board, Happened::Link(LinkChanged { peer, up: true, votes: true }));
         let client_address = Some("there:2".to_owned());
-        tell(
+        send_event(
             &board,
             Happened::Heard(HelloHeard {
                 peer,
@@ -510,43 +510,43 @@ mod tests {
             }),
         );
         let block = chain(1).remove(0);
-        tell(&board, Happened::Applied(block.clone()));
+        send_event(&board, Happened::Applied(block.clone()));
         let status = board.send(ReadStatus).await.unwrap();
         assert_eq!((status.height, status.tip, status.behind), (Height(1), block.hash(), 2));
         assert_eq!(status.peers_up, [peer].into());
         let homes = [(node("A"), Some("here:1".to_owned())), (peer, client_address), (node("C"), None)];
         assert_eq!(status.homes, homes.into());
-        tell(&board, Happened::Link(LinkChanged { peer, up: false, votes: false }));
+        send_event(&board, Happened::Link(LinkChanged { peer, up: false, votes: false }));
         assert_eq!(board.send(ReadStatus).await.unwrap().peers_up.len(), 0);
     }
 
     #[actix_rt::test]
-    async fn a_store_with_which_a_peer_is_not_let_in_is_told_until_it_is() {
+    async fn a_refused_store_of_a_peer_is_shown_until_it_is_admitted() {
         let board = board();
         let (peer, old, new) = (node("B"), Incarnation(1), Incarnation(2));
         let sent = async || board.send(ReadStatus).await.unwrap().peers[&peer];
         board.do_send(StoreShown { peer, incarnation: old, let_in: true, secured: false });
-        tell(&board, Happened::Link(LinkChanged { peer, up: true, votes: true }));
+        send_event(&board, Happened::Link(LinkChanged { peer, up: true, votes: true }));
         assert_eq!((sent().await.store, sent().await.newcomer, sent().await.away_ms), (Some(old), None, None));
-        tell(&board, Happened::Link(LinkChanged { peer, up: false, votes: false }));
+        send_event(&board, Happened::Link(LinkChanged { peer, up: false, votes: false }));
         board.do_send(StoreShown { peer, incarnation: new, let_in: false, secured: false });
-        let away = sent().await;
-        assert_eq!((away.store, away.newcomer, away.away_ms.is_some()), (Some(old), Some(new), true));
+        let down = sent().await;
+        assert_eq!((down.store, down.newcomer, down.away_ms.is_some()), (Some(old), Some(new), true));
         board.do_send(StoreShown { peer, incarnation: new, let_in: true, secured: false });
         assert_eq!((sent().await.store, sent().await.newcomer), (Some(new), None));
     }
 
     #[actix_rt::test]
-    async fn who_waits_for_peers_says_for_whom_and_why_they_are_not_there() {
+    async fn the_status_names_missing_peers_and_the_reasons() {
         let board = board();
         let trouble = |peer: &str, what: Option<&str>| PeerTrouble { peer: node(peer), what: what.map(str::to_owned) };
-        tell(&board, Happened::Started { admitted: false, height: Height(0), tip: genesis().id() });
+        send_event(&board, Happened::Started { admitted: false, height: Height(0), tip: genesis().id() });
         let reason = async || board.send(ReadStatus).await.unwrap().reason.unwrap_or_default();
         assert!(reason().await.ends_with("; missing: B, C"), "{}", reason().await);
         board.do_send(trouble("B", Some("refused: another bank")));
         board.do_send(trouble("C", Some(&"x".repeat(10_000))));
-        let told = reason().await;
-        assert!(told.contains("missing: B (refused: another bank), C (xxx") && told.len() < 500, "{told}");
+        let text = reason().await;
+        assert!(text.contains("missing: B (refused: another bank), C (xxx") && text.len() < 500, "{text}");
         board.do_send(trouble("C", None));
         let (knows, client_address) = (Some(Incarnation(1)), None);
         let heard = |peer, knows| HelloHeard {
@@ -557,14 +557,14 @@ mod tests {
             newest: 4,
             members: Height(0),
         };
-        tell(&board, Happened::Heard(heard(node("C"), None)));
+        send_event(&board, Happened::Heard(heard(node("C"), None)));
         assert!(reason().await.ends_with("(refused: another bank), C"), "C was heard, and did not know this node");
-        tell(&board, Happened::Heard(heard(node("C"), knows)));
+        send_event(&board, Happened::Heard(heard(node("C"), knows)));
         assert!(reason().await.ends_with("; missing: B (refused: another bank)"), "{}", reason().await);
-        tell(&board, Happened::Admitted);
-        let told = reason().await;
-        assert!(told.contains("no majority") && told.contains("not reached: B (refused: another bank), C"), "{told}");
-        tell(&board, Happened::Link(LinkChanged { peer: node("C"), up: true, votes: true }));
+        send_event(&board, Happened::Admitted);
+        let text = reason().await;
+        assert!(text.contains("no majority") && text.contains("not reached: B (refused: another bank), C"), "{text}");
+        send_event(&board, Happened::Link(LinkChanged { peer: node("C"), up: true, votes: true }));
         assert_eq!(reason().await, "", "with a majority there is nothing to tell");
     }
 }

@@ -55,7 +55,7 @@ impl Counted {
 #[rtype(result = "()")]
 pub struct CountWith(pub Arc<Counts>);
 
-fn place(wait: Wait) -> usize {
+fn wait_index(wait: Wait) -> usize {
     match wait {
         Wait::Local => 0,
         Wait::Settled => 1,
@@ -73,7 +73,7 @@ impl Counts {
         };
         let ended = answers.with_causes().filter(|(_, answer, _)| is_final(answer));
         let count = ended.map(|(_, answer, cause)| self.count(wait, &answer, cause)).count();
-        self.took(wait, count, latency);
+        self.record_latency(wait, count, latency);
     }
 
     fn count(&self, wait: Wait, answer: &Answer, cause: Option<&Cause>) {
@@ -86,12 +86,12 @@ impl Counts {
             (Answer::Expired, _) => 5,
             (Answer::Busy | Answer::NotReady | Answer::Pending, _) => 6,
         };
-        add(&self.payments[place(wait)][end], 1);
+        add(&self.payments[wait_index(wait)][end], 1);
     }
 
-    fn took(&self, wait: Wait, count: usize, latency: Duration) {
+    fn record_latency(&self, wait: Wait, count: usize, latency: Duration) {
         let (count, us) = (count as u64, u64::try_from(latency.as_micros()).unwrap_or(u64::MAX));
-        let Latencies { within, longer, sum_us } = &self.latencies[place(wait)];
+        let Latencies { within, longer, sum_us } = &self.latencies[wait_index(wait)];
         let bucket = LATENCIES_MS.iter().position(|bound| us <= bound * 1_000);
         add(bucket.map_or(longer, |bucket| &within[bucket]), count);
         add(sum_us, us.saturating_mul(count));

@@ -52,45 +52,45 @@ impl Distances {
 const NEAR: Duration = Duration::from_millis(20);
 
 /// The longest answer time that is used, whatever was measured: the peer's disk may have hung.
-pub(super) const WITHIN_MAX: Duration = Duration::from_secs(4);
+pub(super) const ROUND_TRIP_MAX: Duration = Duration::from_secs(4);
 
 /// The pause before a block is sent to a far peer again. The connection loses nothing, so the peer needs the copy only
 /// if it was too busy for the first one, and on a slow line a copy delays everything behind it.
-const BLOCK_AGAIN: Duration = Duration::from_secs(10);
+const BLOCK_RESEND_DELAY: Duration = Duration::from_secs(10);
 
 /// The largest number of unanswered questions that are timed. Some are never answered.
-const ASKED_MAX: usize = 8;
+const PENDING_MAX: usize = 8;
 
 /// The measured answer times of one peer.
 #[derive(Debug, Default)]
-pub(super) struct Pace {
+pub(super) struct RoundTripTimer {
     /// The questions that the peer has not answered yet.
-    asked: VecDeque<SentQuestion>,
+    asked: VecDeque<SentRequest>,
     /// The shortest time of an answer that needed no write.
-    least: Option<Duration>,
+    shortest: Option<Duration>,
     /// The smoothed time of an answer, and how much it varies.
     smoothed: Option<(Duration, Duration)>,
-    told: Option<Duration>,
+    reported: Option<Duration>,
     /// A RECONCILE_REQUEST was given up. Its answer may still come.
     overdue: bool,
 }
 
 #[derive(Debug)]
-struct SentQuestion {
-    question: PeerQuestion,
+struct SentRequest {
+    question: PeerRequest,
     /// When it was first sent, and last.
     first: Instant,
     last: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PeerQuestion {
+enum PeerRequest {
     Prepare(Prepare),
     Accept(Ballot, Height),
     Reconcile,
 }
 
-impl PeerQuestion {
+impl PeerRequest {
     fn of(message: &Message) -> Option<Self> {
         match message {
             Message::Prepare(prepare) => Some(Self::Prepare(*prepare)),
@@ -116,30 +116,30 @@ impl PeerQuestion {
     }
 }
 
-impl Pace {
+impl RoundTripTimer {
     /// Notes a message before it is sent. Returns false if the message should not be sent, because it is a block that
     /// is already on its way to a far peer.
-    pub(super) fn sends(&mut self, message: &Message) -> bool {
-        let Some(question) = PeerQuestion::of(message) else { return true };
+    pub(super) fn on_send(&mut self, message: &Message) -> bool {
+        let Some(question) = PeerRequest::of(message) else { return true };
         let (now, is_far) = (Instant::now(), self.is_far());
         // All RECONCILE_REQUESTs are equal, and each is answered in turn. Matching an answer with an older request
         // would make a far peer look near.
-        let is_another = question == PeerQuestion::Reconcile;
+        let is_reconcile = question == PeerRequest::Reconcile;
         let before = self.asked.len();
-        self.asked.retain(|asked| !is_another || asked.question != question || asked.first + WITHIN_MAX > now);
+        self.asked.retain(|asked| !is_reconcile || asked.question != question || asked.first + ROUND_TRIP_MAX > now);
         self.overdue |= self.asked.len() < before;
-        if let Some(asked) = self.asked.iter_mut().find(|asked| !is_another && asked.question == question) {
-            let is_block = matches!(question, PeerQuestion::Accept(..));
-            if is_block && is_far && now - asked.last < BLOCK_AGAIN {
+        if let Some(asked) = self.asked.iter_mut().find(|asked| !is_reconcile && asked.question == question) {
+            let is_block = matches!(question, PeerRequest::Accept(..));
+            if is_block && is_far && now - asked.last < BLOCK_RESEND_DELAY {
                 return false;
             }
             asked.last = now;
             return true;
         }
-        if self.asked.len() == ASKED_MAX {
+        if self.asked.len() == PENDING_MAX {
             self.asked.pop_front();
         }
-        self.asked.push_back(SentQuestion { question, first: now, last: now });
+        self.asked.push_back(SentRequest { question, first: now, last: now });
         true
     }
 
@@ -150,41 +150,41 @@ impl Pace {
 
     /// Returns true if the peer once answered as fast as only a near peer can.
     pub(super) fn is_near(&self) -> bool {
-        self.least.is_some_and(|least| least < NEAR)
+        self.shortest.is_some_and(|shortest| shortest < NEAR)
     }
 
     /// Returns true if the peer is known to be far away.
     pub(super) fn is_far(&self) -> bool {
-        self.told.is_some_and(|within| !within.is_zero())
+        self.reported.is_some_and(|within| !within.is_zero())
     }
 
     /// Matches a message of the peer with its question. Returns the new answer time if it changed noticeably.
-    pub(super) fn hears(&mut self, message: &Message) -> Option<Duration> {
-        let place = self.asked.iter().position(|asked| asked.question.is_answered_by(message))?;
-        let SentQuestion { question, first, .. } = self.asked.remove(place)?;
-        let took = first.elapsed().min(WITHIN_MAX);
+    pub(super) fn on_receive(&mut self, message: &Message) -> Option<Duration> {
+        let position = self.asked.iter().position(|asked| asked.question.is_answered_by(message))?;
+        let SentRequest { question, first, .. } = self.asked.remove(position)?;
+        let took = first.elapsed().min(ROUND_TRIP_MAX);
         // The answer to a request that was given up can still come, and says nothing about later requests.
-        if question == PeerQuestion::Reconcile && std::mem::take(&mut self.overdue) {
+        if question == PeerRequest::Reconcile && std::mem::take(&mut self.overdue) {
             return None;
         }
-        if question == PeerQuestion::Reconcile {
-            self.least = Some(self.least.map_or(took, |least| least.min(took)));
+        if question == PeerRequest::Reconcile {
+            self.shortest = Some(self.shortest.map_or(took, |shortest| shortest.min(took)));
         }
-        let within = self.measured(took);
-        self.least?;
+        let within = self.add_sample(took);
+        self.shortest?;
         let within = if self.is_near() { Duration::ZERO } else { within };
-        let is_news = self.told.is_none_or(|told| within.abs_diff(told) > told / 4);
-        is_news.then(|| *self.told.insert(within))
+        let has_changed = self.reported.is_none_or(|reported| within.abs_diff(reported) > reported / 4);
+        has_changed.then(|| *self.reported.insert(within))
     }
 
     /// Adds a measurement, and returns the retransmission timeout of RFC 6298, section 2, without its lower bound.
-    fn measured(&mut self, took: Duration) -> Duration {
+    fn add_sample(&mut self, took: Duration) -> Duration {
         let (smoothed, variation) = match self.smoothed {
             None => (took, took / 2),
             Some((smoothed, variation)) => ((smoothed * 7 + took) / 8, (variation * 3 + smoothed.abs_diff(took)) / 4),
         };
         self.smoothed = Some((smoothed, variation));
-        (smoothed + variation * 4).min(WITHIN_MAX)
+        (smoothed + variation * 4).min(ROUND_TRIP_MAX)
     }
 }
 
@@ -202,31 +202,31 @@ mod tests {
     }
 
     /// Sends a request, and receives the answer after `took`.
-    async fn ask(pace: &mut Pace, took: Duration) -> Option<Duration> {
-        pace.sends(&Message::ReconcileRequest(ReconcileRequest {}));
+    async fn ask(round_trips: &mut RoundTripTimer, took: Duration) -> Option<Duration> {
+        round_trips.on_send(&Message::ReconcileRequest(ReconcileRequest {}));
         tokio::time::advance(took).await;
-        pace.hears(&Message::ReconcileAck(ReconcileAck { held: Vec::new(), tip: Hash::ZERO }))
+        round_trips.on_receive(&Message::ReconcileAck(ReconcileAck { held: Vec::new(), tip: Hash::ZERO }))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_far_peer_gets_more_time_and_the_more_regular_its_answers_are_the_less() {
-        let mut pace = Pace::default();
-        assert_eq!(ask(&mut pace, 600 * MS).await, Some(1_800 * MS), "one answer says little");
+    async fn the_timeout_of_a_far_peer_shrinks_as_its_responses_become_regular() {
+        let mut round_trips = RoundTripTimer::default();
+        assert_eq!(ask(&mut round_trips, 600 * MS).await, Some(1_800 * MS), "one answer says little");
         let mut last = 1_800 * MS;
         for _ in 0..30 {
-            last = ask(&mut pace, 600 * MS).await.unwrap_or(last);
+            last = ask(&mut round_trips, 600 * MS).await.unwrap_or(last);
         }
         assert!((600 * MS..900 * MS).contains(&last), "{last:?}");
-        assert_eq!(ask(&mut pace, 600 * MS).await, None, "no news");
+        assert_eq!(ask(&mut round_trips, 600 * MS).await, None, "no news");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_near_peer_stays_near_when_it_is_busy_or_its_disk_is_slow() {
-        let mut pace = Pace::default();
-        assert_eq!(ask(&mut pace, 30 * MS).await, Some(90 * MS), "a cold start");
-        assert_eq!(ask(&mut pace, MS).await, Some(Duration::ZERO));
+        let mut round_trips = RoundTripTimer::default();
+        assert_eq!(ask(&mut round_trips, 30 * MS).await, Some(90 * MS), "a cold start");
+        assert_eq!(ask(&mut round_trips, MS).await, Some(Duration::ZERO));
         for took in [400, 90, 3_000, 90, 200, 90, 100, 90, 90, 90, 90] {
-            assert_eq!(ask(&mut pace, took * MS).await, None);
+            assert_eq!(ask(&mut round_trips, took * MS).await, None);
         }
     }
 
@@ -235,30 +235,37 @@ mod tests {
         let block = crate::testing::chain(1).remove(0);
         let accept = Message::Accept(crate::paxos::Accept { ballot: prepare(1).ballot, block });
         for (way, may_repeat) in [(MS, true), (80 * MS, false)] {
-            let mut pace = Pace::default();
-            ask(&mut pace, way).await;
-            assert!(pace.sends(&accept));
-            tokio::time::advance(BLOCK_AGAIN - MS).await;
-            assert_eq!(pace.sends(&accept), may_repeat, "{way:?}");
-            assert!(pace.sends(&Message::Prepare(prepare(1))) && pace.sends(&Message::Prepare(prepare(1))));
+            let mut round_trips = RoundTripTimer::default();
+            ask(&mut round_trips, way).await;
+            assert!(round_trips.on_send(&accept));
+            tokio::time::advance(BLOCK_RESEND_DELAY - MS).await;
+            assert_eq!(round_trips.on_send(&accept), may_repeat, "{way:?}");
+            assert!(
+                round_trips.on_send(&Message::Prepare(prepare(1)))
+                    && round_trips.on_send(&Message::Prepare(prepare(1)))
+            );
             tokio::time::advance(MS).await;
-            assert!(pace.sends(&accept), "{way:?}");
+            assert!(round_trips.on_send(&accept), "{way:?}");
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn on_a_new_connection_everything_is_measured_anew() {
-        let mut pace = Pace::default();
-        assert_eq!(ask(&mut pace, 600 * MS).await, Some(1_800 * MS));
-        pace.forget();
-        assert_eq!(ask(&mut pace, MS).await, Some(Duration::ZERO));
-        pace.forget();
-        assert_eq!(ask(&mut pace, 3_600_000 * MS).await, Some(WITHIN_MAX), "an answer to a question that was lost");
+        let mut round_trips = RoundTripTimer::default();
+        assert_eq!(ask(&mut round_trips, 600 * MS).await, Some(1_800 * MS));
+        round_trips.forget();
+        assert_eq!(ask(&mut round_trips, MS).await, Some(Duration::ZERO));
+        round_trips.forget();
+        assert_eq!(
+            ask(&mut round_trips, 3_600_000 * MS).await,
+            Some(ROUND_TRIP_MAX),
+            "an answer to a question that was lost"
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_far_peer_that_is_asked_twice_does_not_look_near() {
-        let mut pace = Pace::default();
+        let mut round_trips = RoundTripTimer::default();
         let (request, answer) = (
             Message::ReconcileRequest(ReconcileRequest {}),
             Message::ReconcileAck(ReconcileAck { held: Vec::new(), tip: Hash::ZERO }),
@@ -267,40 +274,40 @@ mod tests {
         for (passes, is_question) in [(0, true), (300, true), (100, false), (5, true), (295, false), (105, false)] {
             tokio::time::advance(passes * MS).await;
             match is_question {
-                true => drop(pace.sends(&request)),
-                false => drop(pace.hears(&answer)),
+                true => drop(round_trips.on_send(&request)),
+                false => drop(round_trips.on_receive(&answer)),
             }
         }
-        assert_eq!((pace.least, pace.asked.len()), (Some(400 * MS), 0));
+        assert_eq!((round_trips.shortest, round_trips.asked.len()), (Some(400 * MS), 0));
         // This request is given up. Its answer arrives just after the next request was sent.
-        pace.sends(&request);
-        tokio::time::advance(WITHIN_MAX).await;
-        assert_eq!(ask(&mut pace, MS).await, None);
-        assert_eq!((pace.is_near(), ask(&mut pace, MS).await), (false, Some(Duration::ZERO)));
+        round_trips.on_send(&request);
+        tokio::time::advance(ROUND_TRIP_MAX).await;
+        assert_eq!(ask(&mut round_trips, MS).await, None);
+        assert_eq!((round_trips.is_near(), ask(&mut round_trips, MS).await), (false, Some(Duration::ZERO)));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_counts_from_the_first_time_that_its_question_was_asked_and_from_no_other_question() {
-        let mut pace = Pace::default();
+    async fn a_round_trip_is_measured_from_the_first_send_of_the_matching_request() {
+        let mut round_trips = RoundTripTimer::default();
         let answer = |collection| {
             let Prepare { ballot, height, collection } = prepare(collection);
             let log = crate::ledger::LogOffer { first: crate::types::Seq(1), ..Default::default() };
             Message::Promise(Promise { ballot, height, collection, accepted: None, log })
         };
         for _ in 0..3 {
-            pace.sends(&Message::Prepare(prepare(1)));
+            round_trips.on_send(&Message::Prepare(prepare(1)));
             tokio::time::advance(100 * MS).await;
         }
-        pace.sends(&Message::Prepare(prepare(2)));
-        assert_eq!(pace.hears(&answer(3)), None);
-        assert_eq!(pace.hears(&answer(1)), None, "it may have taken a write");
-        assert_eq!(pace.smoothed, Some((300 * MS, 150 * MS)));
-        assert_eq!(pace.hears(&answer(1)), None, "once");
-        assert_eq!(pace.asked.len(), 1);
+        round_trips.on_send(&Message::Prepare(prepare(2)));
+        assert_eq!(round_trips.on_receive(&answer(3)), None);
+        assert_eq!(round_trips.on_receive(&answer(1)), None, "it may have taken a write");
+        assert_eq!(round_trips.smoothed, Some((300 * MS, 150 * MS)));
+        assert_eq!(round_trips.on_receive(&answer(1)), None, "once");
+        assert_eq!(round_trips.asked.len(), 1);
         for number in 0..100 {
-            pace.sends(&Message::Prepare(prepare(number)));
+            round_trips.on_send(&Message::Prepare(prepare(number)));
         }
-        assert_eq!(pace.asked.len(), ASKED_MAX, "what is never answered takes no room");
+        assert_eq!(round_trips.asked.len(), PENDING_MAX, "what is never answered takes no room");
     }
 
     #[test]

@@ -27,25 +27,25 @@ use crate::wire::client::{Failure, FailureCode};
 const PORTION_BYTES: usize = 128 << 10;
 
 /// Length of the pause after a read, as a multiple of the duration of the read. Payments go first.
-const PAUSES: u32 = 2;
+const PAUSE_FACTOR: u32 = 2;
 
 /// Number of entries that are collected before the index gets them, unless a question arrives or a second has passed.
 /// Larger batches are quicker, because the index loads its account data into the processor's caches once per batch.
-const GATHERED_ENTRIES: usize = 16_384;
-const GATHERED_WITHIN: Duration = Duration::from_secs(1);
+const BATCH_ENTRIES: usize = 16_384;
+const BATCH_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// Limits of the recent blocks that are kept in memory until the index has them. Blocks beyond that are read from the
 /// store.
-const RECENT_ENTRIES_MAX: usize = 4 * GATHERED_ENTRIES;
+const RECENT_ENTRIES_MAX: usize = 4 * BATCH_ENTRIES;
 const RECENT_BLOCKS_MAX: usize = 4_096;
 
 /// Largest number of missing blocks for which a question waits. If the index lacks more, it is being built, and the
 /// question is refused with that reason.
-const WAITS_FOR_BLOCKS: u64 = 1_024;
+const MISSING_BLOCKS_MAX: u64 = 1_024;
 
 /// Time after which an index that could not be opened or written is tried again. It doubles with each failure in a row.
-const AGAIN: Duration = Duration::from_secs(2);
-const AGAIN_MAX: Duration = Duration::from_secs(120);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
 
 /// The receiver of questions about past payments, or the reason why this node answers none.
 pub(crate) type Statements = Result<Recipient<ReadPast>, &'static str>;
@@ -82,7 +82,7 @@ pub(crate) struct IndexActor {
     /// The greatest known height of the store.
     durable: Height,
     /// Height of the index, or `None` while it is not open.
-    given: Option<Height>,
+    indexed: Option<Height>,
     /// The newest blocks, without gaps.
     recent: VecDeque<Arc<Block>>,
     /// Number of entries in `recent`.
@@ -90,7 +90,7 @@ pub(crate) struct IndexActor {
     /// True if the index must get the recent blocks now, even if they are few.
     is_due: bool,
     /// True if a timer is running that sets `is_due`.
-    timed: bool,
+    is_timer_running: bool,
     /// True while blocks are being read or added, and during the pause after that.
     is_busy: bool,
     /// The reason why the index cannot be used now.
@@ -98,7 +98,7 @@ pub(crate) struct IndexActor {
     /// Time to wait after the next failure.
     pause: Duration,
     /// Questions that wait for blocks that the index will have shortly.
-    early: Vec<ReadPast>,
+    waiting: Vec<ReadPast>,
 }
 
 impl IndexActor {
@@ -110,15 +110,15 @@ impl IndexActor {
             thread: None,
             feed: None,
             durable: Height(0),
-            given: None,
+            indexed: None,
             recent: VecDeque::new(),
             entries: 0,
             is_due: false,
-            timed: false,
+            is_timer_running: false,
             is_busy: false,
             trouble: None,
-            pause: AGAIN,
-            early: Vec::new(),
+            pause: RETRY_DELAY,
+            waiting: Vec::new(),
         }
     }
 
@@ -127,7 +127,7 @@ impl IndexActor {
         if self.thread.is_none() {
             match IndexThread::spawn(self.path.clone(), self.genesis.clone()) {
                 Ok(thread) => self.thread = Some(thread),
-                Err(error) => return self.failed(error.to_string(), ctx),
+                Err(error) => return self.record_failure(error.to_string(), ctx),
             }
         }
         let Some(feed) = &self.feed else { return };
@@ -139,57 +139,57 @@ impl IndexActor {
                 actor.durable = actor.durable.max(tip.0);
                 let added = actor.feed.as_ref().map(|feed| feed.added.clone()).unwrap_or_default();
                 let opened = thread.open(tip, added).into_actor(actor);
-                ctx.spawn(opened.map(|reached, actor, ctx| match reached.unwrap_or_else(|_| Err(gone())) {
+                ctx.spawn(opened.map(|reached, actor, ctx| match reached.unwrap_or_else(|_| Err(thread_ended())) {
                     Ok(height) => {
                         if actor.trouble.take().is_some() {
-                            info!("the index is there again: statements are answered");
+                            info!("the index is available again: statements are answered");
                         }
-                        actor.given = Some(height);
-                        actor.go_on(ctx);
+                        actor.indexed = Some(height);
+                        actor.feed_next(ctx);
                     }
-                    Err(why) => actor.failed(why, ctx),
+                    Err(reason) => actor.record_failure(reason, ctx),
                 }));
             }
             // The store is busy.
-            _ => drop(ctx.run_later(AGAIN, Self::open)),
+            _ => drop(ctx.run_later(RETRY_DELAY, Self::open)),
         }));
     }
 
     /// Records that the index cannot be used, and tries to open it again later.
-    fn failed(&mut self, why: String, ctx: &mut Context<Self>) {
+    fn record_failure(&mut self, reason: String, ctx: &mut Context<Self>) {
         if self.trouble.is_none() {
-            warn!("the index cannot be used ({why}): the node goes on, and answers no statements until it can");
+            warn!("the index cannot be used ({reason}): the node keeps running, but serves no statements");
         }
-        (self.trouble, self.given) = (Some(why), None);
+        (self.trouble, self.indexed) = (Some(reason), None);
         ctx.run_later(self.pause, Self::open);
-        self.pause = AGAIN_MAX.min(self.pause * 2);
-        self.answer_early();
+        self.pause = RETRY_DELAY_MAX.min(self.pause * 2);
+        self.retry_waiting();
     }
 
     /// Gives the next blocks to the index unless it is busy. Takes them from memory, or else from the store.
-    fn go_on(&mut self, ctx: &mut Context<Self>) {
-        self.answer_early();
-        let Some(given) = self.given.filter(|_| !self.is_busy) else { return };
-        while self.recent.front().is_some_and(|block| block.height() <= given) {
+    fn feed_next(&mut self, ctx: &mut Context<Self>) {
+        self.retry_waiting();
+        let Some(indexed) = self.indexed.filter(|_| !self.is_busy) else { return };
+        while self.recent.front().is_some_and(|block| block.height() <= indexed) {
             self.forget_oldest();
         }
-        let follows = self.recent.front().is_some_and(|block| block.height() == given.next());
+        let follows = self.recent.front().is_some_and(|block| block.height() == indexed.next());
         if !follows {
-            if given < self.durable {
-                self.read(given, ctx);
+            if indexed < self.durable {
+                self.read(indexed, ctx);
             }
             return;
         };
-        if self.is_due || self.entries >= GATHERED_ENTRIES {
+        if self.is_due || self.entries >= BATCH_ENTRIES {
             self.is_due = false;
             self.is_busy = true;
             self.entries = 0;
             let blocks = self.recent.drain(..).collect();
-            self.give(blocks, Duration::ZERO, ctx);
-        } else if !std::mem::replace(&mut self.timed, true) {
-            ctx.run_later(GATHERED_WITHIN, |actor, ctx| {
-                (actor.timed, actor.is_due) = (false, true);
-                actor.go_on(ctx);
+            self.add_blocks(blocks, Duration::ZERO, ctx);
+        } else if !std::mem::replace(&mut self.is_timer_running, true) {
+            ctx.run_later(BATCH_DELAY_MAX, |actor, ctx| {
+                (actor.is_timer_running, actor.is_due) = (false, true);
+                actor.feed_next(ctx);
             });
         }
     }
@@ -199,62 +199,62 @@ impl IndexActor {
         self.entries -= oldest.map_or(0, |block| block.entry_count());
     }
 
-    fn read(&mut self, given: Height, ctx: &mut Context<Self>) {
+    fn read(&mut self, indexed: Height, ctx: &mut Context<Self>) {
         let Some(feed) = &self.feed else { return };
         self.is_busy = true;
         let (reply_to, read) = oneshot::channel();
         // Blocks from this one on are in memory.
         let last = self.recent.front().map_or(self.durable, |first| Height(first.height().0 - 1));
-        let request = BlocksRequest { from: given.next(), to: last };
+        let request = BlocksRequest { from: indexed.next(), to: last };
         feed.blocks.do_send(ReadBlocks { request, bytes_max: PORTION_BYTES, reader: BlocksReader::Blocks(reply_to) });
         let began = Instant::now();
         ctx.spawn(read.into_actor(self).map(move |read: Result<BlocksRead, _>, actor, ctx| match read {
             Ok(Ok(blocks)) if !blocks.is_empty() => {
                 let is_last = blocks.last().is_some_and(|block| block.height() >= last);
-                let pause = if is_last { Duration::ZERO } else { began.elapsed() * PAUSES };
-                actor.give(blocks, pause, ctx);
+                let pause = if is_last { Duration::ZERO } else { began.elapsed() * PAUSE_FACTOR };
+                actor.add_blocks(blocks, pause, ctx);
             }
             // The store is busy, or waits for a peer's copy of a damaged block.
-            _ => actor.rest(AGAIN, ctx),
+            _ => actor.resume_after(RETRY_DELAY, ctx),
         }));
     }
 
     /// Gives blocks to the index, and continues after a pause.
-    fn give(&mut self, blocks: Vec<Arc<Block>>, pause: Duration, ctx: &mut Context<Self>) {
-        let Some(thread) = &self.thread else { return self.rest(AGAIN, ctx) };
+    fn add_blocks(&mut self, blocks: Vec<Arc<Block>>, pause: Duration, ctx: &mut Context<Self>) {
+        let Some(thread) = &self.thread else { return self.resume_after(RETRY_DELAY, ctx) };
         let added = thread.add(blocks).into_actor(self);
         ctx.spawn(added.map(move |reached: Result<Reached, _>, actor, ctx| {
-            match reached.unwrap_or_else(|_| Err(gone())) {
-                Ok(height) => (actor.given, actor.pause) = (Some(height), AGAIN),
-                Err(why) => actor.failed(why, ctx),
+            match reached.unwrap_or_else(|_| Err(thread_ended())) {
+                Ok(height) => (actor.indexed, actor.pause) = (Some(height), RETRY_DELAY),
+                Err(reason) => actor.record_failure(reason, ctx),
             }
-            actor.rest(pause, ctx);
+            actor.resume_after(pause, ctx);
         }));
     }
 
-    fn rest(&mut self, pause: Duration, ctx: &mut Context<Self>) {
+    fn resume_after(&mut self, pause: Duration, ctx: &mut Context<Self>) {
         if pause.is_zero() {
             self.is_busy = false;
-            return self.go_on(ctx);
+            return self.feed_next(ctx);
         }
         ctx.run_later(pause, |actor, ctx| {
             actor.is_busy = false;
-            actor.go_on(ctx);
+            actor.feed_next(ctx);
         });
     }
 
     /// Tries all waiting questions again. Each is answered, refused, or waits on.
-    fn answer_early(&mut self) {
-        for read in std::mem::take(&mut self.early) {
-            self.take(read);
+    fn retry_waiting(&mut self) {
+        for read in std::mem::take(&mut self.waiting) {
+            self.answer_or_queue(read);
         }
     }
 
-    fn take(&mut self, ReadPast { question, durable }: ReadPast) {
+    fn answer_or_queue(&mut self, ReadPast { question, durable }: ReadPast) {
         let height = durable.unwrap_or_default();
-        let lacks = self.given.map(|given| height.0.saturating_sub(given.0));
-        if lacks.is_some_and(|lacks| (1..=WAITS_FOR_BLOCKS).contains(&lacks)) && !question.is_moot() {
-            return self.early.push(ReadPast { question, durable });
+        let missing = self.indexed.map(|indexed| height.0.saturating_sub(indexed.0));
+        if missing.is_some_and(|missing| (1..=MISSING_BLOCKS_MAX).contains(&missing)) && !question.is_moot() {
+            return self.waiting.push(ReadPast { question, durable });
         }
         match (self.refusal(question.seen(), height), &self.thread) {
             (Some(failure), _) => question.fail(failure),
@@ -269,15 +269,16 @@ impl IndexActor {
     /// Returns the reason why a question cannot be answered now. `height` is the height that the answer must include.
     fn refusal(&self, seen: Height, height: Height) -> Option<Failure> {
         let failure = |code, message: String| Some(Failure { code, message });
-        if let Some(why) = &self.trouble {
-            let message = format!("this node has no index now ({why}); ask another node, or again when that is mended");
+        if let Some(reason) = &self.trouble {
+            let message = format!("this node has no index now ({reason}); ask another node, or retry after the repair");
             return failure(FailureCode::Store, message);
         }
         if height < seen {
-            let message = format!("this node is at height {height}, the client has seen {seen}; ask again, or another");
+            let message =
+                format!("this node is at height {height}, the client has seen {seen}; ask again, or another node");
             return failure(FailureCode::NotReady, message);
         }
-        if self.given.is_none_or(|given| given < height) {
+        if self.indexed.is_none_or(|indexed| indexed < height) {
             let reached = self.thread.as_ref().map_or(Height(0), IndexThread::reached);
             let message =
                 format!("the index is being built, at height {reached} of {height}; ask again, or another node");
@@ -287,7 +288,7 @@ impl IndexActor {
     }
 }
 
-fn gone() -> String {
+fn thread_ended() -> String {
     "its thread has ended".to_owned()
 }
 
@@ -323,7 +324,7 @@ impl Handler<Applied> for IndexActor {
         while self.recent.len() > RECENT_BLOCKS_MAX || (self.recent.len() > 1 && self.entries > RECENT_ENTRIES_MAX) {
             self.forget_oldest();
         }
-        self.go_on(ctx);
+        self.feed_next(ctx);
     }
 }
 
@@ -331,15 +332,15 @@ impl Handler<ReadPast> for IndexActor {
     type Result = ();
 
     fn handle(&mut self, ReadPast { question, durable }: ReadPast, ctx: &mut Context<Self>) {
-        let Some(durable) = durable else { return self.take(ReadPast { question, durable }) };
+        let Some(durable) = durable else { return self.answer_or_queue(ReadPast { question, durable }) };
         self.durable = self.durable.max(durable);
-        if self.given.is_some() && self.thread.as_ref().is_some_and(IndexThread::is_unreadable) {
-            self.failed("a part of it could not be read".to_owned(), ctx);
+        if self.indexed.is_some() && self.thread.as_ref().is_some_and(IndexThread::is_unreadable) {
+            self.record_failure("a part of it could not be read".to_owned(), ctx);
         }
         self.is_due = true;
         // The question waits for the current height only. Under load, newer blocks arrive all the time.
-        self.early.push(ReadPast { question, durable: Some(self.durable) });
-        self.go_on(ctx);
+        self.waiting.push(ReadPast { question, durable: Some(self.durable) });
+        self.feed_next(ctx);
     }
 }
 

@@ -10,17 +10,17 @@ use crate::store::Head;
 use crate::wire::client::{StatementPage, StatementQuery};
 
 /// A store that reports no block when it is opened, and then has all of them. Records the first height of each read.
-struct Shelf {
+struct FakeStore {
     genesis: Arc<Genesis>,
     blocks: Vec<Arc<Block>>,
     reads: Arc<Mutex<Vec<Height>>>,
 }
 
-impl Actor for Shelf {
+impl Actor for FakeStore {
     type Context = Context<Self>;
 }
 
-impl Handler<ReadHead> for Shelf {
+impl Handler<ReadHead> for FakeStore {
     type Result = ();
 
     fn handle(&mut self, ReadHead(reply_to): ReadHead, _: &mut Context<Self>) {
@@ -29,7 +29,7 @@ impl Handler<ReadHead> for Shelf {
     }
 }
 
-impl Handler<ReadBlocks> for Shelf {
+impl Handler<ReadBlocks> for FakeStore {
     type Result = ();
 
     fn handle(&mut self, read: ReadBlocks, _: &mut Context<Self>) {
@@ -56,9 +56,10 @@ async fn started(
     chain.grow(blocks, 1);
     let directory = tempfile::tempdir().unwrap();
     let reads = Arc::<Mutex<Vec<Height>>>::default();
-    let shelf = Shelf { genesis: chain.genesis.clone(), blocks: chain.blocks.clone(), reads: reads.clone() }.start();
+    let store =
+        FakeStore { genesis: chain.genesis.clone(), blocks: chain.blocks.clone(), reads: reads.clone() }.start();
     let index = IndexActor::new(directory.path().join("index"), chain.genesis.clone()).start();
-    index.do_send(Feed { blocks: shelf.clone().recipient(), head: shelf.recipient(), added: Vec::new() });
+    index.do_send(Feed { blocks: store.clone().recipient(), head: store.recipient(), added: Vec::new() });
     while ask(&index, chain, Height(0)).await.is_err() {
         tokio::task::yield_now().await;
     }
@@ -79,7 +80,7 @@ async fn a_question_waits_for_the_blocks_of_its_moment_and_not_for_later_ones() 
 }
 
 #[actix_rt::test]
-async fn blocks_that_were_never_shown_are_read_from_the_store_once_and_those_at_hand_never() {
+async fn only_missed_blocks_are_read_from_the_store_and_only_once() {
     let mut chain = RandomChain::new(2, 4);
     let (_directory, index, reads) = started(&mut chain, 3_000).await;
     // The other blocks arrive in one burst.

@@ -15,8 +15,8 @@ fn vote(ballot: Ballot, block: &Block) -> Accepted {
     Accepted { ballot, height: block.height(), hash: block.hash() }
 }
 
-fn commit(block: &Arc<Block>, with: bool) -> Commit {
-    Commit { height: block.height(), hash: block.hash(), block: with.then(|| block.clone()) }
+fn commit(block: &Arc<Block>, has_block: bool) -> Commit {
+    Commit { height: block.height(), hash: block.hash(), block: has_block.then(|| block.clone()) }
 }
 
 /// Returns the messages after a majority has voted for a proposal.
@@ -41,7 +41,7 @@ async fn a_block_is_applied_once_when_a_majority_has_voted_under_one_ballot() {
 }
 
 #[actix_rt::test]
-async fn r3_commit_leaves_once_a_majority_has_voted_and_once_applied_the_block_goes_to_who_has_not() {
+async fn r3_commit_is_sent_after_a_majority_and_non_voters_get_the_applied_block() {
     let recorder = Recorder::new(tokio::time::pause);
     let (learner, block) = (learner(&recorder), chain(1).remove(0));
     learner.tell(Proposed(ballot(1, "A"), block.clone()));

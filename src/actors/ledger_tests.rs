@@ -164,7 +164,7 @@ async fn r7_a_settlement_is_asked_for_while_the_entry_is_written_and_the_collect
 }
 
 #[actix_rt::test]
-async fn r7_a_block_of_the_own_log_is_composed_while_that_is_written_and_its_entries_are_told_of_afterwards() {
+async fn r7_a_block_is_composed_during_the_log_write_and_durability_is_reported_afterwards() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     let compose =
@@ -208,7 +208,7 @@ async fn the_next_block_is_asked_for_while_one_is_written_and_not_while_two_are(
 }
 
 #[actix_rt::test]
-async fn a_wish_that_waited_for_blocks_which_settled_all_of_it_is_forgotten() {
+async fn a_deferred_settlement_request_is_dropped_once_everything_is_settled() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     let mut blocks = chain(2);
@@ -230,7 +230,7 @@ async fn a_wish_that_waited_for_blocks_which_settled_all_of_it_is_forgotten() {
 }
 
 #[actix_rt::test]
-async fn of_wishes_that_waited_together_the_one_for_all_logs_is_passed_on() {
+async fn deferred_settlement_requests_merge_into_the_one_for_all_logs() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     chain(2).into_iter().for_each(|block| ledger.tell(Apply(block, Urgency::Later)));
@@ -306,7 +306,7 @@ async fn r3_everybody_hears_of_a_block_once_it_is_durable() {
 }
 
 #[actix_rt::test]
-async fn what_a_block_makes_possible_is_written_with_it_and_told_behind_it() {
+async fn approvals_that_a_block_enables_are_written_with_it_and_answered_after_it() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     ledger.do_send(submit(&recorder, &[(1, "B", 101)]));

@@ -47,7 +47,7 @@ pub struct ListenerActor {
     access: Option<Access>,
     counts: Option<Arc<Counts>>,
     clients: BTreeMap<u64, ConnectedClient>,
-    places: usize,
+    clients_max: usize,
     last: u64,
     /// The task of each listener. Empty once the node accepts no more clients.
     accepting: Vec<Task>,
@@ -66,7 +66,7 @@ impl ListenerActor {
             access: None,
             counts: None,
             clients: BTreeMap::new(),
-            places: places(files_max()),
+            clients_max: clients_max(files_max()),
             last: 0,
             accepting: Vec::new(),
             drained: None,
@@ -105,11 +105,11 @@ impl ListenerActor {
 impl ListenerActor {
     /// Disconnects the client that has been idle longest. Returns false if all clients have open calls.
     fn make_room(&mut self) -> bool {
-        let signs = |(number, client): (&u64, &ConnectedClient)| {
+        let activity = |(number, client): (&u64, &ConnectedClient)| {
             Some((*number, client.pulse.greeted(), client.pulse.quiet_since()?))
         };
-        let quietest = quietest(self.clients.iter().filter_map(signs), self.places);
-        let Some(client) = quietest.and_then(|number| self.clients.remove(&number)) else { return false };
+        let longest_idle = longest_idle(self.clients.iter().filter_map(activity), self.clients_max);
+        let Some(client) = longest_idle.and_then(|number| self.clients.remove(&number)) else { return false };
         client.connection.do_send(GiveWay);
         true
     }
@@ -119,14 +119,14 @@ impl ListenerActor {
 /// when it is idle.
 ///
 /// Clients before their `hello` have a share of the connections. Beyond that share, these are disconnected first.
-fn quietest<T: Ord>(quiet: impl Iterator<Item = (u64, bool, T)>, places: usize) -> Option<u64> {
+fn longest_idle<T: Ord>(quiet: impl Iterator<Item = (u64, bool, T)>, clients_max: usize) -> Option<u64> {
     let (mut clients, mut strangers) = (Vec::new(), Vec::new());
     for (number, greeted, since) in quiet {
         if greeted { &mut clients } else { &mut strangers }.push((since, number));
     }
     let (client, stranger) = (clients.into_iter().min(), strangers.iter().min().map(|(_, number)| *number));
     match client {
-        Some((_, client)) if strangers.len() <= places / STRANGERS_ONE_IN => Some(client),
+        Some((_, client)) if strangers.len() <= clients_max / STRANGERS_ONE_IN => Some(client),
         client => stranger.or(client.map(|(_, client)| client)),
     }
 }
@@ -152,7 +152,7 @@ async fn serve(listener: TcpListener, actor: Addr<ListenerActor>) {
 }
 
 /// Returns the maximum number of clients for a process that may open this number of files.
-fn places(files: Option<u64>) -> usize {
+fn clients_max(files: Option<u64>) -> usize {
     let half = files.and_then(|files| usize::try_from(files / 2).ok());
     half.map_or(CLIENTS_MAX, |half| half.clamp(1, CLIENTS_MAX))
 }
@@ -188,9 +188,9 @@ impl Handler<AcceptedStream> for ListenerActor {
             return;
         }
         drop(stream.set_nodelay(true));
-        if self.clients.len() >= self.places && !self.make_room() {
+        if self.clients.len() >= self.clients_max && !self.make_room() {
             debug!("a client is turned away: too many are connected");
-            let message = format!("{} clients wait for answers, which is all that this node takes", self.places);
+            let message = format!("{} clients wait for answers, which is the limit of this node", self.clients_max);
             let told = Told::Failed(Failure { code: FailureCode::Busy, message });
             // The frame is short, so the system accepts it at once.
             drop(stream.try_write(&frame_of(&Reply { tag: 0, told })));
@@ -225,7 +225,7 @@ impl Handler<ReadPlaces> for ListenerActor {
     type Result = MessageResult<ReadPlaces>;
 
     fn handle(&mut self, _: ReadPlaces, _: &mut Context<Self>) -> Self::Result {
-        MessageResult((self.clients.len(), self.places))
+        MessageResult((self.clients.len(), self.clients_max))
     }
 }
 
@@ -270,20 +270,20 @@ mod tests {
 
     #[test]
     fn clients_take_no_more_than_half_of_the_files_that_the_process_may_open() {
-        assert_eq!([None, Some(u64::MAX), Some(1 << 20), Some(1_024)].map(places), [CLIENTS_MAX; 4]);
-        assert_eq!([Some(256), Some(64), Some(0)].map(places), [128, 32, 1]);
+        assert_eq!([None, Some(u64::MAX), Some(1 << 20), Some(1_024)].map(clients_max), [CLIENTS_MAX; 4]);
+        assert_eq!([Some(256), Some(64), Some(0)].map(clients_max), [128, 32, 1]);
     }
 
     #[test]
     fn strangers_beyond_their_share_give_way_before_the_quietest_client() {
         let client = |number| (number, true, number);
         let stranger = |number| (number, false, number);
-        let places = 4 * STRANGERS_ONE_IN;
+        let clients_max = 4 * STRANGERS_ONE_IN;
         let few = [client(1), stranger(2), stranger(3), stranger(4), client(5), stranger(6)];
-        assert_eq!(quietest(few.into_iter(), places), Some(1), "as many strangers as they have places for");
+        assert_eq!(longest_idle(few.into_iter(), clients_max), Some(1), "as many strangers as they have places for");
         let many = few.into_iter().chain([stranger(7)]);
-        assert_eq!(quietest(many, places), Some(2));
-        assert_eq!(quietest([stranger(8), stranger(9)].into_iter(), places), Some(8), "nobody else is quiet");
-        assert_eq!(quietest(std::iter::empty::<(u64, bool, u64)>(), places), None);
+        assert_eq!(longest_idle(many, clients_max), Some(2));
+        assert_eq!(longest_idle([stranger(8), stranger(9)].into_iter(), clients_max), Some(8), "nobody else is quiet");
+        assert_eq!(longest_idle(std::iter::empty::<(u64, bool, u64)>(), clients_max), None);
     }
 }

@@ -120,7 +120,7 @@ struct LinkConnection {
     /// The connection is encrypted.
     secured: bool,
     queue: mpsc::Sender<Queued>,
-    bulky: Bulky,
+    bulky: BulkyPermits,
     shown: ShownBlocks,
 }
 
@@ -143,7 +143,7 @@ impl ShownBlocks {
         }
     }
 
-    fn note(&mut self, hash: Hash) {
+    fn record(&mut self, hash: Hash) {
         if !self.0.contains(&hash) {
             self.0.truncate(SHOWN_MAX - 1);
             self.0.push_front(hash);
@@ -156,9 +156,9 @@ struct Queued(Message, Option<OwnedSemaphorePermit>);
 
 /// Permits for messages with logs and blocks: one of each kind may be in the queue. Senders repeat these messages until
 /// they are answered, so on a slow connection the repetitions would only delay the answers.
-struct Bulky([Arc<Semaphore>; 4]);
+struct BulkyPermits([Arc<Semaphore>; 4]);
 
-impl Bulky {
+impl BulkyPermits {
     fn new() -> Self {
         Self([1; 4].map(|one| Arc::new(Semaphore::new(one))))
     }
@@ -174,8 +174,8 @@ impl Bulky {
             Message::Commit(Commit { block: Some(_), .. }) => commit,
             _ => return Some(Queued(message, None)),
         };
-        let leave = kind.clone().try_acquire_owned().ok()?;
-        Some(Queued(message, Some(leave)))
+        let permit = kind.clone().try_acquire_owned().ok()?;
+        Some(Queued(message, Some(permit)))
     }
 }
 
@@ -234,7 +234,7 @@ impl TcpNetwork {
 
 impl TcpNetwork {
     /// Publishes the number of connections.
-    fn count(&self) {
+    fn publish_count(&self) {
         self.connected.store(self.connections.len(), Ordering::Relaxed);
         if let Some(access) = &self.access {
             access.secured_peers().set(self.connections.values().filter(|connection| connection.secured).count());
@@ -373,13 +373,14 @@ impl Handler<Opened> for TcpNetwork {
     fn handle(&mut self, Opened { peer, port, hello, secured, queue }: Opened, _: &mut Context<Self>) -> u64 {
         self.opened += 1;
         let number = self.opened;
-        let connection = LinkConnection { number, secured, queue, bulky: Bulky::new(), shown: ShownBlocks::default() };
+        let connection =
+            LinkConnection { number, secured, queue, bulky: BulkyPermits::new(), shown: ShownBlocks::default() };
         let before = self.connections.insert(peer, connection);
-        self.count();
+        self.publish_count();
         if before.is_some()
             && let Some(unsaid) = self.lines.admit()
         {
-            info!(%peer, epoch = hello.epoch.number, unsaid, "a new connection replaces the one before");
+            info!(%peer, epoch = hello.epoch.number, unsaid, "a new connection replaces the previous one");
         }
         self.show(StoreShown { peer, incarnation: hello.incarnation, let_in: true, secured });
         port.connected.do_send(Connected(true));
@@ -403,7 +404,7 @@ impl Handler<Closed> for TcpNetwork {
     fn handle(&mut self, Closed { peer, port, number }: Closed, _: &mut Context<Self>) {
         if self.connections.get(&peer).is_some_and(|current| current.number == number) {
             self.connections.remove(&peer);
-            self.count();
+            self.publish_count();
             port.connected.do_send(Connected(false));
         }
     }
@@ -441,9 +442,9 @@ impl Handler<ConnectionReport> for TcpNetwork {
         if self.troubles.len() > 1_000 {
             self.troubles.clear();
         }
-        let news = self.troubles.get(&who) != Some(&what);
+        let is_new = self.troubles.get(&who) != Some(&what);
         let admitted = || if dialled { Some(None) } else { self.lines.admit() };
-        let Some(unsaid) = news.then(admitted).flatten() else {
+        let Some(unsaid) = is_new.then(admitted).flatten() else {
             debug!(peer = who, "{what}");
             return;
         };
@@ -467,12 +468,12 @@ impl Handler<Outgoing> for TcpNetwork {
             _ => None,
         };
         let queued = bulky.admit(shown.shorten(message)).and_then(|queued| Some((queue.try_reserve().ok()?, queued)));
-        if let Some((place, queued)) = queued {
-            self.sent.note(to, &queued.0);
-            place.send(queued);
-            block.into_iter().for_each(|hash| shown.note(hash));
+        if let Some((slot, queued)) = queued {
+            self.sent.record(to, &queued.0);
+            slot.send(queued);
+            block.into_iter().for_each(|hash| shown.record(hash));
         } else {
-            debug!(peer = %to, message = name, "dropped: the peer does not take what is sent to it");
+            debug!(peer = %to, message = name, "dropped: the send queue of the peer is full");
         }
     }
 }
@@ -485,14 +486,14 @@ mod tests {
     use crate::types::{Ballot, CollectionNumber, Height, Seq};
 
     #[test]
-    fn of_what_is_bulky_one_of_each_kind_is_on_its_way() {
+    fn only_one_bulky_message_of_each_kind_is_queued() {
         let ballot = Ballot { round: 1, node: "A".parse().unwrap() };
         let log = LogOffer { first: Seq(1), operations: Vec::new(), ..LogOffer::default() };
         let promise = |number| {
             let collection = CollectionNumber(number);
             Message::Promise(Promise { ballot, height: Height(1), collection, accepted: None, log: log.clone() })
         };
-        let bulky = Bulky::new();
+        let bulky = BulkyPermits::new();
         let first = bulky.admit(promise(1));
         assert!(first.is_some() && bulky.admit(promise(2)).is_none());
         assert!(bulky.admit(Message::BlocksResponse(crate::paxos::BlocksResponse { blocks: Vec::new() })).is_some());
@@ -504,19 +505,19 @@ mod tests {
     #[test]
     fn a_commit_brings_no_block_that_the_peer_was_shown_before() {
         let blocks = crate::testing::chain(4);
-        let commit = |of: usize, with: bool| {
-            let block = with.then(|| blocks[of].clone());
+        let commit = |of: usize, has_block: bool| {
+            let block = has_block.then(|| blocks[of].clone());
             Message::Commit(Commit { height: blocks[of].height(), hash: blocks[of].hash(), block })
         };
         let mut shown = ShownBlocks::default();
         assert_eq!(shown.shorten(commit(0, true)), commit(0, true));
         for of in [0, 0, 1, 1] {
-            shown.note(blocks[of].hash());
+            shown.record(blocks[of].hash());
         }
         for of in [0, 1] {
             assert_eq!(shown.shorten(commit(of, true)), commit(of, false));
         }
-        shown.note(blocks[2].hash());
+        shown.record(blocks[2].hash());
         assert_eq!(shown.shorten(commit(0, true)), commit(0, true), "what was shown long ago may be forgotten there");
         assert_eq!(shown.shorten(commit(2, true)), commit(2, false));
     }

@@ -18,7 +18,7 @@ fn block() -> (Arc<Block>, Record) {
 }
 
 #[actix_rt::test]
-async fn what_stands_behind_a_write_comes_out_with_it_and_what_stands_behind_none_at_once() {
+async fn actions_wait_only_for_earlier_writes() {
     let recorder = Recorder::new(tokio::time::pause);
     let mut outbox = outbox(&recorder);
     assert_eq!(outbox.push([Effect::Act(1)]), [1]);
@@ -47,7 +47,7 @@ async fn a_block_that_nobody_waits_for_is_put_off_until_something_stands_behind_
 }
 
 #[actix_rt::test]
-async fn a_write_that_somebody_waits_for_takes_along_what_was_put_off() {
+async fn an_urgent_write_includes_deferred_records() {
     let recorder = Recorder::new(tokio::time::pause);
     let mut outbox = outbox(&recorder);
     let (_, block) = block();
@@ -64,7 +64,7 @@ async fn a_write_that_somebody_waits_for_takes_along_what_was_put_off() {
 }
 
 #[actix_rt::test]
-async fn r3_r7_what_overtakes_a_block_overtakes_nothing_else() {
+async fn r3_r7_an_action_that_overtakes_a_block_waits_for_other_records() {
     let recorder = Recorder::new(tokio::time::pause);
     let mut outbox = outbox(&recorder);
     let (_, block) = block();

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::accept::LogLimiter;
-use super::distance::{Arriving, Distance, Pace, WITHIN_MAX};
+use super::distance::{Arriving, Distance, ROUND_TRIP_MAX, RoundTripTimer};
 use super::message::{
     Connected, Durable, HelloHeard, Incoming, Introduce, Introduced, Introduction, LinkChanged, Outgoing, ROLE_MAILBOX,
     RoleMessage, Stop,
@@ -40,9 +40,9 @@ pub struct PeerLinkActor {
     heartbeat: Duration,
     /// Limits the log lines about refused messages.
     lines: LogLimiter,
-    pace: Pace,
+    round_trips: RoundTripTimer,
     /// The time of a request that only measures the peer. No role gets the response.
-    measures: Option<Instant>,
+    probe_sent_at: Option<Instant>,
     /// The node, if it waits to be let in.
     outside: Option<Recipient<LetIn>>,
 }
@@ -58,8 +58,21 @@ impl PeerLinkActor {
         heartbeat: Duration,
     ) -> Self {
         let outbox = Outbox::new(neighbours.clone(), own);
-        let (lines, pace, measures, outside) = Default::default();
-        Self { me, epoch, peer, core, neighbours, network, outbox, heartbeat, lines, pace, measures, outside }
+        let (lines, round_trips, probe_sent_at, outside) = Default::default();
+        Self {
+            me,
+            epoch,
+            peer,
+            core,
+            neighbours,
+            network,
+            outbox,
+            heartbeat,
+            lines,
+            round_trips,
+            probe_sent_at,
+            outside,
+        }
     }
 
     fn run(&mut self, effects: Vec<Effect<LinkAction>>) {
@@ -75,19 +88,20 @@ impl PeerLinkActor {
         for action in actions {
             match action {
                 // A near home gets the COMMIT at almost the same time.
-                LinkAction::Send(Message::Accepted(vote)) if vote.ballot.node != peer && !self.pace.is_far() => {}
+                LinkAction::Send(Message::Accepted(vote)) if vote.ballot.node != peer && !self.round_trips.is_far() => {
+                }
                 LinkAction::Send(message) => {
-                    if !self.pace.sends(&message) {
+                    if !self.round_trips.on_send(&message) {
                         continue;
                     }
                     let outgoing = Outgoing { from: self.me, epoch: self.epoch, to: peer, message };
                     drop(self.network.try_send(outgoing));
                 }
                 LinkAction::Deliver(message) => {
-                    if let Some(answers_within) = self.pace.hears(&message) {
-                        self.measured(Some(answers_within));
+                    if let Some(answers_within) = self.round_trips.on_receive(&message) {
+                        self.report_distance(Some(answers_within));
                     }
-                    let is_own = matches!(message, Message::ReconcileAck(_)) && self.measures.take().is_some();
+                    let is_own = matches!(message, Message::ReconcileAck(_)) && self.probe_sent_at.take().is_some();
                     if !is_own {
                         self.neighbours.send(RoleMessage::Delivered(peer, message));
                     }
@@ -116,16 +130,16 @@ impl PeerLinkActor {
 
     /// Sends the smallest request, for which no node writes anything, to measure the peer. A single slow response, as
     /// after a cold start, does not make the peer far for good: requests are sent until it turns out to be near.
-    fn measure(&mut self) -> Vec<Effect<LinkAction>> {
-        let is_asked = self.measures.is_some_and(|since| since.elapsed() < WITHIN_MAX);
-        if is_asked || self.pace.is_near() || !self.core.is_up() {
+    fn probe(&mut self) -> Vec<Effect<LinkAction>> {
+        let is_probing = self.probe_sent_at.is_some_and(|since| since.elapsed() < ROUND_TRIP_MAX);
+        if is_probing || self.round_trips.is_near() || !self.core.is_up() {
             return Vec::new();
         }
-        self.measures = Some(Instant::now());
+        self.probe_sent_at = Some(Instant::now());
         self.core.send(Message::ReconcileRequest(ReconcileRequest {}))
     }
 
-    fn measured(&self, answers_within: Option<Duration>) {
+    fn report_distance(&self, answers_within: Option<Duration>) {
         self.neighbours.send(Distance { peer: self.peer, answers_within }.into());
     }
 
@@ -160,7 +174,7 @@ impl Actor for PeerLinkActor {
         ctx.set_mailbox_capacity(ROLE_MAILBOX);
         ctx.run_interval(self.heartbeat, |actor, _| {
             let mut effects = actor.core.on_heartbeat();
-            effects.extend(actor.measure());
+            effects.extend(actor.probe());
             actor.run(effects);
         });
     }
@@ -170,9 +184,9 @@ impl Handler<Connected> for PeerLinkActor {
     type Result = ();
 
     fn handle(&mut self, Connected(connected): Connected, _: &mut Context<Self>) {
-        self.pace.forget();
-        self.measures = None;
-        self.measured(None);
+        self.round_trips.forget();
+        self.probe_sent_at = None;
+        self.report_distance(None);
         let effects = self.core.on_connection(connected);
         self.run(effects);
     }

@@ -254,7 +254,7 @@ async fn votes_for_other_proposers_go_to_far_homes_alone() {
     let link = link(&recorder);
     up(&recorder, &link).await;
     let vote = |by| Message::Accepted(Accepted { ballot: ballot(1, by), height: Height(1), hash: Hash::ZERO });
-    for (answers_after, is_told) in [(Duration::from_millis(5), false), (Duration::from_millis(80), true)] {
+    for (answers_after, is_sent) in [(Duration::from_millis(5), false), (Duration::from_millis(80), true)] {
         link.do_send(Connected(true));
         link.do_send(hello(their_hello()));
         link.tell(Transmit(node("B"), request()));
@@ -264,8 +264,8 @@ async fn votes_for_other_proposers_go_to_far_homes_alone() {
         link.tell(Transmit(node("B"), vote("B")));
         recorder.expect([outgoing(vote("B"))]).await;
         link.tell(Transmit(node("B"), vote("C")));
-        let told = [outgoing(vote("C"))];
-        recorder.expect(told.into_iter().filter(|_| is_told)).await;
+        let expected = [outgoing(vote("C"))];
+        recorder.expect(expected.into_iter().filter(|_| is_sent)).await;
     }
 }
 

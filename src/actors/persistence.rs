@@ -52,7 +52,7 @@ pub struct PersistenceActor {
     /// Number of urgent requests in `waiting`.
     urgent: usize,
     /// True if a timer is running for the writes that are not urgent.
-    timer_runs: bool,
+    is_timer_running: bool,
     /// Duration of the last write.
     took: Duration,
     reads: VecDeque<ReadBlocks>,
@@ -63,7 +63,7 @@ pub struct PersistenceActor {
     gathering: bool,
     reading: bool,
     /// Number of writes in a row that were done while a reader was waiting.
-    passed: u32,
+    writes_before_read: u32,
     failures: u32,
     /// The message for the operator while the store accepts no writes.
     trouble: Option<String>,
@@ -82,10 +82,10 @@ struct UnderWay {
 
 /// Number of writes that may go before a waiting reader. Writes go first because approvals wait for them, but a busy
 /// node must still serve readers.
-const PASSED_MAX: u32 = 8;
+const WRITES_BEFORE_READ_MAX: u32 = 8;
 
 /// Time between two checks that no other process has taken over the store.
-const LOOK: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Duration of a write after which the node's status reports that the store does not answer.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
@@ -112,14 +112,14 @@ impl PersistenceActor {
             timing,
             waiting: Vec::new(),
             urgent: 0,
-            timer_runs: false,
+            is_timer_running: false,
             took: Duration::ZERO,
             reads: VecDeque::new(),
             under_way: None,
             shared: false,
             gathering: false,
             reading: false,
-            passed: 0,
+            writes_before_read: 0,
             failures: 0,
             trouble: None,
             search: Search::default(),
@@ -141,12 +141,12 @@ impl PersistenceActor {
 
     /// Starts the timer after which all waiting records are written.
     fn put_off(&mut self, ctx: &mut Context<Self>) {
-        if std::mem::replace(&mut self.timer_runs, true) {
+        if std::mem::replace(&mut self.is_timer_running, true) {
             return;
         }
         let some_writes = self.took.saturating_mul(PUT_OFF_WRITES).min(PUT_OFF_LONGEST);
         ctx.run_later(self.timing.put_off_max.max(some_writes), |actor, ctx| {
-            actor.timer_runs = false;
+            actor.is_timer_running = false;
             actor.urgent = actor.urgent.max(usize::from(!actor.waiting.is_empty()));
             actor.proceed(ctx);
         });
@@ -156,12 +156,12 @@ impl PersistenceActor {
         if self.under_way.is_some() || self.gathering || self.reading || self.halted {
             return;
         }
-        if self.urgent > 0 && self.passed < PASSED_MAX {
-            self.passed += u32::from(!self.reads.is_empty());
+        if self.urgent > 0 && self.writes_before_read < WRITES_BEFORE_READ_MAX {
+            self.writes_before_read += u32::from(!self.reads.is_empty());
             self.shared = std::mem::take(&mut self.urgent) > 1;
             self.write_waiting(ctx);
         } else if let Some(ReadBlocks { mut request, bytes_max, reader }) = self.reads.pop_front() {
-            self.passed = 0;
+            self.writes_before_read = 0;
             // No write is in progress, so all blocks up to the head are durable. Later ones do not exist yet, and must
             // not be reported as missing.
             request.to = request.to.min(self.journal.head().height);
@@ -169,11 +169,11 @@ impl PersistenceActor {
             match reader {
                 BlocksReader::Blocks(reader) => {
                     let read = self.store.read_blocks(request, bytes_max);
-                    self.tell_when_read(read, reader, ctx);
+                    self.reply_when_read(read, reader, ctx);
                 }
                 BlocksReader::Stored(reader) => {
                     let read = self.store.read_stored(request, bytes_max);
-                    self.tell_when_read(read, reader, ctx);
+                    self.reply_when_read(read, reader, ctx);
                 }
             }
         } else if self.journal.is_saving() {
@@ -181,7 +181,7 @@ impl PersistenceActor {
         }
     }
 
-    fn tell_when_read<T: 'static>(
+    fn reply_when_read<T: 'static>(
         &self,
         read: StoreFuture<T>,
         reader: oneshot::Sender<Result<T, StoreError>>,
@@ -243,7 +243,7 @@ impl PersistenceActor {
                 // Log the first failures, and then fewer and fewer: a store may be unavailable for hours.
                 if actor.failures.is_power_of_two() {
                     let attempt = actor.failures;
-                    warn!(%error, attempt, "nothing that rests on this write is said until it is done");
+                    warn!(%error, attempt, "retrying a failed write; replies that depend on it wait");
                 }
                 ctx.run_later(delay, |actor, ctx| actor.write(ctx));
             }
@@ -253,13 +253,13 @@ impl PersistenceActor {
 
     /// Checks that no other process has taken over the store. A process that writes nothing would not notice, and would
     /// continue to report an outdated state.
-    fn look(&mut self, ctx: &mut Context<Self>) {
+    fn check_ownership(&mut self, ctx: &mut Context<Self>) {
         if self.under_way.is_some() || self.reading || self.halted {
             return;
         }
         self.reading = true;
-        let looked = self.store.check_epoch(self.journal.epoch()).into_actor(self);
-        ctx.spawn(looked.map(|owned, actor, ctx| {
+        let checked = self.store.check_epoch(self.journal.epoch()).into_actor(self);
+        ctx.spawn(checked.map(|owned, actor, ctx| {
             actor.reading = false;
             match owned {
                 Err(error) if !error.may_be_retried() => return actor.halt(&error),
@@ -278,7 +278,7 @@ impl PersistenceActor {
     }
 
     /// Returns a message if the current write has taken so long that the disk must hang.
-    fn silent(&self) -> Option<String> {
+    fn hang_warning(&self) -> Option<String> {
         let hangs = self.under_way.as_ref().is_some_and(|write| write.began.elapsed() >= SILENT_AFTER);
         hangs.then(|| cannot_write(&format!("no answer for more than {} s", SILENT_AFTER.as_secs())))
     }
@@ -308,8 +308,8 @@ fn trouble(error: &StoreError) -> String {
 
 fn cannot_write(what: &str) -> String {
     format!(
-        "this node cannot write to its store ({what}): it approves and settles nothing until it can; mend that \
-         (make room, start the server), and it goes on by itself"
+        "this node cannot write to its store ({what}): it approves and settles nothing until it can; fix the cause \
+         (make room, start the server), and it resumes by itself"
     )
 }
 
@@ -318,8 +318,8 @@ impl Actor for PersistenceActor {
 
     fn started(&mut self, ctx: &mut Context<Self>) {
         ctx.set_mailbox_capacity(ROLE_MAILBOX);
-        ctx.run_interval(LOOK, Self::look);
-        ctx.run_interval(LOOK, Self::search);
+        ctx.run_interval(CHECK_INTERVAL, Self::check_ownership);
+        ctx.run_interval(CHECK_INTERVAL, Self::search);
     }
 }
 
@@ -369,7 +369,7 @@ impl Handler<ReadHead> for PersistenceActor {
 
     fn handle(&mut self, ReadHead(reply_to): ReadHead, _: &mut Context<Self>) {
         // The reader may have gone away.
-        let blocked = self.search.missing().or(self.trouble.as_ref()).cloned().or_else(|| self.silent());
+        let blocked = self.search.missing().or(self.trouble.as_ref()).cloned().or_else(|| self.hang_warning());
         let is_writable = blocked.is_none();
         let view =
             StoreView { head: self.durable.clone(), is_writable, trouble: blocked.or_else(|| self.damaged.told()) };

@@ -12,7 +12,7 @@ impl Fixture {
 }
 
 #[actix_rt::test]
-async fn what_can_wait_goes_along_with_what_cannot_in_the_order_in_which_both_came_or_by_itself_in_the_end() {
+async fn deferred_records_are_written_in_order_with_urgent_ones_or_after_a_timeout() {
     let fixture = Fixture::start();
     let entry = |seq: u64| Record::Log { first: Seq(seq), operations: vec![transfer(seq.into(), "A", "B", 1)] };
     fixture.put_off(1, entry(1));
@@ -35,7 +35,7 @@ async fn what_can_wait_goes_along_with_what_cannot_in_the_order_in_which_both_ca
 }
 
 #[actix_rt::test]
-async fn on_a_slow_store_what_can_wait_does_so_for_some_writes_and_is_not_in_the_way_of_the_next() {
+async fn on_a_slow_store_deferred_records_wait_for_the_duration_of_several_writes() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, promise(1));
     fixture.recorder.advance(PUT_OFF).await;
@@ -59,7 +59,7 @@ async fn an_orderly_end_writes_what_could_wait() {
 }
 
 #[actix_rt::test]
-async fn who_only_wants_to_hear_of_what_it_handed_in_before_costs_no_write() {
+async fn a_request_without_records_is_confirmed_without_a_write() {
     let fixture = Fixture::start();
     let hurry = |ticket| {
         let (records, reply_to) = (Vec::new(), fixture.recorder.recipient_named("B"));

@@ -65,7 +65,7 @@ async fn an_entry_and_the_vote_that_follows_it_are_one_write() {
 }
 
 #[actix_rt::test]
-async fn one_request_for_what_many_asked_for_counts_as_theirs() {
+async fn a_record_of_several_requests_makes_the_next_write_shared() {
     let fixture = Fixture::start();
     let log = |ids: std::ops::RangeInclusive<u64>| Record::Log {
         first: Seq(*ids.start()),

@@ -29,7 +29,7 @@ struct Calls {
     writes: Vec<(Arc<Write>, Open<()>)>,
     reads: Vec<(BlocksRequest, Open<Vec<Arc<Block>>>)>,
     /// The result of [`StoreHost::check_epoch`].
-    look: Option<StoreError>,
+    epoch_error: Option<StoreError>,
     damaged: DamagedBlocks,
 }
 
@@ -70,8 +70,8 @@ impl StoreHost for Script {
     }
 
     fn check_epoch(&mut self, _: Epoch) -> StoreFuture<()> {
-        let look = self.0.borrow().look.clone();
-        Box::pin(async move { look.map_or(Ok(()), Err) })
+        let epoch_error = self.0.borrow().epoch_error.clone();
+        Box::pin(async move { epoch_error.map_or(Ok(()), Err) })
     }
 
     fn read_blocks(&mut self, request: BlocksRequest, _: usize) -> StoreFuture<Vec<Arc<Block>>> {
@@ -248,37 +248,41 @@ async fn r13_a_process_that_was_replaced_stops_though_it_has_nothing_to_write() 
     let fixture = Fixture::start();
     fixture.recorder.advance(HOURS).await;
     fixture.recorder.expect_nothing().await;
-    fixture.script.0.borrow_mut().look = Some(StoreError::Fenced);
+    fixture.script.0.borrow_mut().epoch_error = Some(StoreError::Fenced);
     fixture.recorder.advance(HOURS).await;
     fixture.recorder.expect([Halt(HaltReason::Store(StoreError::Fenced.to_string())).into()]).await;
     assert_eq!(fixture.script.writes().len(), 0);
 }
 
 #[actix_rt::test]
-async fn a_store_that_does_not_answer_a_look_is_told_of_until_it_does() {
+async fn a_failed_store_check_is_reported_until_the_store_answers() {
     let fixture = Fixture::start();
-    fixture.recorder.advance(LOOK).await;
+    fixture.recorder.advance(CHECK_INTERVAL).await;
     assert_eq!(fixture.trouble().await, None);
-    fixture.script.0.borrow_mut().look = Some(StoreError::NotWritten("redis://x: Connection refused".to_owned()));
-    fixture.recorder.advance(LOOK).await;
-    let told = fixture.trouble().await.unwrap();
-    assert!(told.starts_with("this node cannot write to its store (redis://x: Connection refused): "), "{told}");
-    fixture.script.0.borrow_mut().look = None;
+    fixture.script.0.borrow_mut().epoch_error =
+        Some(StoreError::NotWritten("redis://x: Connection refused".to_owned()));
+    fixture.recorder.advance(CHECK_INTERVAL).await;
+    let trouble_text = fixture.trouble().await.unwrap();
+    assert!(
+        trouble_text.starts_with("this node cannot write to its store (redis://x: Connection refused): "),
+        "{trouble_text}"
+    );
+    fixture.script.0.borrow_mut().epoch_error = None;
     // The error of a failed write stays, whatever the check of the store returns.
     fixture.persist("B", 1, promise(1));
     fixture.recorder.expect_nothing().await;
     fixture.script.end_write(Err(StoreError::NotWritten("no space is left".to_owned())));
-    fixture.recorder.advance(LOOK * 2).await;
+    fixture.recorder.advance(CHECK_INTERVAL * 2).await;
     assert!(fixture.trouble().await.unwrap().contains("(no space is left)"));
     fixture.recorder.advance(RETRY).await;
     fixture.script.end_write(Ok(()));
     fixture.recorder.expect([Durable(1).into()]).await;
     assert_eq!(fixture.trouble().await, None);
-    fixture.script.0.borrow_mut().look = Some(StoreError::Unread("gone".to_owned()));
-    fixture.recorder.advance(LOOK).await;
+    fixture.script.0.borrow_mut().epoch_error = Some(StoreError::Unread("gone".to_owned()));
+    fixture.recorder.advance(CHECK_INTERVAL).await;
     assert!(fixture.trouble().await.is_some());
-    fixture.script.0.borrow_mut().look = None;
-    fixture.recorder.advance(LOOK).await;
+    fixture.script.0.borrow_mut().epoch_error = None;
+    fixture.recorder.advance(CHECK_INTERVAL).await;
     assert_eq!(fixture.trouble().await, None, "a look is enough to see that it is back");
 }
 
@@ -365,7 +369,7 @@ async fn r13_a_damaged_block_halts_and_its_reader_hears_why() {
 }
 
 #[actix_rt::test]
-async fn a_damaged_block_that_its_store_goes_on_without_is_told_of_and_halts_nothing() {
+async fn a_tolerated_damaged_block_is_reported_and_does_not_halt_the_node() {
     let script = Script::default();
     script.0.borrow_mut().damaged = DamagedBlocks::apart();
     let fixture = Fixture::over(script);
@@ -378,8 +382,8 @@ async fn a_damaged_block_that_its_store_goes_on_without_is_told_of_and_halts_not
     fixture.recorder.expect_nothing().await;
     assert_eq!(reply.try_recv().unwrap(), Err(damaged));
     assert_eq!(fixture.script.writes().len(), 1);
-    let told = fixture.trouble().await.unwrap();
-    assert!(told.starts_with("chain/1 is damaged here (its checksum does not fit)"), "{told}");
+    let trouble_text = fixture.trouble().await.unwrap();
+    assert!(trouble_text.starts_with("chain/1 is damaged here (its checksum does not fit)"), "{trouble_text}");
 }
 
 #[actix_rt::test]
@@ -407,7 +411,7 @@ async fn readers_beyond_the_bound_are_turned_away() {
 }
 
 #[actix_rt::test]
-async fn the_parts_of_a_checkpoint_are_written_though_nobody_writes_anything_else_and_readers_go_first() {
+async fn checkpoint_parts_are_written_on_an_idle_node_and_readers_go_first() {
     let fixture = Fixture::start();
     fixture.persist("B", 1, checkpoint(3));
     fixture.recorder.expect_nothing().await;

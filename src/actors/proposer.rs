@@ -45,7 +45,7 @@ pub struct ProposerTiming {
 }
 
 /// Assumed answer time of a peer that has not answered yet: the first timeout of RFC 6298.
-const UNKNOWN: Duration = Duration::from_secs(1);
+const DEFAULT_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 /// Duration of another proposer's round, as a multiple of a peer's answer time: PREPARE, ACCEPT, COMMIT, and one in
 /// reserve.
@@ -93,7 +93,7 @@ impl ProposerActor {
         for mut action in actions {
             match &mut action {
                 ProposerAction::Send(to, Message::Prepare(prepare)) => {
-                    self.note_collection(prepare.collection, ctx);
+                    self.record_collection(prepare.collection, ctx);
                     debug!(%to, collection = prepare.collection.0, "PREPARE");
                 }
                 ProposerAction::Offer(prepare) => {
@@ -114,8 +114,8 @@ impl ProposerActor {
     }
 
     /// Records that a PREPARE of this collection leaves. If it is the first one, a round begins.
-    fn note_collection(&mut self, collection: CollectionNumber, ctx: &mut Context<Self>) {
-        if !self.patience.begins(collection) {
+    fn record_collection(&mut self, collection: CollectionNumber, ctx: &mut Context<Self>) {
+        if !self.patience.begin_collection(collection) {
             return;
         }
         if let Some(counts) = &self.counts {
@@ -143,7 +143,7 @@ impl ProposerActor {
         let handle = ctx.run_later(delay, move |actor, ctx| {
             match timer {
                 ProposerTimer::Repeat => actor.repeated = repeated + 1,
-                ProposerTimer::Grace if !actor.core.awaited().is_empty() => actor.patience.runs_out(),
+                ProposerTimer::Grace if !actor.core.awaited().is_empty() => actor.patience.mark_incomplete(),
                 ProposerTimer::Grace | ProposerTimer::Wait { .. } => {}
             }
             let actions = actor.core.on_timer(timer);
@@ -169,7 +169,7 @@ impl ProposerActor {
             return Some(grace);
         }
         let awaited = self.core.awaited();
-        let answers_within = awaited.iter().map(|peer| self.distances.of(*peer).unwrap_or(UNKNOWN)).max();
+        let answers_within = awaited.iter().map(|peer| self.distances.of(*peer).unwrap_or(DEFAULT_ROUND_TRIP)).max();
         Some(answers_within.unwrap_or_default().max(grace))
     }
 
@@ -196,7 +196,7 @@ impl Handler<ToProposer> for ProposerActor {
     fn handle(&mut self, message: ToProposer, ctx: &mut Context<Self>) {
         match &message {
             ToProposer::Distance(distance) => return self.distances.learn(*distance),
-            ToProposer::Settle(last) => self.patience.wishes(last.unwrap_or_default()),
+            ToProposer::Settle(last) => self.patience.on_settlement_request(last.unwrap_or_default()),
             ToProposer::Composed(_, Composition { value: Value::Adopted(block), .. }) => {
                 info!(height = %block.height(), "finishing a block that another proposer left");
             }

@@ -153,8 +153,8 @@ async fn collects_without_c(recorder: &Recorder, proposer: &Role<ProposerActor>,
     recorder.advance(SLACK).await;
     recorder.take().await;
     proposer.tell(composed_for(number, Value::Nothing));
-    let told = recorder.take().await.into_iter().find(|sent| matches!(sent, Sent::Message(CollectionDone(..))));
-    told.expect("the collection is over")
+    let outcome = recorder.take().await.into_iter().find(|sent| matches!(sent, Sent::Message(CollectionDone(..))));
+    outcome.expect("the collection is over")
 }
 
 /// Returns the outcome of a collection without C, which may refuse requests up to this number.
@@ -181,11 +181,15 @@ async fn r9_nobody_is_refused_because_a_connected_peer_is_slow_until_it_has_had_
 }
 
 #[actix_rt::test]
-async fn r9_who_lacks_money_gives_a_far_peer_the_time_that_it_takes() {
+async fn r9_a_node_that_lacks_money_waits_for_the_round_trip_of_a_far_peer() {
     let recorder = Recorder::new(tokio::time::pause);
     let ms = Duration::from_millis;
     let proposer = proposer_with(&recorder, ProposerTiming { grace: Some(ms(200)), ..TIMING }, 1);
-    assert_eq!(collects_without_c(&recorder, &proposer, 1, UNKNOWN).await, without_c(0), "nothing is known of C yet");
+    assert_eq!(
+        collects_without_c(&recorder, &proposer, 1, DEFAULT_ROUND_TRIP).await,
+        without_c(0),
+        "nothing is known of C yet"
+    );
     proposer.tell(Distance { peer: node("B"), answers_within: Some(Duration::ZERO) });
     proposer.tell(Distance { peer: node("C"), answers_within: Some(ms(1_900)) });
     assert_eq!(collects_without_c(&recorder, &proposer, 2, ms(1_900)).await, without_c(0));
@@ -301,7 +305,7 @@ async fn a_proposer_that_is_outbid_looks_again_once_the_winners_block_is_chosen(
 }
 
 #[actix_rt::test]
-async fn who_has_not_the_ballot_has_its_acceptor_answer_whoever_has_it() {
+async fn a_node_without_the_ballot_offers_its_log_to_the_ballots_owner() {
     let recorder = Recorder::new(tokio::time::pause);
     let proposer = proposer(&recorder);
     proposer.tell(Overtaken(ballot(7, "B"), Some(Height(1))));

@@ -19,7 +19,7 @@ use actix::{Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler,
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
-use self::mending::{ASK, Mending};
+use self::mending::{BlockRepair, REPAIR_INTERVAL};
 use self::portion::Portion;
 use super::distance::Distances;
 use super::message::{BlocksReader, Durable, LinkChanged, ROLE_MAILBOX, ReadBlocks, RoleMessage, Stop, StoredRead};
@@ -56,10 +56,10 @@ pub struct ReconcileActor {
     timing: ReconcileTiming,
     timers: BTreeMap<ReconcileTimer, SpawnHandle>,
     ahead: Option<Ahead>,
-    mending: Mending,
+    mending: BlockRepair,
     distances: Distances,
     portion: Portion,
-    listens_first: Duration,
+    start_delay: Duration,
 }
 
 /// The blocks that a peer will request next. They are read while the previous ones are on their way.
@@ -89,7 +89,7 @@ impl ReconcileActor {
             mending,
             distances,
             portion,
-            listens_first: Duration::ZERO,
+            start_delay: Duration::ZERO,
         }
     }
 
@@ -102,11 +102,11 @@ impl ReconcileActor {
 
     /// Makes the actor wait for this time before it starts.
     #[must_use]
-    pub(crate) fn listening_first(self, listens_first: Duration) -> Self {
-        Self { listens_first, ..self }
+    pub(crate) fn listening_first(self, start_delay: Duration) -> Self {
+        Self { start_delay, ..self }
     }
 
-    fn mend(&mut self, _: &mut Context<Self>) {
+    fn request_repair(&mut self, _: &mut Context<Self>) {
         if let Some((peer, request)) = self.mending.ask(&self.core.at_leisure()) {
             self.transmit(peer, request);
         }
@@ -186,7 +186,7 @@ impl ReconcileActor {
                 match actor.core.standing() {
                     Standing::Baby => warn!(?peers, "not heard from yet: a new store votes once all its peers know it; one that never took part in this bank is excused by \
                          --force-admission=NAME"),
-                    _ => warn!(?peers, "not heard from; going on without them"),
+                    _ => warn!(?peers, "not heard from; continuing without them"),
                 }
             }
             let effects = actor.core.on_timer(timer);
@@ -203,16 +203,16 @@ impl Actor for ReconcileActor {
 
     fn started(&mut self, ctx: &mut Context<Self>) {
         ctx.set_mailbox_capacity(ROLE_MAILBOX);
-        if self.listens_first.is_zero() {
+        if self.start_delay.is_zero() {
             let effects = self.core.start();
             self.run(effects, ctx);
         } else {
-            ctx.run_later(self.listens_first, |actor, ctx| {
+            ctx.run_later(self.start_delay, |actor, ctx| {
                 let effects = actor.core.start();
                 actor.run(effects, ctx);
             });
         }
-        ctx.run_interval(ASK, Self::mend);
+        ctx.run_interval(REPAIR_INTERVAL, Self::request_repair);
     }
 }
 
@@ -229,7 +229,7 @@ impl Handler<ToReconcile> for ReconcileActor {
                 if self.mending.take(response) {
                     return;
                 }
-                self.portion.came(response.blocks.len(), self.distances.all_answer_within());
+                self.portion.on_response(response.blocks.len(), self.distances.all_answer_within());
             }
             ToReconcile::LinkChanged(LinkChanged { peer, up: false, .. }) => {
                 self.ahead.take_if(|ahead| ahead.peer == *peer);

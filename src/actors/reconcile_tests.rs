@@ -242,7 +242,7 @@ async fn peers_are_asked_in_turn_for_a_damaged_block_and_its_copy_is_offered_to_
     recorder.take().await;
     damaged.note(1, &StoreError::corrupt("chain/1", "its checksum does not fit"));
     for peer in ["B", "C", "B"] {
-        recorder.advance(ASK).await;
+        recorder.advance(REPAIR_INTERVAL).await;
         recorder.expect([to(peer, Message::BlocksRequest(blocks(1, 1)))]).await;
     }
     ready.receive("B", BlocksResponse { blocks: sent(&chain[..1]) });
@@ -280,7 +280,7 @@ async fn the_next_blocks_are_read_while_a_peer_has_those_before() {
 }
 
 #[actix_rt::test]
-async fn what_was_read_for_a_peer_whose_link_broke_is_let_go() {
+async fn blocks_read_ahead_are_dropped_when_the_peers_link_breaks() {
     let recorder = Recorder::new(tokio::time::pause);
     let (reconcile, chain) = (reconcile(&recorder, true), chain(2));
     chain.iter().for_each(|block| reconcile.tell(Applied(block.clone())));

@@ -1,4 +1,4 @@
-//! The steady clock of a node, which measures the deadlines of its clients.
+//! The steady (monotonic) clock of a node, which measures the deadlines of its clients.
 //!
 //! Wall clocks may jump, and those of two machines may differ. A steady clock only has to agree on the length of a
 //! second.

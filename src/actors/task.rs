@@ -32,7 +32,7 @@ where
 }
 
 /// Runs `work` once, after the actor has handled all messages that are in its mailbox now.
-pub(crate) fn once_heard<A>(ctx: &mut Context<A>, work: impl FnOnce(&mut A, &mut Context<A>) + 'static)
+pub(crate) fn after_mailbox<A>(ctx: &mut Context<A>, work: impl FnOnce(&mut A, &mut Context<A>) + 'static)
 where
     A: Actor<Context = Context<A>>,
 {
@@ -59,7 +59,7 @@ mod tests {
 
     #[derive(Message)]
     #[rtype(result = "()")]
-    struct Told;
+    struct Ping;
 
     impl Busy {
         fn turn(&mut self, ctx: &mut Context<Self>) {
@@ -67,7 +67,7 @@ mod tests {
             if self.turns.get() == 10 {
                 self.socket.try_write(b"x").unwrap();
             }
-            ctx.address().do_send(Told);
+            ctx.address().do_send(Ping);
             next_turn(ctx, Self::turn);
         }
     }
@@ -80,14 +80,14 @@ mod tests {
         }
     }
 
-    impl Handler<Told> for Busy {
+    impl Handler<Ping> for Busy {
         type Result = ();
 
-        fn handle(&mut self, _: Told, _: &mut Context<Self>) {}
+        fn handle(&mut self, _: Ping, _: &mut Context<Self>) {}
     }
 
     #[actix_rt::test]
-    async fn a_socket_is_heard_between_two_turns_of_an_actor_that_is_told_something_in_each() {
+    async fn a_socket_is_read_between_two_turns_of_a_busy_actor() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut there = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (mut here, _) = listener.accept().await.unwrap();

@@ -19,7 +19,7 @@ const SHOWN_FOR: Duration = Duration::from_secs(30);
 pub struct StoreShown {
     /// The peer.
     pub peer: NodeId,
-    /// The incarnation of its store.
+    /// The incarnation of its store: the id that a store gets when it is created.
     pub incarnation: Incarnation,
     /// False if the bank knows the peer with another store.
     pub let_in: bool,
@@ -37,8 +37,8 @@ pub(super) struct Stores {
 }
 
 impl Stores {
-    /// Notes the store of a peer, which `is_up` if it has a link.
-    pub(super) fn take(&mut self, StoreShown { peer, incarnation, let_in, secured }: StoreShown, is_up: bool) {
+    /// Records the store of a peer, which `is_up` if it has a link.
+    pub(super) fn record(&mut self, StoreShown { peer, incarnation, let_in, secured }: StoreShown, is_up: bool) {
         if let_in {
             self.let_in.insert(peer, (incarnation, secured));
             self.newcomers.remove(&peer);

@@ -67,7 +67,7 @@ mod tests {
     use crate::testing::Recorder;
 
     #[actix_rt::test]
-    async fn a_batch_is_found_by_its_first_tag_and_who_asked_until_it_is_answered() {
+    async fn a_batch_is_found_by_client_and_first_tag_until_it_is_answered() {
         let (mut batches, recorder) = (Batches::default(), Recorder::new(tokio::time::pause));
         let (one, other) = (recorder.recipient::<Answers>(), recorder.recipient_named::<Answers>("B"));
         let numbers = [(&one, 10), (&other, 10), (&one, 20), (&one, 10)].map(|(reply_to, tag)| {

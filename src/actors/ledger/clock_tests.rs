@@ -24,7 +24,7 @@ async fn an_id_that_is_ahead_of_the_clock_is_not_taken_and_the_status_says_why()
     let view = ledger.send(ReadClock).await.unwrap();
     assert_eq!(view.now_ms, Some(NOW_MS));
     let trouble = view.trouble.unwrap();
-    assert!(trouble.contains("drew an id 3600 s ahead of this node's clock"), "{trouble}");
+    assert!(trouble.contains("generated an id 3600 s ahead of this node's clock"), "{trouble}");
     let near = ask(id(60_000));
     let tag = near.tag;
     ledger.do_send(near);
@@ -34,17 +34,17 @@ async fn an_id_that_is_ahead_of_the_clock_is_not_taken_and_the_status_says_why()
 }
 
 #[tokio::test(start_paused = true)]
-async fn after_an_id_that_had_expired_the_clock_is_behind_what_the_account_has_forgotten_for_a_moment() {
+async fn after_an_expired_id_the_reported_clock_is_briefly_later_than_forgotten_ids() {
     let mut clock = WallClock { wall_ms: Some(|| NOW_MS), ..WallClock::default() };
     let hour = TransferId::from(id(3_600_000));
-    clock.note(Untimely::Forgotten(hour), NOW_MS, Instant::now());
+    clock.record(Untimely::Forgotten(hour), NOW_MS, Instant::now());
     assert_eq!(clock.now_ms(), Some(NOW_MS + 3_600_001));
     // A client used that time for an id of another account. From now on it gets the real time.
-    clock.note(Untimely::Ahead(hour), NOW_MS, Instant::now());
+    clock.record(Untimely::Ahead(hour), NOW_MS, Instant::now());
     assert_eq!(clock.now_ms(), Some(NOW_MS));
-    clock.note(Untimely::Forgotten(hour), NOW_MS, Instant::now());
-    tokio::time::advance(ASKED_WITHIN).await;
+    clock.record(Untimely::Forgotten(hour), NOW_MS, Instant::now());
+    tokio::time::advance(ADVANCED_CLOCK_DURATION).await;
     assert_eq!(clock.now_ms(), Some(NOW_MS));
-    clock.note(Untimely::Forgotten(id(0).into()), NOW_MS + 9, Instant::now());
+    clock.record(Untimely::Forgotten(id(0).into()), NOW_MS + 9, Instant::now());
     assert_eq!(clock.now_ms(), Some(NOW_MS + 1));
 }

@@ -7,7 +7,7 @@ use crate::paxos::{PrepareView, Verdict};
 use crate::types::Height;
 
 impl LedgerActor {
-    fn tell_acceptor(&mut self, examined: Examined) {
+    fn reply_to_acceptor(&mut self, examined: Examined) {
         match examined.waits_for() {
             WaitsFor::Nothing if self.outbox.speaks() => self.neighbours.send(examined.into()),
             WaitsFor::Nothing => {}
@@ -16,7 +16,7 @@ impl LedgerActor {
                 let free = self.outbox.push_past_blocks(HeldAction::Examined(examined));
                 self.act(free.into_iter().collect());
             }
-            WaitsFor::All => self.tell(HeldAction::Examined(examined)),
+            WaitsFor::All => self.send_when_durable(HeldAction::Examined(examined)),
         }
     }
 
@@ -40,7 +40,7 @@ impl LedgerActor {
         if asked > height.next() {
             self.asked_above = self.asked_above.max(Height(asked.0 - 1));
         }
-        self.tell_acceptor(examined);
+        self.reply_to_acceptor(examined);
     }
 }
 

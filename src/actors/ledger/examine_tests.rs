@@ -45,7 +45,7 @@ async fn r5_a_proposed_block_is_tried_on_the_own_state() {
 }
 
 #[actix_rt::test]
-async fn r3_a_block_that_nobody_waits_for_is_put_off_and_only_what_is_asked_for_the_next_height_overtakes_it() {
+async fn r3_only_requests_for_the_next_height_overtake_a_deferred_block_write() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     let blocks = chain(2);
@@ -131,7 +131,7 @@ async fn r7_a_log_is_offered_only_once_it_is_durable() {
 }
 
 #[actix_rt::test]
-async fn r7_an_entry_that_nobody_is_told_of_yet_is_not_offered_before_it_is_durable_either() {
+async fn r7_an_unanswered_entry_is_not_offered_before_it_is_durable() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     ledger.do_send(SettleNow);

@@ -16,7 +16,7 @@ use crate::actors::message::RoleMessage;
 use crate::ledger::BLOCKS_AHEAD_MAX;
 
 /// The next block waits for clients for this fraction of a round trip.
-const WAITS_FOR_CLIENTS: u32 = 8;
+const CLIENT_WAIT_DIVISOR: u32 = 8;
 
 #[derive(Default)]
 pub(super) struct Far {
@@ -24,7 +24,7 @@ pub(super) struct Far {
     /// Clients that were answered, and may send another request.
     expected: Option<Expected>,
     /// A request for a settlement waits for these clients.
-    holds: bool,
+    is_waiting: bool,
     /// Time of the last settlement of entries that had not aged.
     early: Option<Instant>,
 }
@@ -38,13 +38,13 @@ struct Expected {
 impl Far {
     /// Records that `count` clients were answered while `waiting` requests were open.
     pub(super) fn answered(&mut self, count: usize, waiting: usize) {
-        let patience = self.distances.majority_answers_within() / WAITS_FOR_CLIENTS;
+        let patience = self.distances.majority_answers_within() / CLIENT_WAIT_DIVISOR;
         let expected = Expected { waiting: waiting + count, until: Instant::now() + patience };
         self.expected = (count > 0 && !patience.is_zero()).then_some(expected);
     }
 
     /// Returns how much longer the next block waits for clients, or `None` if it need not wait.
-    fn hold(&self, waiting: usize) -> Option<Duration> {
+    fn remaining_wait(&self, waiting: usize) -> Option<Duration> {
         let expected = self.expected.as_ref().filter(|expected| waiting < expected.waiting)?;
         Some(expected.until.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
     }
@@ -68,7 +68,7 @@ impl LedgerActor {
     /// Requests a settlement of this home's own entries, as soon as clients have sent their next requests. Returns true
     /// if that is now.
     pub(super) fn settle_own(&mut self, ctx: &mut Context<Self>) -> bool {
-        let left = self.far.hold(self.core.waiting_len());
+        let left = self.far.remaining_wait(self.core.waiting_len());
         match left {
             Some(left) => self.wait_for_clients(left, ctx),
             None => self.neighbours.send(RoleMessage::Settle(None)),
@@ -77,10 +77,10 @@ impl LedgerActor {
     }
 
     fn wait_for_clients(&mut self, left: Duration, ctx: &mut Context<Self>) {
-        self.far.holds = true;
+        self.far.is_waiting = true;
         ctx.run_later(left, |actor, ctx| {
             // Further clients may have been answered in the meantime.
-            match actor.far.hold(actor.core.waiting_len()).filter(|_| actor.far.holds) {
+            match actor.far.remaining_wait(actor.core.waiting_len()).filter(|_| actor.far.is_waiting) {
                 Some(left) => actor.wait_for_clients(left, ctx),
                 None => actor.settle_held(),
             }
@@ -89,14 +89,14 @@ impl LedgerActor {
 
     /// Sends a request for a settlement that waited for clients, if it need not wait longer.
     pub(super) fn settle_held(&mut self) {
-        if !self.far.holds || self.far.hold(self.core.waiting_len()).is_some() {
+        if !self.far.is_waiting || self.far.remaining_wait(self.core.waiting_len()).is_some() {
             return;
         }
-        self.far.holds = false;
+        self.far.is_waiting = false;
         if self.blocks_held <= BLOCKS_AHEAD_MAX {
             self.neighbours.send(RoleMessage::Settle(None));
         } else {
-            self.late_wish.get_or_insert(None);
+            self.deferred_settlement.get_or_insert(None);
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::effect::{Effect, HaltReason};
 
 /// Number of successive checks that must find the log empty. In the seconds between them, peers receive the last
 /// COMMIT, and the operator may move the files back.
-const SETTLED_LOOKS: u32 = 2;
+const SETTLED_CHECKS: u32 = 2;
 
 impl Handler<StoreMissing> for LedgerActor {
     type Result = ();
@@ -30,7 +30,7 @@ impl Handler<StoreMissing> for LedgerActor {
         let is_settled = self.core.log().len() == 0;
         self.settled_without_store = if is_settled { self.settled_without_store + 1 } else { 0 };
         // The only node of a bank continues: no other node has its chain, and its open files can still be copied.
-        if self.settled_without_store >= SETTLED_LOOKS && !self.core.is_alone() {
+        if self.settled_without_store >= SETTLED_CHECKS && !self.core.is_alone() {
             effects.push(Effect::Halt(HaltReason::Store(what)));
         }
         self.run(effects, ctx);

@@ -1,4 +1,4 @@
-//! Keeps up to date which accounts are no shares, for the rights of clients.
+//! Tracks the ordinary accounts: those that are not shares of a multi-site account. Rights of clients depend on this.
 
 use actix::{Context, Handler, Message as ActixMessage};
 

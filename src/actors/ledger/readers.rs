@@ -45,28 +45,28 @@ impl Readers {
 
 impl LedgerActor {
     /// Answers a reader when the state is durable. `size` counts toward [`HELD_MAX`].
-    fn tell_reader<T: 'static>(&mut self, reply_to: oneshot::Sender<T>, answer: T, size: usize) {
+    fn reply_to_reader<T: 'static>(&mut self, reply_to: oneshot::Sender<T>, answer: T, size: usize) {
         if self.readers.held >= HELD_MAX {
             return;
         }
         self.readers.held += size;
-        let tell = Box::new(move || drop(reply_to.send(answer)));
-        let free = self.outbox.push([Effect::Act(HeldAction::Tell(size, tell))]);
+        let reply = Box::new(move || drop(reply_to.send(answer)));
+        let free = self.outbox.push([Effect::Act(HeldAction::ReaderReply(size, reply))]);
         self.act(free);
     }
 
     /// Continues the lookup of the first id. Other messages are handled between two parts of it.
-    fn go_on_tracing(&mut self, ctx: &mut Context<Self>) {
+    fn continue_tracing(&mut self, ctx: &mut Context<Self>) {
         let waiting = &mut self.readers.tracing;
         waiting.retain(|(_, reply_to)| !reply_to.is_closed());
         let Some((tracing, _)) = waiting.front_mut() else { return };
         if let Some(traces) = self.core.go_on_tracing(tracing)
             && let Some((_, reply_to)) = waiting.pop_front()
         {
-            self.tell_reader(reply_to, traces, 1);
+            self.reply_to_reader(reply_to, traces, 1);
         }
         if !self.readers.tracing.is_empty() {
-            next_turn(ctx, Self::go_on_tracing);
+            next_turn(ctx, Self::continue_tracing);
         }
     }
 }
@@ -77,7 +77,7 @@ impl Handler<ReadAccount> for LedgerActor {
     fn handle(&mut self, ReadAccount { account, reply_to }: ReadAccount, _: &mut Context<Self>) {
         let (bank, spendable, state) = (self.core.bank(), self.core.spendable(account), self.core.state_of(account));
         let view = AccountView { height: bank.height(), settled: bank.balance(account), spendable, state };
-        self.tell_reader(reply_to, view, 1);
+        self.reply_to_reader(reply_to, view, 1);
     }
 }
 
@@ -88,7 +88,7 @@ impl Handler<ReadHolds> for LedgerActor {
         self.keep_time();
         let holds = self.core.holds_about(account);
         let size = 1 + holds.len() / ENTRIES;
-        self.tell_reader(reply_to, holds, size);
+        self.reply_to_reader(reply_to, holds, size);
     }
 }
 
@@ -98,7 +98,7 @@ impl Handler<ReadLog> for LedgerActor {
     fn handle(&mut self, ReadLog { from, count, reply_to }: ReadLog, _: &mut Context<Self>) {
         let (entries, extras) = (self.core.log_from(from, count), self.core.extras_from(from, count));
         let size = 1 + entries.len() / ENTRIES;
-        self.tell_reader(reply_to, (entries, extras), size);
+        self.reply_to_reader(reply_to, (entries, extras), size);
     }
 }
 
@@ -111,7 +111,7 @@ impl Handler<ReadUnsettled> for LedgerActor {
             Action::Open { .. } | Action::Hold { .. } | Action::Set { .. } => None,
         });
         let sum = amounts.sum();
-        self.tell_reader(reply_to, sum, 1);
+        self.reply_to_reader(reply_to, sum, 1);
     }
 }
 
@@ -124,7 +124,7 @@ impl Handler<ReadTrace> for LedgerActor {
         }
         self.readers.tracing.push_back((self.core.trace(id), reply_to));
         if self.readers.tracing.len() == 1 {
-            self.go_on_tracing(ctx);
+            self.continue_tracing(ctx);
         }
     }
 }
@@ -143,7 +143,7 @@ impl Handler<ReadMembers> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadMembers(reply_to): ReadMembers, _: &mut Context<Self>) {
-        self.tell_reader(reply_to, self.core.bank().members().clone(), 1);
+        self.reply_to_reader(reply_to, self.core.bank().members().clone(), 1);
     }
 }
 

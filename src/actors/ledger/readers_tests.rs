@@ -91,7 +91,7 @@ async fn a_client_that_waits_no_longer_is_answered_and_its_request_is_decided_al
 }
 
 #[actix_rt::test]
-async fn others_are_heard_while_an_id_is_looked_for_among_many_accounts() {
+async fn other_requests_are_served_during_a_long_id_lookup() {
     const COUNT: u64 = 10_000;
     let recorder = Recorder::new(tokio::time::pause);
     let customer = |number: u64| -> AccountId { format!("c{number}@A").parse().unwrap() };

@@ -10,7 +10,7 @@ use super::LedgerActor;
 use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
-use crate::actors::task::{next_turn, once_heard};
+use crate::actors::task::{after_mailbox, next_turn};
 use crate::ledger::{Answer, Answers, Deadline, Order, Request, Ticket};
 use crate::types::TransferId;
 
@@ -24,7 +24,7 @@ impl LedgerActor {
         if !self.turns.are_few() {
             self.decide(ctx);
         } else if !std::mem::replace(&mut self.will_decide, true) {
-            once_heard(ctx, |actor: &mut Self, ctx| {
+            after_mailbox(ctx, |actor: &mut Self, ctx| {
                 actor.will_decide = false;
                 actor.decide(ctx);
             });
@@ -42,15 +42,15 @@ impl LedgerActor {
             let has_deadline = |(.., until): &mut (Ticket, &Request, Deadline)| *until != Deadline::NEVER;
             let late: Vec<_> = requests.extract_if(.., has_deadline).collect();
             late.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
-            self.turn_away(late.into_iter().map(|(ticket, ..)| ticket), &Answer::NotReady);
+            self.reject(late.into_iter().map(|(ticket, ..)| ticket), &Answer::NotReady);
         }
         if self.answers_held >= HELD_MAX {
             requests.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
-            self.turn_away(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
+            self.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
         } else {
             self.keep_time();
             let effects = self.core.submit_until(requests);
-            self.note_untimely();
+            self.record_untimely();
             self.run(effects, ctx);
         }
         if self.turns.end() {
@@ -67,11 +67,11 @@ impl LedgerActor {
         if is_full || order.transfers().any(|(_, until)| until != Deadline::NEVER) && self.is_stalled() {
             order.transfers().for_each(|(request, until)| self.core.bring_deadline(request, until));
             let tickets = (0..).map(|index| Ticket { batch, index }).take(order.len());
-            return self.turn_away(tickets, if is_full { &Answer::Busy } else { &Answer::NotReady });
+            return self.reject(tickets, if is_full { &Answer::Busy } else { &Answer::NotReady });
         }
         self.keep_time();
         let effects = self.core.execute(batch, order);
-        self.note_untimely();
+        self.record_untimely();
         self.run(effects, ctx);
     }
 
@@ -82,7 +82,7 @@ impl LedgerActor {
     }
 
     /// Answers requests that are not decided, because too many wait for the store, or for too long.
-    fn turn_away(&mut self, tickets: impl Iterator<Item = Ticket>, answer: &Answer) {
+    fn reject(&mut self, tickets: impl Iterator<Item = Ticket>, answer: &Answer) {
         let answers = Answers::by_batch(tickets.map(|ticket| (ticket, answer.clone())));
         answers.into_iter().for_each(|(batch, answers)| self.answer(batch, answers));
     }
@@ -162,7 +162,7 @@ impl Handler<StopWaiting> for LedgerActor {
         let undecided = self.turns.take_all_of(&reply_to, &batches);
         self.keep_time();
         let mut effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
-        self.note_untimely();
+        self.record_untimely();
         effects.extend(self.core.stop_waiting(&batches));
         self.run(effects, ctx);
     }

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use super::super::tests::{approved, ledger, log, stop_waiting, submit};
 use super::*;
-use crate::actors::ledger::turns::{LEAD, LONG_TURN, TURN, UNDECIDED_MAX};
+use crate::actors::ledger::turns::{LONG_TURN, TURN, UNDECIDED_MAX, UNWRITTEN_MAX};
 use crate::actors::message::{Examine, Examined, ReadBank, RoleMessage};
 use crate::effect::{Record, Urgency};
 use crate::ledger::{
@@ -68,7 +68,7 @@ async fn r10_the_refusal_of_an_opening_is_durable_before_it_is_answered() {
 }
 
 #[actix_rt::test]
-async fn who_opens_an_account_may_wait_for_its_settlement_and_stop_waiting() {
+async fn a_client_can_wait_for_the_settlement_of_an_opening_and_stop_waiting() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     ledger.do_send(open(&recorder, 1, Wait::Settled));
@@ -148,7 +148,7 @@ async fn a_peer_is_heard_between_two_turns_of_a_large_batch() {
 }
 
 #[actix_rt::test]
-async fn who_asks_for_little_is_not_behind_those_who_ask_for_much_and_each_ones_calls_stay_in_order() {
+async fn small_calls_overtake_large_ones_and_each_clients_calls_stay_in_order() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     let of_c = |ids| Submit { reply_to: recorder.recipient_named("C"), ..many(&recorder, ids) };
@@ -157,7 +157,7 @@ async fn who_asks_for_little_is_not_behind_those_who_ask_for_much_and_each_ones_
     ledger.do_send(of_c(5_001..5_004));
     ledger.do_send(of_c(5_004..6_001));
     let mut written = recorder.take().await;
-    assert_eq!(writes(&written).iter().sum::<usize>(), LEAD, "no more while the store has this");
+    assert_eq!(writes(&written).iter().sum::<usize>(), UNWRITTEN_MAX, "no more while the store has this");
     for _ in 0..6 {
         recorder.confirm_write();
         written.extend(recorder.take().await.into_iter().filter(|sent| matches!(sent, Sent::Persist(_))));
@@ -176,7 +176,7 @@ async fn who_asks_for_little_is_not_behind_those_who_ask_for_much_and_each_ones_
 }
 
 #[actix_rt::test]
-async fn who_waits_no_longer_is_told_of_all_that_was_asked_for() {
+async fn a_client_that_stops_waiting_gets_answers_to_all_its_requests() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     ledger.do_send(many(&recorder, 1..TURN as u128 + 1));
@@ -189,7 +189,7 @@ async fn who_waits_no_longer_is_told_of_all_that_was_asked_for() {
 }
 
 #[actix_rt::test]
-async fn more_than_may_wait_take_longer_turns() {
+async fn a_turn_is_extended_when_too_many_transfers_are_queued() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     ledger.do_send(many(&recorder, 1..UNDECIDED_MAX as u128 + 1_001));
@@ -233,7 +233,7 @@ async fn a_payment_with_a_deadline_is_not_taken_in_while_the_store_stalls() {
 }
 
 #[actix_rt::test]
-async fn nor_is_one_that_says_what_it_is_for() {
+async fn a_payment_with_details_and_a_deadline_is_rejected_while_the_store_stalls() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     let (bank, level) = (Bank::new(&genesis()), Change::Level(LEVEL_NEWEST));

@@ -26,7 +26,7 @@ impl Handler<ToLedger> for LedgerActor {
                 let effects = self.core.own_entry_failed(failed.seq, failed.fault);
                 self.run(effects, ctx);
             }
-            ToLedger::Witness(peer, known) => self.hear_witness(peer, &known, ctx),
+            ToLedger::Witness(peer, known) => self.on_witness(peer, &known, ctx),
             ToLedger::Admitted => self.core.admit(),
             ToLedger::Ready => {
                 self.core.set_ready();
@@ -72,7 +72,8 @@ impl LedgerActor {
         self.carry_out(effects, urgency, ctx);
     }
 
-    fn hear_witness(&mut self, peer: NodeId, known: &KnownOfYou, ctx: &mut Context<Self>) {
+    /// Handles what a peer reports to know of this node, which reveals a store that went back (R13).
+    fn on_witness(&mut self, peer: NodeId, known: &KnownOfYou, ctx: &mut Context<Self>) {
         self.keep_time();
         self.core.hear_clocks(peer, &known.clocks);
         let mut effects = self.core.witness(peer, known.height, known.seq);

@@ -23,17 +23,17 @@ pub(super) const TURN: usize = 512;
 pub(super) const LONG_TURN: usize = 4 * TURN;
 
 /// Number of turns that count as recent.
-const OF_LATE: u32 = 64;
+const RECENT_TURNS: u32 = 64;
 
 /// Maximum number of transfers in a small call. The same number in each turn is reserved for large calls.
-pub(super) const LITTLE: usize = 128;
+pub(super) const SMALL_CALL_MAX: usize = 128;
 
 /// Number of unwritten decisions at which large calls wait for the store: two writes of one turn each, which take about
 /// as long as their syncs.
-pub(super) const LEAD: usize = 2 * TURN;
+pub(super) const UNWRITTEN_MAX: usize = 2 * TURN;
 
-/// Like [`LEAD`], for each millisecond that a write takes. This counts for stores whose small writes are slow, too.
-const LEAD_BY_MS: u128 = 256;
+/// Like [`UNWRITTEN_MAX`], per millisecond that a write takes. For stores whose small writes are slow, too.
+const UNWRITTEN_PER_MS: u128 = 256;
 
 /// Maximum number of transfers that wait for their turn. If there are more, the turn is extended.
 pub(super) const UNDECIDED_MAX: usize = 65_536;
@@ -46,24 +46,24 @@ pub(super) struct Turns {
     /// Clients with small calls, then those with large ones, each in the order of their arrival.
     clients: VecDeque<ClientQueue>,
     /// Number of clients with small calls.
-    few: usize,
+    small_clients: usize,
     /// Number of transfers that the first of these clients can still have decided before the others.
-    little_left: usize,
+    small_quota: usize,
     /// Number of decided transfers of the first client with large calls.
-    much_had: usize,
+    large_decided: usize,
     undecided: usize,
     /// Number of transfers that this turn can still decide.
     left: usize,
     /// Number of turns since the last small call.
-    since_little: u32,
+    turns_since_small: u32,
     /// This turn has ended, and the next one is scheduled.
-    over: bool,
+    is_over: bool,
     /// Number of unwritten decisions.
     unwritten: usize,
     /// Average time from a decision to its write, limited by the last one.
-    write_takes: Duration,
+    write_time: Duration,
     /// Large calls wait for the store.
-    held_back: bool,
+    is_held_back: bool,
 }
 
 struct ClientQueue {
@@ -103,16 +103,16 @@ impl Default for Turns {
     fn default() -> Self {
         Self {
             clients: VecDeque::new(),
-            few: 0,
-            little_left: LITTLE,
-            much_had: 0,
+            small_clients: 0,
+            small_quota: SMALL_CALL_MAX,
+            large_decided: 0,
             undecided: 0,
             left: TURN,
-            since_little: u32::MAX,
-            over: false,
+            turns_since_small: u32::MAX,
+            is_over: false,
             unwritten: 0,
-            write_takes: Duration::ZERO,
-            held_back: false,
+            write_time: Duration::ZERO,
+            is_held_back: false,
         }
     }
 }
@@ -132,10 +132,10 @@ impl Turns {
             return client.batches.push_back(batch);
         }
         let client = ClientQueue { reply_to, batches: [batch].into() };
-        if count <= LITTLE {
-            self.clients.insert(self.few, client);
-            self.few += 1;
-            self.since_little = 0;
+        if count <= SMALL_CALL_MAX {
+            self.clients.insert(self.small_clients, client);
+            self.small_clients += 1;
+            self.turns_since_small = 0;
         } else {
             self.clients.push_back(client);
         }
@@ -153,24 +153,24 @@ impl Turns {
 
     /// Ends the turn if it is used up. Returns true once, if the caller has to schedule the next turn.
     pub(super) fn end(&mut self) -> bool {
-        self.left == 0 && !std::mem::replace(&mut self.over, true)
+        self.left == 0 && !std::mem::replace(&mut self.is_over, true)
     }
 
     /// Begins the next turn.
     pub(super) fn begin(&mut self) {
-        self.since_little = self.since_little.saturating_add(1);
-        self.left = if self.is_little_asked_for() { TURN } else { LONG_TURN };
-        self.over = false;
+        self.turns_since_small = self.turns_since_small.saturating_add(1);
+        self.left = if self.has_recent_small_calls() { TURN } else { LONG_TURN };
+        self.is_over = false;
     }
 
-    fn is_little_asked_for(&self) -> bool {
-        self.since_little <= OF_LATE
+    fn has_recent_small_calls(&self) -> bool {
+        self.turns_since_small <= RECENT_TURNS
     }
 
     /// Returns true if large calls have to wait for the store.
-    fn leads_far(&self) -> bool {
-        let by_time = usize::try_from(self.write_takes.as_micros() * LEAD_BY_MS / 1_000).unwrap_or(usize::MAX);
-        self.is_little_asked_for() && self.undecided <= UNDECIDED_MAX && self.unwritten >= LEAD.max(by_time)
+    fn is_far_ahead_of_store(&self) -> bool {
+        let by_time = usize::try_from(self.write_time.as_micros() * UNWRITTEN_PER_MS / 1_000).unwrap_or(usize::MAX);
+        self.has_recent_small_calls() && self.undecided <= UNDECIDED_MAX && self.unwritten >= UNWRITTEN_MAX.max(by_time)
     }
 
     /// Records decisions that are not written yet.
@@ -181,12 +181,12 @@ impl Turns {
     /// Records that decisions were written, and how long that took.
     pub(super) fn written(&mut self, count: usize, after: Duration) {
         self.unwritten -= count;
-        self.write_takes = after.min((15 * self.write_takes + after) / 16);
+        self.write_time = after.min((15 * self.write_time + after) / 16);
     }
 
     /// Returns true if large calls waited for the store, and can continue.
-    pub(super) fn may_go_on(&mut self) -> bool {
-        self.held_back && !self.leads_far()
+    pub(super) fn can_resume(&mut self) -> bool {
+        self.is_held_back && !self.is_far_ahead_of_store()
     }
 
     /// Removes and returns the undecided requests of these batches, out of turn.
@@ -208,61 +208,64 @@ impl Turns {
     /// Removes and returns the requests for this turn, in the order in which to decide them.
     pub(super) fn take(&mut self) -> Vec<Undecided> {
         let mut turn = Vec::new();
-        self.held_back = self.leads_far();
+        self.is_held_back = self.is_far_ahead_of_store();
         while self.left > 0 {
-            let left_for_few =
-                if self.few == self.clients.len() { self.left } else { self.left.saturating_sub(LITTLE) };
-            let is_one_of_few = self.few > 0 && left_for_few > 0;
-            if is_one_of_few && self.little_left == 0 {
+            let left_for_small = if self.small_clients == self.clients.len() {
+                self.left
+            } else {
+                self.left.saturating_sub(SMALL_CALL_MAX)
+            };
+            let is_small = self.small_clients > 0 && left_for_small > 0;
+            if is_small && self.small_quota == 0 {
                 // The client has sent many small calls.
-                let client = self.leave_the_few();
+                let client = self.pop_small_client();
                 self.clients.extend(client);
                 continue;
             }
-            if self.held_back && !is_one_of_few {
+            if self.is_held_back && !is_small {
                 break;
             }
-            let place = if is_one_of_few { 0 } else { self.few };
-            let Some(client) = self.clients.get_mut(place) else { break };
+            let position = if is_small { 0 } else { self.small_clients };
+            let Some(client) = self.clients.get_mut(position) else { break };
             match client.batches.front_mut() {
                 Some(batch) if !batch.range.is_empty() => {
-                    let part = batch.take(if is_one_of_few { left_for_few.min(self.little_left) } else { self.left });
+                    let part = batch.take(if is_small { left_for_small.min(self.small_quota) } else { self.left });
                     let count = part.range.len();
                     self.left -= count;
                     self.undecided -= count;
-                    if is_one_of_few {
-                        self.little_left -= count;
+                    if is_small {
+                        self.small_quota -= count;
                     } else {
-                        self.much_had += count;
+                        self.large_decided += count;
                     }
                     turn.push(part);
                 }
                 Some(_) => {
                     client.batches.pop_front();
                     // Otherwise a client that always has another call would block the others for ever.
-                    if !is_one_of_few && self.much_had >= TURN {
-                        let client = self.leave_the_many();
+                    if !is_small && self.large_decided >= TURN {
+                        let client = self.pop_large_client();
                         self.clients.extend(client);
                     }
                 }
-                None if is_one_of_few => drop(self.leave_the_few()),
-                None => drop(self.leave_the_many()),
+                None if is_small => drop(self.pop_small_client()),
+                None => drop(self.pop_large_client()),
             }
         }
         turn
     }
 
     /// Removes and returns the first client with small calls.
-    fn leave_the_few(&mut self) -> Option<ClientQueue> {
-        self.few -= 1;
-        self.little_left = LITTLE;
+    fn pop_small_client(&mut self) -> Option<ClientQueue> {
+        self.small_clients -= 1;
+        self.small_quota = SMALL_CALL_MAX;
         self.clients.pop_front()
     }
 
     /// Removes and returns the first client with large calls.
-    fn leave_the_many(&mut self) -> Option<ClientQueue> {
-        self.much_had = 0;
-        self.clients.remove(self.few)
+    fn pop_large_client(&mut self) -> Option<ClientQueue> {
+        self.large_decided = 0;
+        self.clients.remove(self.small_clients)
     }
 }
 
@@ -278,52 +281,56 @@ mod tests {
     }
 
     #[actix_rt::test]
-    async fn turns_are_long_until_somebody_asks_for_little() {
+    async fn turns_are_long_unless_there_are_recent_small_calls() {
         let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
         let next = |turns: &mut Turns| {
             turns.begin();
             turns.left
         };
-        turns.push(1, (submit(&recorder, &[(1, "B", 1); LITTLE + 1]).requests, Deadline::NEVER), recorder.recipient());
+        turns.push(
+            1,
+            (submit(&recorder, &[(1, "B", 1); SMALL_CALL_MAX + 1]).requests, Deadline::NEVER),
+            recorder.recipient(),
+        );
         assert_eq!(next(&mut turns), LONG_TURN);
         turns.push(2, (submit(&recorder, &[(2, "B", 1)]).requests, Deadline::NEVER), recorder.recipient_named("B"));
-        let of_late: Vec<usize> = (0..OF_LATE).map(|_| next(&mut turns)).collect();
-        assert_eq!(of_late, [TURN; OF_LATE as usize]);
+        let recent: Vec<usize> = (0..RECENT_TURNS).map(|_| next(&mut turns)).collect();
+        assert_eq!(recent, [TURN; RECENT_TURNS as usize]);
         assert_eq!(next(&mut turns), LONG_TURN);
     }
 
     #[actix_rt::test]
-    async fn who_asks_for_much_waits_for_the_store_while_somebody_asks_for_little() {
+    async fn large_calls_wait_for_the_store_while_there_are_small_calls() {
         let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
         let requests = |count: usize| submit(&recorder, &vec![(1, "B", 1); count]).requests;
         turns.push(1, (requests(10 * TURN), Deadline::NEVER), recorder.recipient());
-        turns.decided(LEAD);
+        turns.decided(UNWRITTEN_MAX);
         let next = |turns: &mut Turns| {
             turns.begin();
             decided(turns)
         };
         assert_eq!(next(&mut turns), [1; LONG_TURN], "nobody else is there");
         turns.push(2, (requests(1), Deadline::NEVER), recorder.recipient_named("C"));
-        assert_eq!((next(&mut turns), turns.may_go_on()), (vec![2], false));
+        assert_eq!((next(&mut turns), turns.can_resume()), (vec![2], false));
         turns.written(1, Duration::from_millis(1));
-        assert!(turns.may_go_on());
+        assert!(turns.can_resume());
         assert_eq!(next(&mut turns), [1; TURN]);
         // A store is not given less than it can write in the time that it takes for the least.
         let slow = Duration::from_millis(100);
         turns.written(0, slow);
-        turns.decided(LEAD);
+        turns.decided(UNWRITTEN_MAX);
         assert!(next(&mut turns).is_empty(), "that may have been an exception");
         (0..20).for_each(|_| turns.written(0, slow));
-        assert!(turns.may_go_on());
-        turns.decided(100 * LEAD_BY_MS as usize);
+        assert!(turns.can_resume());
+        turns.decided(100 * UNWRITTEN_PER_MS as usize);
         assert!(next(&mut turns).is_empty());
         // The limit of undecided requests goes first, so that they cannot fill the memory.
         turns.push(3, (requests(UNDECIDED_MAX), Deadline::NEVER), recorder.recipient_named("B"));
-        assert!(turns.may_go_on());
+        assert!(turns.can_resume());
     }
 
     #[actix_rt::test]
-    async fn those_who_ask_for_much_have_a_part_of_each_turn() {
+    async fn large_calls_get_a_part_of_each_turn() {
         let mut turns = Turns::default();
         let recorder = Recorder::new(tokio::time::pause);
         let requests =
@@ -336,7 +343,7 @@ mod tests {
         turns.left = TURN;
         assert_eq!(decided(&mut turns), [vec![2; 78], vec![3], vec![1; TURN - 79]].concat());
         let rest = 1_000 - 128 - (TURN - 79);
-        assert_eq!((turns.undecided, turns.few, turns.clients.len()), (rest, 0, 1));
+        assert_eq!((turns.undecided, turns.small_clients, turns.clients.len()), (rest, 0, 1));
         turns.push(4, (requests(3_000..3_010), Deadline::NEVER), recorder.recipient());
         let mut take = |of: &Recipient<Answers>, batches: &[u64]| {
             turns.take_all_of(of, &batches.iter().copied().collect()).iter().flat_map(Undecided::requests).count()
@@ -348,17 +355,17 @@ mod tests {
     }
 
     #[actix_rt::test]
-    async fn one_that_always_has_another_call_keeps_nobody_waiting() {
+    async fn a_client_with_endless_calls_does_not_starve_others() {
         let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
         let requests = |count: usize| submit(&recorder, &vec![(1, "B", 1); count]).requests;
         // Three large calls of one client, and small calls of another one with about as many transfers.
         (1..=3).for_each(|batch| turns.push(batch, (requests(1_000), Deadline::NEVER), recorder.recipient()));
-        turns.push(0, (requests(LITTLE + 1), Deadline::NEVER), recorder.recipient_named("B"));
+        turns.push(0, (requests(SMALL_CALL_MAX + 1), Deadline::NEVER), recorder.recipient_named("B"));
         (101..=1_000)
             .for_each(|batch| turns.push(batch, (requests(1), Deadline::NEVER), recorder.recipient_named("B")));
         turns.left = usize::MAX;
         let decided = decided(&mut turns);
-        let of_b: Vec<u64> = std::iter::repeat_n(0, LITTLE + 1).chain(101..=1_000).collect();
+        let of_b: Vec<u64> = std::iter::repeat_n(0, SMALL_CALL_MAX + 1).chain(101..=1_000).collect();
         let both = (1..=3).zip(of_b.chunks(TURN)).flat_map(|(batch, of_b)| [&vec![batch; 1_000], of_b].concat());
         assert!(both.eq(decided));
     }

@@ -46,7 +46,7 @@ pub(super) const REASON_MAX: usize = 400;
 const HANDSHAKE: usize = 0x16;
 
 /// The interval at which the link is informed that a long message is still arriving.
-const ARRIVING_EACH: Duration = Duration::from_millis(200);
+const ARRIVING_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The time for which a refused peer can read the reason.
 const FAREWELL: Duration = Duration::from_secs(1);
@@ -62,15 +62,15 @@ pub(super) enum Ended {
     NoPeer(FrameError),
     #[error("no TLS with it: {0}")]
     Unsecured(String),
-    #[error("it does not take what is sent to it")]
+    #[error("it does not read the data sent to it")]
     Stalled,
     #[error("refused: {0}")]
     Refused(String),
     #[error("it refuses this node: {0}")]
     RefusedByPeer(String),
-    #[error("its certificate counts no more, or it speaks no TLS and has to")]
+    #[error("its certificate is no longer accepted, or it speaks no TLS although TLS is required")]
     Unwelcome,
-    #[error("another connection took its place")]
+    #[error("another connection replaced it")]
     Replaced,
     #[error("this node stops")]
     Stopping,
@@ -78,7 +78,7 @@ pub(super) enum Ended {
 
 impl Ended {
     /// Returns true if an operator must solve the problem.
-    pub(super) fn serious(&self) -> bool {
+    pub(super) fn is_serious(&self) -> bool {
         matches!(
             self,
             Self::NoPeer(_)
@@ -116,10 +116,10 @@ pub(super) async fn serve(
         let task = connections.spawn_local(async move {
             let (who, ended) = answer((stream, from), &network, &bank, access.as_ref(), timing, place).await;
             let what = Some(brief(&ended.to_string(), REASON_MAX));
-            network.do_send(ConnectionReport { who, what, serious: ended.serious(), dialled: false });
+            network.do_send(ConnectionReport { who, what, serious: ended.is_serious(), dialled: false });
         });
         if openings.enter(number, from.ip(), task) {
-            debug!(%from, "of the connections in their opening, an older one gives way");
+            debug!(%from, "too many connections in their handshake: closing an older one");
         }
     }
 }
@@ -139,11 +139,11 @@ async fn answer(
         let mut connection = Connection::accept(stream, access, timing).await?;
         let hello = connection.read_hello().await?;
         let peer = hello.node;
-        if let Err(why) = connection.may_be(peer) {
-            return Ok(connection.refuse(why).await);
+        if let Err(reason) = connection.check_identity(peer) {
+            return Ok(connection.refuse(reason).await);
         }
         let Some(port) = ports.get(&peer) else {
-            let why = match own {
+            let reason = match own {
                 Some(own) if hello.cluster == own.cluster => {
                     who = peer.to_string();
                     // The peer may have been added before this node lost its store, or while this node was away.
@@ -156,7 +156,7 @@ async fn answer(
                 }
                 _ => format!("{peer} is no peer of this node; compare the lists of nodes, --genesis and --opening"),
             };
-            return Ok(connection.refuse(why).await);
+            return Ok(connection.refuse(reason).await);
         };
         who = peer.to_string();
         let introduction = port.introduced.send(Introduced(hello.clone())).await.map_err(|_| Ended::Stopping)?;
@@ -208,7 +208,7 @@ impl Connection {
     }
 
     /// Returns an error if the other side cannot be this node, according to its certificate.
-    pub(super) fn may_be(&self, node: NodeId) -> Result<(), String> {
+    pub(super) fn check_identity(&self, node: NodeId) -> Result<(), String> {
         match (&self.access, &self.shown) {
             (None, _) => Ok(()),
             (Some(access), None) if access.has_plain_nodes() => Ok(()),
@@ -283,7 +283,7 @@ impl Connection {
             biased;
             ended = receive(from, peer, port, &timing) => ended,
             ended = transmit(to, waiting, &timing) => ended,
-            () = unwelcome(access, shown) => Ended::Unwelcome,
+            () = wait_until_revoked(access, shown) => Ended::Unwelcome,
         };
         network.do_send(Closed { peer, port: port.clone(), number });
         ended
@@ -291,7 +291,7 @@ impl Connection {
 }
 
 /// Waits until the credentials do not allow the peer any more.
-async fn unwelcome(access: Option<Access>, shown: Option<Shown>) {
+async fn wait_until_revoked(access: Option<Access>, shown: Option<Shown>) {
     match access {
         Some(access) => access.ended(shown, Whose::Peer).await,
         None => std::future::pending().await,
@@ -299,10 +299,10 @@ async fn unwelcome(access: Option<Access>, shown: Option<Shown>) {
 }
 
 async fn receive(mut from: BufReader<ReadHalf>, peer: NodeId, port: &LinkPort, timing: &NetworkTiming) -> Ended {
-    let mut told = Instant::now();
+    let mut last_notice = Instant::now();
     let mut part = || {
-        if told.elapsed() >= ARRIVING_EACH {
-            told = Instant::now();
+        if last_notice.elapsed() >= ARRIVING_INTERVAL {
+            last_notice = Instant::now();
             drop(port.arriving.try_send(Arriving(peer)));
         }
     };
@@ -325,7 +325,7 @@ async fn receive(mut from: BufReader<ReadHalf>, peer: NodeId, port: &LinkPort, t
 }
 
 async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing: &NetworkTiming) -> Ended {
-    while let Some(Queued(message, _leave)) = waiting.recv().await {
+    while let Some(Queued(message, _permit)) = waiting.recv().await {
         if let Err(ended) = write(&mut to, &message, timing.frame).await {
             return ended;
         }
@@ -336,7 +336,7 @@ async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing
 async fn write(to: &mut WriteHalf, message: &Message, within: Duration) -> Result<(), Ended> {
     let frame = frame_of(message);
     if frame.len() > PEER_FRAME_BYTES_MAX {
-        error!(message = message.name(), bytes = frame.len(), "not sent: no peer would take a frame of that length");
+        error!(message = message.name(), bytes = frame.len(), "not sent: the frame exceeds the size limit of peers");
         return Ok(());
     }
     let mut rest = &frame[..];

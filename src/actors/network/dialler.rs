@@ -25,13 +25,13 @@ use crate::wire::connect::connect;
 
 /// The interval at which a node checks if it has any connection. If it has none, it also dials the peers that should
 /// dial it.
-const ALONE_EACH: Duration = Duration::from_secs(1);
+const ISOLATION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The delay before TLS is tried again with a peer that is connected without it. It doubles with each failure.
-const SECURE_AGAIN_MIN: Duration = Duration::from_secs(1);
+const TLS_RETRY_MIN: Duration = Duration::from_secs(1);
 
 /// The longest delay before TLS is tried again.
-const SECURE_AGAIN_MAX: Duration = Duration::from_secs(10);
+const TLS_RETRY_MAX: Duration = Duration::from_secs(10);
 
 /// A connection, and the peer's HELLO on it.
 type Greeted = (Connection, Hello);
@@ -57,7 +57,7 @@ impl Dialler {
         let mut failures = 0;
         loop {
             while let Some(connections) = &self.only_alone {
-                sleep(ALONE_EACH).await;
+                sleep(ISOLATION_CHECK_INTERVAL).await;
                 if connections.load(Ordering::Relaxed) == 0 {
                     break;
                 }
@@ -67,14 +67,14 @@ impl Dialler {
             if matches!(ended, Ended::Stopping) {
                 return;
             }
-            if self.only_alone.is_some() && !ended.serious() {
+            if self.only_alone.is_some() && !ended.is_serious() {
                 continue;
             }
             // A connection that was refused soon after it was opened counts as a failure.
             failures = if began.elapsed() > self.timing.silence { 0 } else { failures + 1 };
             let delay = self.timing.retry_min.saturating_mul(1 << failures.min(16)).min(self.timing.retry_max);
-            let serious = ended.serious();
-            let what = brief(&format!("at {}: {ended}; it is dialled again", self.address), REASON_MAX);
+            let serious = ended.is_serious();
+            let what = brief(&format!("at {}: {ended}; retrying", self.address), REASON_MAX);
             let who = self.peer.to_string();
             self.network.do_send(ConnectionReport { who, what: Some(what), serious, dialled: true });
             sleep(self.entropy.upper_half(delay)).await;
@@ -102,17 +102,17 @@ impl Dialler {
     /// until a certificate is renewed.
     async fn exchange_until_secured(&self, plain: Greeted, access: &Access) -> Result<Greeted, Ended> {
         let mut exchange = pin!(self.exchange_messages(plain));
-        let (mut delay, mut is_logged) = (SECURE_AGAIN_MIN, false);
+        let (mut delay, mut is_logged) = (TLS_RETRY_MIN, false);
         loop {
             tokio::select! {
                 ended = &mut exchange => return Err(ended),
-                () = sleep(delay) => delay = (delay * 2).min(SECURE_AGAIN_MAX),
+                () = sleep(delay) => delay = (delay * 2).min(TLS_RETRY_MAX),
             }
             let mut attempt = pin!(self.open(Some(access)));
             tokio::select! {
                 secured = &mut attempt => match secured {
-                    Err(why) if !std::mem::replace(&mut is_logged, true) => {
-                        warn!(peer = %self.peer, "connected without TLS, which is tried again and again: {why}");
+                    Err(reason) if !std::mem::replace(&mut is_logged, true) => {
+                        warn!(peer = %self.peer, "connected without TLS; still retrying TLS: {reason}");
                     }
                     Err(_) => {}
                     secured => return secured,
@@ -153,8 +153,8 @@ impl Dialler {
                 Connection::new(socket, Some(shown), Some(access), *timing)
             }
         };
-        if let Err(why) = connection.may_be(*peer) {
-            return Err(Ended::Unsecured(why));
+        if let Err(reason) = connection.check_identity(*peer) {
+            return Err(Ended::Unsecured(reason));
         }
         let introduction = port.introduce.send(Introduce).await.map_err(|_| Ended::Stopping)?;
         connection.send(&introduction.hello.into()).await?;

@@ -1,5 +1,5 @@
-//! Limits the connections whose peer has not been accepted yet. If all places are taken, an older connection is closed
-//! for a new one, so that silent strangers lock no peer out.
+//! Limits the connections in their opening: the handshake before the peer is accepted. At the limit, an older
+//! connection is closed for a new one, so that silent strangers lock no peer out.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_oldest_of_the_address_that_holds_the_most_places_gives_way() {
+    async fn the_oldest_handshake_of_the_busiest_address_is_closed() {
         let openings = Openings::default();
         let mut places = vec![enter(&openings, 1, "10.0.0.1"), enter(&openings, 2, "10.0.0.2")];
         places.extend((3..=100).map(|number| enter(&openings, number, "10.0.0.9")));
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn of_many_addresses_the_one_that_waits_longest_gives_way() {
+    async fn among_equally_busy_addresses_the_oldest_handshake_is_closed() {
         let openings = Openings::default();
         let places: Vec<_> = (1..=40).map(|number| enter(&openings, number, &format!("10.0.0.{number}"))).collect();
         assert_eq!(numbers(&openings), (9..=40).collect::<Vec<_>>());

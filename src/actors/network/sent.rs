@@ -25,7 +25,7 @@ pub(super) struct Sent {
 }
 
 impl Sent {
-    pub(super) fn note(&mut self, to: NodeId, message: &Message) {
+    pub(super) fn record(&mut self, to: NodeId, message: &Message) {
         let Some(sent) = SentMessage::new(self.number + 1, wall_clock_ms(), to, message) else { return };
         self.number += 1;
         if self.last.len() >= SENT_MAX {
@@ -56,7 +56,7 @@ mod tests {
     use crate::types::{Ballot, CollectionNumber, Height};
 
     #[test]
-    fn the_last_messages_are_told_once_and_all_of_them_after_a_restart() {
+    fn recent_messages_are_returned_once_and_all_again_after_a_restart() {
         let (node, mut sent) = ("B".parse().unwrap(), Sent::default());
         let numbers = |sent: &Sent, after| sent.after(after).iter().map(|sent| sent.number).collect::<Vec<_>>();
         assert_eq!(numbers(&sent, 0), Vec::<u64>::new());
@@ -64,7 +64,7 @@ mod tests {
         for height in 1..=most + 2 {
             let ballot = Ballot { round: 1, node };
             let prepare = Prepare { ballot, height: Height(height), collection: CollectionNumber(1) };
-            sent.note(node, &Message::Prepare(prepare));
+            sent.record(node, &Message::Prepare(prepare));
         }
         assert_eq!(numbers(&sent, most), [most + 1, most + 2]);
         assert_eq!(numbers(&sent, most + 2), Vec::<u64>::new());

@@ -45,11 +45,11 @@ impl PersistenceActor {
             if halted || (missing.is_none() && search.missing.is_none()) {
                 return;
             }
-            let missing = missing.map(|what| told(&what, search.alone));
+            let missing = missing.map(|what| missing_store_message(&what, search.alone));
             match &missing {
                 Some(what) if search.missing.is_none() => error!("{what}"),
                 Some(_) => {}
-                None => info!("the store is in its place again: the node goes on"),
+                None => info!("the store is in its place again: the node resumes"),
             }
             search.missing.clone_from(&missing);
             search.home.iter().for_each(|home| home.do_send(StoreMissing(missing.clone())));
@@ -57,7 +57,7 @@ impl PersistenceActor {
     }
 }
 
-fn told(what: &str, alone: bool) -> String {
+fn missing_store_message(what: &str, alone: bool) -> String {
     let then = if alone {
         "the node approves nothing more. No other node holds its chain: put the files back, or copy those that this process \
          has open (/proc/PID/fd) before it ends"

@@ -7,17 +7,17 @@ use crate::store::DamagedBlocks;
 use crate::types::{Height, NodeId};
 
 /// Time between two requests while a block is damaged.
-pub(super) const ASK: Duration = Duration::from_secs(5);
+pub(super) const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The damaged blocks, and the height that a peer was asked for.
 #[derive(Default)]
-pub(super) struct Mending {
+pub(super) struct BlockRepair {
     pub(super) damaged: DamagedBlocks,
     asked: Option<Height>,
     turn: usize,
 }
 
-impl Mending {
+impl BlockRepair {
     /// Returns the next request and the peer to send it to, or `None` if no block is damaged.
     pub(super) fn ask(&mut self, peers: &[NodeId]) -> Option<(NodeId, BlocksRequest)> {
         self.asked = self.damaged.next();

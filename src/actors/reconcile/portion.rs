@@ -10,10 +10,10 @@ use crate::paxos::BlocksRequest;
 use crate::types::Height;
 
 /// Target time for one response.
-const FRAME_TAKES: Duration = Duration::from_secs(1);
+const RESPONSE_TIME_TARGET: Duration = Duration::from_secs(1);
 
 /// Number of blocks in the first request, when the speed of the connection is unknown.
-const AT_FIRST: u64 = 4;
+const INITIAL_BLOCKS: u64 = 4;
 
 /// Largest growth of the number of blocks from one request to the next.
 const GROWTH: u64 = 8;
@@ -27,7 +27,7 @@ pub(super) struct Portion {
 
 impl Default for Portion {
     fn default() -> Self {
-        Self { blocks_max: AT_FIRST, asked: None }
+        Self { blocks_max: INITIAL_BLOCKS, asked: None }
     }
 }
 
@@ -41,10 +41,10 @@ impl Portion {
 
     /// Adapts the size after a response with this number of blocks. `distance` is the round-trip time, which does not
     /// count.
-    pub(super) fn came(&mut self, blocks: usize, distance: Duration) {
+    pub(super) fn on_response(&mut self, blocks: usize, distance: Duration) {
         let Some(asked) = self.asked.take().filter(|_| blocks > 0) else { return };
         let took = asked.elapsed().saturating_sub(distance);
-        let per_frame = FRAME_TAKES.as_micros() * blocks as u128 / took.as_micros().max(1);
+        let per_frame = RESPONSE_TIME_TARGET.as_micros() * blocks as u128 / took.as_micros().max(1);
         let grown = self.blocks_max.saturating_mul(GROWTH);
         self.blocks_max = u64::try_from(per_frame).unwrap_or(u64::MAX).clamp(1, grown);
     }
@@ -60,12 +60,12 @@ mod tests {
         assert_eq!(asked.from, all.from);
         let count = asked.to.0 - 10;
         tokio::time::advance(takes_each * u32::try_from(count).unwrap()).await;
-        portion.came(usize::try_from(count).unwrap(), Duration::ZERO);
+        portion.on_response(usize::try_from(count).unwrap(), Duration::ZERO);
         count
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_frame_takes_about_a_second_however_thin_the_line_is() {
+    async fn a_response_takes_about_a_second_at_any_bandwidth() {
         let ms = Duration::from_millis;
         let mut portion = Portion::default();
         let mut counts = Vec::new();
@@ -79,17 +79,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_request_is_never_made_longer_and_the_way_there_and_back_is_no_slowness() {
+    async fn a_request_is_never_extended_and_latency_does_not_shrink_it() {
         let mut portion = Portion::default();
         let one = BlocksRequest { from: Height(3), to: Height(3) };
         for _ in 0..5 {
             assert_eq!(portion.of(one), one);
             tokio::time::advance(Duration::from_millis(600)).await;
-            portion.came(1, Duration::from_millis(700));
+            portion.on_response(1, Duration::from_millis(700));
         }
         let many = BlocksRequest { to: Height(9_000), ..one };
         assert_eq!(portion.of(many), many);
-        portion.came(0, Duration::ZERO);
+        portion.on_response(0, Duration::ZERO);
         assert_eq!(portion.of(many), many, "no answer says nothing");
     }
 }
