@@ -25,7 +25,7 @@ impl Handler<ReadHead> for FakeStore {
 
     fn handle(&mut self, ReadHead(reply_to): ReadHead, _: &mut Context<Self>) {
         let head = Head::at_genesis(&self.genesis);
-        reply_to.send(StoreView { head, is_writable: true, trouble: None }).unwrap();
+        reply_to.send(StoreView { head, trouble: None }).unwrap();
     }
 }
 

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use tracing::{debug, error, info, warn};
 
 use super::message::{
-    BlocksReader, CloseStore, Durable, Halt, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop, StoreView,
+    BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop, StoreView,
 };
 use super::task::next_turn;
 use crate::effect::{HaltReason, Record, Urgency};
@@ -277,6 +277,11 @@ impl PersistenceActor {
         }));
     }
 
+    /// Returns why the node can approve nothing: the store accepts no writes, or was deleted or moved.
+    fn write_trouble(&self) -> Option<String> {
+        self.search.missing().or(self.trouble.as_ref()).cloned().or_else(|| self.hang_warning())
+    }
+
     /// Returns a message if the current write has taken so long that the disk must hang.
     fn hang_warning(&self) -> Option<String> {
         let hangs = self.under_way.as_ref().is_some_and(|write| write.began.elapsed() >= SILENT_AFTER);
@@ -368,12 +373,17 @@ impl Handler<ReadHead> for PersistenceActor {
     type Result = ();
 
     fn handle(&mut self, ReadHead(reply_to): ReadHead, _: &mut Context<Self>) {
+        let trouble = self.write_trouble().or_else(|| self.damaged.told());
         // The reader may have gone away.
-        let blocked = self.search.missing().or(self.trouble.as_ref()).cloned().or_else(|| self.hang_warning());
-        let is_writable = blocked.is_none();
-        let view =
-            StoreView { head: self.durable.clone(), is_writable, trouble: blocked.or_else(|| self.damaged.told()) };
-        drop(reply_to.send(view));
+        drop(reply_to.send(StoreView { head: self.durable.clone(), trouble }));
+    }
+}
+
+impl Handler<IsHindered> for PersistenceActor {
+    type Result = bool;
+
+    fn handle(&mut self, _: IsHindered, _: &mut Context<Self>) -> bool {
+        self.write_trouble().is_some()
     }
 }
 

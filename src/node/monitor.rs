@@ -10,7 +10,7 @@ use crate::actors::board::ReadStatus;
 use crate::actors::client_connection::Service;
 use crate::actors::counts::Counts;
 use crate::actors::listener::ReadPlaces;
-use crate::actors::message::{ReadClock, ReadHead, ReadUnsettled};
+use crate::actors::message::{IsHindered, ReadClock, ReadUnsettled};
 use crate::types::{Hash, NodeId};
 use crate::wire::client::{Ask, Status, Told};
 
@@ -23,6 +23,8 @@ pub struct Monitor {
     pub(super) places: Recipient<ReadPlaces>,
     pub(super) unsettled: Recipient<ReadUnsettled>,
     pub(super) clock: Recipient<ReadClock>,
+    pub(super) persistence: Recipient<IsHindered>,
+    pub(super) ledger: Recipient<IsHindered>,
 }
 
 /// Reasons why a node does not serve all of its customers, although it has caught up.
@@ -80,12 +82,10 @@ impl Monitor {
 
     /// Returns what keeps a node in the state `ready` from serving all of its customers.
     pub async fn hindrance(&self) -> Option<Hindrance> {
-        let (reply_to, store) = oneshot::channel();
-        self.service.ports.head.send(ReadHead(reply_to)).await.ok()?;
-        if !store.await.ok()?.is_writable {
+        if self.persistence.send(IsHindered).await.ok()? {
             return Some(Hindrance::Store);
         }
-        self.clock.send(ReadClock).await.ok()?.is_draining.then_some(Hindrance::Drained)
+        self.ledger.send(IsHindered).await.ok()?.then_some(Hindrance::Drained)
     }
 
     /// Returns the number of connected clients, and its limit.

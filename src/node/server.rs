@@ -169,6 +169,8 @@ impl Server {
             places: self.listener.clone().recipient(),
             unsettled: self.node.ledger.clone().recipient(),
             clock: self.node.clock(),
+            persistence: self.node.persistence.clone().recipient(),
+            ledger: self.node.ledger.clone().recipient(),
         }
     }
 

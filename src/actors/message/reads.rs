@@ -113,9 +113,13 @@ pub struct ClockView {
     pub now_ms: Option<u64>,
     /// A message for the operator if the node recently rejected ids because they were too far ahead of its clock.
     pub trouble: Option<String>,
-    /// True if the node moves the money of its shares to other sites, because an operator wants to stop it.
-    pub is_draining: bool,
 }
+
+/// Asks the Ledger or Persistence whether it keeps the node from serving customers: the Ledger if it is drained, and
+/// Persistence if the store accepts no writes.
+#[derive(Clone, Copy, Debug, ActixMessage)]
+#[rtype(result = "bool")]
+pub(crate) struct IsHindered;
 
 /// Asks the Ledger for a new collection. A busy Ledger drops the sender.
 #[derive(Debug, ActixMessage)]
@@ -224,9 +228,7 @@ pub struct ReadBlocks {
 pub struct StoreView {
     /// The durable head.
     pub head: Head,
-    /// False if the node can approve nothing, because the store accepts no writes, or was deleted or moved.
-    pub is_writable: bool,
-    /// The reason why the store is not writable. If it is writable, a message about damaged blocks, if there are any.
+    /// The reason why the store accepts no writes, or else a message about damaged blocks, if there are any.
     pub trouble: Option<String>,
 }
 
