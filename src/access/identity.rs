@@ -178,7 +178,7 @@ impl Identity {
 
     /// Returns an identity without a key that trusts the same authorities.
     #[cfg(feature = "http")]
-    pub(crate) fn of_whom_it_trusts(&self) -> Self {
+    pub(crate) fn without_key(&self) -> Self {
         Self { own: None, token: None, ..self.clone() }
     }
 

@@ -253,7 +253,7 @@ impl IndexActor {
     fn answer_or_queue(&mut self, ReadPast { question, durable }: ReadPast) {
         let height = durable.unwrap_or_default();
         let missing = self.indexed.map(|indexed| height.0.saturating_sub(indexed.0));
-        if missing.is_some_and(|missing| (1..=MISSING_BLOCKS_MAX).contains(&missing)) && !question.is_moot() {
+        if missing.is_some_and(|missing| (1..=MISSING_BLOCKS_MAX).contains(&missing)) && !question.is_abandoned() {
             return self.waiting.push(ReadPast { question, durable });
         }
         match (self.refusal(question.seen(), height), &self.thread) {

@@ -49,7 +49,7 @@ pub(super) struct Manual {
 }
 
 impl Manual {
-    pub(super) fn only_tells(&self) -> bool {
+    pub(super) fn is_read_only(&self) -> bool {
         self.directory.is_none()
     }
 

@@ -72,10 +72,10 @@ enum CliCommand {
 
 impl CliCommand {
     /// Returns true if the command changes nothing, so that it has failed if its result cannot be written.
-    fn only_tells(&self) -> bool {
+    fn is_read_only(&self) -> bool {
         match self {
-            Self::Ask(ask) => ask.only_tells(),
-            Self::Man(manual) => manual.only_tells(),
+            Self::Ask(ask) => ask.is_read_only(),
+            Self::Man(manual) => manual.is_read_only(),
             Self::Node(_) | Self::Demo(_) | Self::Certs(_) => false,
             Self::Config(_) | Self::Genesis(_) | Self::Check(_) | Self::Bench(_) | Self::Completions(_) => true,
         }
@@ -272,7 +272,7 @@ fn run(arguments: Arguments) -> ExitCode {
 }
 
 fn execute(Arguments { command, output }: Arguments) -> ExitCode {
-    let is_read_only = command.only_tells();
+    let is_read_only = command.is_read_only();
     let result = match command {
         CliCommand::Node(node) => node.run().map(Finished::from),
         CliCommand::Config(config) => config.run(),

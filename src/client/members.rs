@@ -172,7 +172,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`] where no node answers.
-    pub(crate) async fn serves_now(&self, node: NodeId) -> Result<bool, ClientError> {
+    pub(crate) async fn is_serving(&self, node: NodeId) -> Result<bool, ClientError> {
         let report = self.status().await?;
         Ok(report.nodes.get(&node).and_then(Option::as_ref).is_some_and(|status| status.state == State::Ready))
     }
@@ -185,7 +185,7 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn remove(&self, node: NodeId, heir: NodeId, deadline: Duration) -> Result<Heard<Height>, ClientError> {
-        let runs = self.serves_now(node).await?;
+        let runs = self.is_serving(node).await?;
         self.remove_as(node, heir, runs, deadline).await
     }
 
@@ -218,7 +218,7 @@ impl Client {
                     let ask = |within| Ask::Remove { node, heir, within_ms: millis(within) };
                     match self.change(contact, &without, until, ask).await {
                         Err(error @ ClientError::Failed { .. }) => return Err(error),
-                        Err(_) if left().is_zero() && runs && !self.serves_now(node).await.unwrap_or(true) => {
+                        Err(_) if left().is_zero() && runs && !self.is_serving(node).await.unwrap_or(true) => {
                             let text = format!(
                                 "{node} stopped before it left the bank. Start it, and ask again. If it is permanently \
                                  down, ask again anyway: transfers that it approved and that are not settled are then \

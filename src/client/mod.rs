@@ -159,7 +159,7 @@ impl Client {
         addresses: impl IntoIterator<Item = impl Into<String>>,
         options: ClientOptions,
     ) -> Result<Self, ClientError> {
-        Self::known_by(addresses, options, None)
+        Self::with_identity(addresses, options, None)
     }
 
     /// Creates a client for a bank that authenticates its clients.
@@ -173,11 +173,11 @@ impl Client {
         options: ClientOptions,
         identity: Identity,
     ) -> Result<Self, ClientError> {
-        Self::known_by(addresses, options, Some(identity))
+        Self::with_identity(addresses, options, Some(identity))
     }
 
     /// Creates a client with or without an identity.
-    pub(crate) fn known_by(
+    pub(crate) fn with_identity(
         addresses: impl IntoIterator<Item = impl Into<String>>,
         options: ClientOptions,
         identity: Option<Identity>,
@@ -250,7 +250,7 @@ impl Client {
 
     /// Shares the greatest seen height with other clients.
     #[cfg(feature = "http")]
-    pub(crate) fn seeing(self, seen: Arc<AtomicU64>) -> Self {
+    pub(crate) fn sharing_seen_height(self, seen: Arc<AtomicU64>) -> Self {
         Self { seen, ..self }
     }
 

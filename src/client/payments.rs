@@ -150,7 +150,7 @@ impl Client {
 
     /// Makes many payments like [`Client::pay_all`], but without a deadline for the homes. They may decide later.
     #[cfg(feature = "cli")]
-    pub(crate) async fn pay_in_the_end(
+    pub(crate) async fn pay_without_deadline(
         &self,
         payments: &[Payment],
         wait: Wait,

@@ -21,7 +21,7 @@ impl Client {
     ///
     /// If the home rejects the time in the id, the client reads the clocks of the nodes, passes them to
     /// `report_clocks`, and generates a new id. An id that the user has `given` is never replaced.
-    pub(crate) async fn until_taken<F: Future<Output = Result<Receipt, ClientError>>>(
+    pub(crate) async fn send_with_valid_id<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
         (id, given): (&Cell<TransferId>, bool),
         order: Action,

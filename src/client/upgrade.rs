@@ -110,7 +110,7 @@ impl Client {
     /// Makes this process read and write amounts in the currency unit of this bank.
     #[cfg(feature = "cli")]
     #[must_use]
-    pub(crate) fn speaking_its_unit(self) -> Self {
+    pub(crate) fn adopting_bank_unit(self) -> Self {
         self.directory.sets_process_unit.store(true, Ordering::Relaxed);
         self
     }

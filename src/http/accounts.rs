@@ -65,7 +65,7 @@ pub(super) async fn open_account(
         }
     };
     let opened = caller.run_to_completion(open).await??;
-    let mut outcome = OutcomeJson { open: Some(account), ..told };
+    let mut outcome = OutcomeJson { open: Some(account), ..opened };
     if outcome.seq.is_some() && outcome.height.is_none() {
         outcome.reason =
             Some(ReasonJson::new("not_settled", Some("it can be used once a block has settled it".to_owned())));

@@ -125,11 +125,11 @@ impl Clients {
         let (at, options) = (self.nodes_at.clone(), ClientOptions::default());
         let client = match &login.0 {
             Some((token, trusted)) => {
-                Client::with_identity(at, options, trusted.identity().of_whom_it_trusts().with_token(token))
+                Client::with_identity(at, options, trusted.identity().without_key().with_token(token))
             }
             None => Client::new(at, options),
         };
-        Ok(client?.seeing(self.seen.clone()).speaking_its_unit())
+        Ok(client?.sharing_seen_height(self.seen.clone()).adopting_bank_unit())
     }
 }
 

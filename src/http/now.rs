@@ -166,7 +166,7 @@ async fn query_node(
     let balance = async {
         let read = if state == State::Ready { ReadLevel::Local } else { ReadLevel::Settled };
         // This client has seen no height yet, so that a home that is cut off and lacks blocks answers too.
-        let asker = client.clone().seeing(Arc::default());
+        let asker = client.clone().sharing_seen_height(Arc::default());
         match asker.balance(AccountId::of_node(node), read, WITHIN).await {
             Ok(heard) => Some(Some(BalanceJson::heard(&heard, read, [].into()))),
             Err(ClientError::Failed(_)) => Some(None),

@@ -221,7 +221,7 @@ pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, Client
     send: impl Fn(TransferId, Duration) -> F,
 ) -> Result<OutcomeJson, Problem> {
     let id = Cell::new(id);
-    match client.until_taken((&id, is_given), asked.0, within, send, |_| {}).await {
+    match client.send_with_valid_id((&id, is_given), asked.0, within, send, |_| {}).await {
         Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), &error)),
         // The home accepts an id with a future time only when the clocks have reached that time, even in a retry.
         Err(error @ ClientError::NotReady(_)) if is_given && id.get().unix_ms() > wall_clock_ms() + DAY_MS => {

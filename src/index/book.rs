@@ -14,9 +14,7 @@ use super::row::{
     DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details, details_rows, encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
-use crate::ledger::{
-    Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKED_FOR_AT_ONCE, Operation, Supply,
-};
+use crate::ledger::{Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKUP_BATCH, Operation, Supply};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
 
 /// Number of bytes that are read at once when the file is opened.
@@ -216,11 +214,11 @@ impl ChainIndex {
         if let Some(Change::Supply(supply)) = block.change() {
             self.add_supply(height, supply)?;
         }
-        let mut found = Vec::with_capacity(LOOKED_FOR_AT_ONCE);
+        let mut found = Vec::with_capacity(LOOKUP_BATCH);
         for run in block.runs() {
             let extras = block.extras_of(run.origin);
             let (mut times, mut seq) = (extras.times_ms(), run.first);
-            for chunk in run.operations.chunks(LOOKED_FOR_AT_ONCE) {
+            for chunk in run.operations.chunks(LOOKUP_BATCH) {
                 let accounts = chunk.iter().map(|operation| {
                     let (from, to, _) = operation.parts();
                     [from, to]

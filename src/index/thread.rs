@@ -267,7 +267,7 @@ impl Question {
     }
 
     /// Returns true if the client has stopped waiting.
-    pub(crate) fn is_moot(&self) -> bool {
+    pub(crate) fn is_abandoned(&self) -> bool {
         match self {
             Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
             Self::Past(_, reply_to) => reply_to.is_closed(),

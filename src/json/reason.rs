@@ -71,7 +71,7 @@ impl ReasonJson {
     /// more specific.
     pub(crate) fn because(reason: &Reason, cause: Option<&Cause>) -> Self {
         match cause {
-            Some(cause) if cause.says_it_all() => Self::new(cause.code(), Some(cause_text(cause, reason))),
+            Some(cause) if cause.replaces_reason() => Self::new(cause.code(), Some(cause_text(cause, reason))),
             Some(cause) => {
                 let general = Self::from(reason);
                 // The reason lists all other nodes for programs of version 0.1.0, but this refusal needed none of them.

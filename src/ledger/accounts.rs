@@ -33,7 +33,7 @@ pub struct Accounts<V> {
 
 /// How many operations look up their accounts together. The processor then waits for all of these at once, and not for
 /// each.
-pub(crate) const LOOKED_FOR_AT_ONCE: usize = 32;
+pub(crate) const LOOKUP_BATCH: usize = 32;
 
 /// The position of an account in a table and in all its copies. It never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -87,7 +87,7 @@ impl Cause {
 impl Cause {
     /// Returns true if the [`Reason`] says nothing about the payer's money, although programs of version 0.1.0 read it
     /// so.
-    pub(crate) fn says_it_all(&self) -> bool {
+    pub(crate) fn replaces_reason(&self) -> bool {
         use Cause::{Closed, Frozen, MoreThanHeld, NotEmpty, NotHeld, Together, Withheld};
         matches!(self, NotHeld | MoreThanHeld | Frozen | Closed | NotEmpty | Together | Withheld)
     }

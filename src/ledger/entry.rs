@@ -148,7 +148,7 @@ pub struct Operation {
 pub const OPERATION_BYTES_MAX: usize = 140;
 
 /// The id of entries that end holds after their end time. Clients cannot use it.
-pub(crate) const NOBODYS: u128 = 0;
+pub(crate) const EXPIRY_ID: u128 = 0;
 
 impl Operation {
     /// Returns the account whose home must approve the operation.
@@ -163,7 +163,7 @@ impl Operation {
 
     /// Returns true if a home ended a hold after its end time. Such an entry has no id that a client could use.
     pub(crate) fn is_hold_expiry(&self) -> bool {
-        self.id == NOBODYS.into() && !self.action.is_plain()
+        self.id == EXPIRY_ID.into() && !self.action.is_plain()
     }
 
     /// The smallest encoded size: framing, id, two names, amount.

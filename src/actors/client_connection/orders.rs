@@ -15,7 +15,7 @@ use super::{ClientConnection, Service, WITHIN_MAX, failure, request_number, stop
 use crate::actors::index::{ReadPast, Statements};
 use crate::actors::message::{Collected, SubmitOrder};
 use crate::index::{PastQuery, Question};
-use crate::ledger::entry::NOBODYS;
+use crate::ledger::entry::EXPIRY_ID;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{
     AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Opening, Order,
@@ -48,7 +48,7 @@ pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
         Ask::Open { id, account, wait, within_ms } => {
             (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
         }
-        Ask::Set { id, .. } if id == NOBODYS.into() => (Err(bad_call(RESERVED_ID_MESSAGE)), WITHIN_MAX),
+        Ask::Set { id, .. } if id == EXPIRY_ID.into() => (Err(bad_call(RESERVED_ID_MESSAGE)), WITHIN_MAX),
         Ask::Set { id, account, state, wait, within_ms } => {
             (Ok(Order::Set { id, account, state, wait }), within(within_ms))
         }
@@ -86,7 +86,7 @@ fn read_payments(
         payment.details = details;
     }
     let has_reserved_id = |Described { request, details, .. }: &Described| {
-        request.id == NOBODYS.into() && details.is_hold(request.amount)
+        request.id == EXPIRY_ID.into() && details.is_hold(request.amount)
     };
     if payments.iter().any(has_reserved_id) {
         Err(bad_call(RESERVED_ID_MESSAGE))

@@ -7,8 +7,8 @@ use crate::actors::ledger::turns::{LONG_TURN, TURN, UNDECIDED_MAX, UNWRITTEN_MAX
 use crate::actors::message::{Examine, Examined, ReadBank, RoleMessage};
 use crate::effect::{Record, Urgency};
 use crate::ledger::{
-    Action, Answers, Bank, Block, Change, Described, Details, LEVEL_NEWEST, LOOKED_FOR_AT_ONCE, Opening, Operation,
-    Past, Reason, Refusal, Wait,
+    Action, Answers, Bank, Block, Change, Described, Details, LEVEL_NEWEST, LOOKUP_BATCH, Opening, Operation, Past,
+    Reason, Refusal, Wait,
 };
 use crate::roles::RoleMessage::Apply;
 use crate::testing::{Recorder, Sent, ballot, genesis, node, prepare, transfer};
@@ -201,17 +201,17 @@ async fn a_turn_is_extended_when_too_many_transfers_are_queued() {
 async fn small_calls_that_come_together_share_a_write_and_each_has_its_own_answer() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
-    let few = LOOKED_FOR_AT_ONCE as u128 - 1;
+    let few = LOOKUP_BATCH as u128 - 1;
     for id in 1..=few {
         ledger.do_send(many(&recorder, id..id + 1));
     }
-    assert_eq!(writes(&recorder.take().await), [LOOKED_FOR_AT_ONCE - 1]);
+    assert_eq!(writes(&recorder.take().await), [LOOKUP_BATCH - 1]);
     recorder.confirm_write();
     assert_eq!(answers(&recorder.take().await), (1..=few as u64).map(|id| (1, id * 10)).collect::<Vec<_>>());
     // Large calls do not wait for others.
     ledger.do_send(many(&recorder, 1_000..1_000 + few + 1));
     ledger.do_send(many(&recorder, 2_000..2_000 + few + 1));
-    assert_eq!(writes(&recorder.take().await), [LOOKED_FOR_AT_ONCE; 2]);
+    assert_eq!(writes(&recorder.take().await), [LOOKUP_BATCH; 2]);
 }
 
 #[actix_rt::test]

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use actix::Recipient;
 
-use crate::ledger::{Answers, Deadline, LOOKED_FOR_AT_ONCE, Request, Ticket};
+use crate::ledger::{Answers, Deadline, LOOKUP_BATCH, Request, Ticket};
 
 /// Number of transfers in one turn, which takes up to a millisecond.
 pub(super) const TURN: usize = 512;
@@ -143,7 +143,7 @@ impl Turns {
 
     /// Returns true if it is better to wait for more requests.
     pub(super) fn are_few(&self) -> bool {
-        self.undecided < LOOKED_FOR_AT_ONCE
+        self.undecided < LOOKUP_BATCH
     }
 
     /// Returns true if nothing can be decided now, because nothing waits or the turn has ended.

@@ -92,7 +92,7 @@ struct Remove {
 impl Remove {
     async fn run(self) -> Result<Finished, Failure> {
         let (client, gone, heir) = (self.nodes.client()?, self.node, self.heir);
-        let is_running = client.serves_now(gone).await?;
+        let is_running = client.is_serving(gone).await?;
         if !self.yes {
             match is_running {
                 true => confirm(&format!("{gone} will leave for good."), "Remove it?")?,
@@ -184,7 +184,7 @@ struct Replace {
 }
 
 impl Members {
-    pub(super) fn only_tells(&self) -> bool {
+    pub(super) fn is_read_only(&self) -> bool {
         !matches!(self.change, Some(MembersCommand::Replace(_) | MembersCommand::Add(_) | MembersCommand::Remove(_)))
     }
 

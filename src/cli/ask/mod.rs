@@ -97,7 +97,7 @@ impl BankCommand {
     /// Returns true if the command only reports, so that it fails if its report cannot be printed.
     ///
     /// A shell does not: it has reported the result of each of its commands.
-    pub(super) fn only_tells(&self) -> bool {
+    pub(super) fn is_read_only(&self) -> bool {
         use BankCommand::{
             Cancel, Close, Drain, Export, Freeze, Hold, Members, Open, Release, Reopen, Restore, Run, Settle, Shell,
             Supply, Transfer, Unit, Upgrade,
@@ -106,7 +106,7 @@ impl BankCommand {
             Hold(_) | Release(_) | Freeze(_) | Close(_) | Reopen(_) => false,
             Transfer(_) | Cancel(_) | Open(_) | Settle(_) | Drain(_) | Upgrade(_) | Unit(_) | Supply(_) | Run(_)
             | Shell(_) | Export(_) | Restore(_) => false,
-            Members(members) => members.only_tells(),
+            Members(members) => members.is_read_only(),
             _ => true,
         }
     }
@@ -226,8 +226,8 @@ impl NodesArgs {
                 "{wrong:?} is no address; give HOST:PORT, such as 127.0.0.1:8001, with commas between several"
             )));
         }
-        let client = Client::known_by(addresses, options, self.known.identity()?);
-        client.map(Client::speaking_its_unit).map_err(|_| {
+        let client = Client::with_identity(addresses, options, self.known.identity()?);
+        client.map(Client::adopting_bank_unit).map_err(|_| {
             Failure::usage(
                 "no node is given; say where nodes listen for clients, such as --nodes 127.0.0.1:8001,127.0.0.1:8002, \
                  or export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002",

@@ -54,7 +54,7 @@ impl Sending<'_> {
         };
         tokio::select! {
             biased;
-            result = self.client.until_taken((&id, self.id.is_some()), self.action, self.within, send, report_new_id) => Ok((id.get(), result)),
+            result = self.client.send_with_valid_id((&id, self.id.is_some()), self.action, self.within, send, report_new_id) => Ok((id.get(), result)),
             // The request may be in transit or executed, so the user must get its id.
             _ = stop => Ok((id.get(), Ok(outcome_after_interrupt(self.client, id.get())?.into()))),
         }

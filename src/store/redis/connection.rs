@@ -96,7 +96,7 @@ impl RedisConnection {
             raw.set_write_timeout(Some(RESPONSE_TIMEOUT))?;
             Ok::<_, RedisError>(raw)
         })();
-        let raw = raw.map_err(|error| match tls::not_tried(address, &error) {
+        let raw = raw.map_err(|error| match tls::setup_advice(address, &error) {
             Some(what) => StoreError::Untrusted { address: address.to_string(), what },
             None => {
                 let what = error_text(&error);
@@ -200,7 +200,7 @@ pub(super) fn connection_error(address: &RedisAddress, error: &RedisError) -> St
             };
             StoreError::Denied { address: address.to_string(), what: format!("{}; {advice}", error_text(error)) }
         }
-        None => match tls::misunderstanding(address, error) {
+        None => match tls::handshake_advice(address, error) {
             Some(what) => StoreError::Untrusted { address: address.to_string(), what },
             None => CallKind::Read.failed(address, error),
         },

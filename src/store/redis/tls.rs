@@ -174,7 +174,7 @@ fn read_identity(certificate: &Path, key: &Path) -> Result<ClientIdentity, Redis
 /// would fail again.
 ///
 /// Connects to the port again if the error alone does not show the cause.
-pub(super) fn misunderstanding(address: &RedisAddress, error: &RedisError) -> Option<String> {
+pub(super) fn handshake_advice(address: &RedisAddress, error: &RedisError) -> Option<String> {
     match &address.place {
         RedisPlace::Tls { host, port } => match tls_cause(error) {
             Some(rustls::Error::InvalidCertificate(why)) => Some(certificate_advice(why, host, address)),
@@ -197,7 +197,7 @@ pub(super) fn misunderstanding(address: &RedisAddress, error: &RedisError) -> Op
 }
 
 /// Returns advice if the connection failed before it used the network.
-pub(super) fn not_tried(address: &RedisAddress, error: &RedisError) -> Option<String> {
+pub(super) fn setup_advice(address: &RedisAddress, error: &RedisError) -> Option<String> {
     let RedisPlace::Tls { .. } = address.place else { return None };
     let is_network_error = cause(error).is_none_or(|cause| cause.is::<std::io::Error>());
     // The client library reads these files for each connection, even if other authorities are configured.

@@ -78,7 +78,7 @@ impl Homes {
         while !open.is_empty() {
             open.iter().for_each(|index| slice.end(*index, End::UnderWay));
             let payments: Vec<_> = open.iter().map(|index| slice.payment(*index)).collect();
-            let replies = self.client.pay_in_the_end(&payments, Wait::Local, self.within).await;
+            let replies = self.client.pay_without_deadline(&payments, Wait::Local, self.within).await;
             let (mut expired, mut late, mut deciding) = (Vec::new(), Vec::new(), BTreeSet::new());
             for (index, result) in open.drain(..).zip(replies) {
                 let outcome = result.as_ref().map(|receipt| &receipt.outcome);
