@@ -159,7 +159,7 @@ impl Client {
         addresses: impl IntoIterator<Item = impl Into<String>>,
         options: ClientOptions,
     ) -> Result<Self, ClientError> {
-        Self::with_identity(addresses, options, None)
+        Self::with_optional_identity(addresses, options, None)
     }
 
     /// Creates a client for a bank that authenticates its clients.
@@ -173,11 +173,11 @@ impl Client {
         options: ClientOptions,
         identity: Identity,
     ) -> Result<Self, ClientError> {
-        Self::with_identity(addresses, options, Some(identity))
+        Self::with_optional_identity(addresses, options, Some(identity))
     }
 
     /// Creates a client with or without an identity.
-    pub(crate) fn with_identity(
+    pub(crate) fn with_optional_identity(
         addresses: impl IntoIterator<Item = impl Into<String>>,
         options: ClientOptions,
         identity: Option<Identity>,

@@ -226,7 +226,7 @@ impl NodesArgs {
                 "{wrong:?} is no address; give HOST:PORT, such as 127.0.0.1:8001, with commas between several"
             )));
         }
-        let client = Client::with_identity(addresses, options, self.known.identity()?);
+        let client = Client::with_optional_identity(addresses, options, self.known.identity()?);
         client.map(Client::adopting_bank_unit).map_err(|_| {
             Failure::usage(
                 "no node is given; say where nodes listen for clients, such as --nodes 127.0.0.1:8001,127.0.0.1:8002, \

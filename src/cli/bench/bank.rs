@@ -202,7 +202,7 @@ impl LocalBank {
     }
 
     fn client_at(&self, addresses: impl Iterator<Item = String>) -> Result<Client, Failure> {
-        Client::with_identity(addresses, ClientOptions::default(), self.identity()).map_err(Failure::from)
+        Client::with_optional_identity(addresses, ClientOptions::default(), self.identity()).map_err(Failure::from)
     }
 
     /// Returns the callers' certificate, if the nodes require one.

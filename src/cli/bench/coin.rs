@@ -46,7 +46,7 @@ impl CoinAccounts {
     async fn of_nodes(text: &str, identity: Option<Identity>) -> Result<Self, Failure> {
         let client_at = |count| {
             let addresses = text.split(',').map(str::trim).take(count);
-            Client::with_identity(addresses, ClientOptions::default(), identity.clone())
+            Client::with_optional_identity(addresses, ClientOptions::default(), identity.clone())
         };
         let (client, first) = (client_at(usize::MAX)?, client_at(1)?);
         let response = first.genesis(None, WITHIN).await?;

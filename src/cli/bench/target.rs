@@ -71,7 +71,7 @@ impl Target {
     /// Uses the first of these running nodes. Transfers debit its accounts with an opening balance.
     pub(super) async fn of_nodes(text: &str, identity: Option<Identity>) -> Result<Self, Failure> {
         let address = text.split(',').next().unwrap_or_default().trim().to_owned();
-        let client = Client::with_identity([address.clone()], ClientOptions::default(), identity.clone())?;
+        let client = Client::with_optional_identity([address.clone()], ClientOptions::default(), identity.clone())?;
         let response = client.genesis(None, WITHIN).await?;
         let opening = response.told.opening();
         let rich =
