@@ -182,7 +182,8 @@ impl Grants {
         [&self.read, &self.debit, &self.open].into_iter().flatten().next().map_or(&[], Accounts::excepted)
     }
 
-    /// Returns true if the client may read this account, in a bank where each account with the name of a share is one.
+    /// Returns true if the client may read this account. Assumes that the bank has no ordinary accounts, which are
+    /// named like a share but are none.
     pub fn may_read(&self, account: AccountId) -> bool {
         self.may_read_in(&OrdinaryAccounts::default(), account)
     }
@@ -249,7 +250,8 @@ impl Grants {
         }
     }
 
-    /// Checks a transfer. Payees can charge and release holds for them, and only they can release these.
+    /// Checks that the client may debit the payer. For a transfer out of a hold, the right to debit the payee is
+    /// enough. Releasing a hold (amount zero) always needs that right of the payee.
     fn allow_transfer(
         &self,
         ordinary: &OrdinaryAccounts,

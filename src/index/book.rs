@@ -24,9 +24,11 @@ const WINDOW_BYTES: usize = 1 << 20;
 pub(super) struct ChainIndex {
     pub(super) rows: Rows,
     genesis: Arc<Genesis>,
+    /// The nodes by their numbers. Rows store the number of a node instead of its name.
     pub(super) nodes: Vec<NodeId>,
     /// The accounts by their numbers.
     pub(super) accounts: Accounts<Account>,
+    /// Where a search by reference or for refunds begins: the newest row of each hash chain.
     pub(super) chain_ends: ChainEnds,
     pub(super) height: Height,
     tip: Hash,
@@ -237,6 +239,7 @@ impl ChainIndex {
         Ok(())
     }
 
+    /// Adds the entry for money that a block creates.
     fn add_supply(&mut self, height: Height, supply: &Supply) -> io::Result<()> {
         let mismatch = || mismatch_error(format!("the money of block {height} does not fit the accounts of the index"));
         let number = self.accounts.number(supply.to).ok_or_else(mismatch)?;
@@ -253,7 +256,8 @@ impl ChainIndex {
         if ends_span { self.end_spans(number) } else { Ok(()) }
     }
 
-    /// Adds an operation. `numbers` are those of its accounts, unless they were opened just now.
+    /// Adds the rows of an operation, and updates its accounts. `numbers` are the numbers of these accounts, looked up
+    /// in advance. An account that was opened since has `None`, and is looked up here.
     fn add_operation(
         &mut self,
         height: Height,
@@ -314,6 +318,8 @@ impl ChainIndex {
         if ends_second {
             self.push(&Row::Span(span));
         }
+        // The account keeps only the open spans of levels 1 and 2. A wider span is built from the last `SPAN` spans of
+        // the level below, which are read back from the file.
         while entries.is_multiple_of(span.entries().saturating_mul(SPAN)) {
             let mut wider = Span { level: span.level + 1, ..span };
             for _ in 1..SPAN {

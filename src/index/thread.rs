@@ -119,9 +119,9 @@ struct Worker {
     unreadable: Arc<AtomicBool>,
     /// `None` until the file is open, and after an error.
     index: Option<ChainIndex>,
-    /// True if the disk was full.
+    /// True if adding blocks failed on a full disk. The file is then opened again only when there is free space.
     is_disk_full: bool,
-    /// Questions whose balance is being computed.
+    /// Statements whose balance is being computed. They take turns, so that a long one does not block other jobs.
     scans: VecDeque<(Statement, BalanceScan)>,
 }
 
@@ -189,6 +189,7 @@ impl Worker {
         format!("{}: {error}", self.path.display())
     }
 
+    /// Runs a search. Any error but a timeout closes the index and marks it as unreadable, until it is opened again.
     fn look_up<T>(&mut self, find: impl FnOnce(&ChainIndex) -> io::Result<T>) -> Result<T, Failure> {
         let failure = |code, message| Failure { code, message };
         let Some(index) = &self.index else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
@@ -203,6 +204,8 @@ impl Worker {
         })
     }
 
+    /// Queues the computation of the balance for the first page of a statement. Later pages have no balance, and are
+    /// answered at once.
     fn begin_statement(&mut self, statement: Statement) {
         let Some(index) = &self.index else { return statement.fail(FailureCode::NotReady, OPENING) };
         let query = &statement.query;
@@ -251,6 +254,7 @@ impl Worker {
     }
 }
 
+/// Finds what a new payment depends on: an earlier use of its reference, and the payment that it refunds.
 fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery) -> io::Result<Past> {
     let used = details.reference.as_deref().map(|reference| index.find_use(*from, reference)).transpose()?.flatten();
     let paid = details.refund_of.map(|payment| index.find_payment(*from, (*to, payment), *id)).transpose()?.flatten();

@@ -159,7 +159,7 @@ struct Draft {
     log: Option<(Seq, Vec<Vec<Operation>>)>,
     extras: Extras,
     refused: Vec<(u64, Vec<Refusal>)>,
-    /// The new content of the slot field, if the write changes it.
+    /// The change of the stored vote: `None` leaves it as it is, and `Some(None)` deletes it.
     slot: Option<Option<Slot>>,
     fields: BTreeMap<String, Option<Payload>>,
 }
@@ -233,6 +233,7 @@ impl Journal {
         self.build_plan(&before, draft)
     }
 
+    /// Updates the head for one record, and adds the data that the record needs in the store to `draft`.
     fn add_record(&mut self, record: Record, draft: &mut Draft) {
         match record {
             Record::Log { first, operations } => self.add_log(first, operations, draft),
@@ -286,6 +287,8 @@ impl Journal {
         draft.log.get_or_insert_with(|| (first, Vec::new())).1.push(operations);
     }
 
+    /// Advances the head past a block: its tip, this node's entries that the block settles, and a vote that it makes
+    /// obsolete.
     fn add_block(&mut self, block: Arc<Block>, draft: &mut Draft) {
         assert_eq!(block.height(), self.head.height.next(), "blocks are applied in height order (R5)");
         assert_eq!(block.parent(), self.head.tip, "a block follows on the tip (R5)");
@@ -327,6 +330,8 @@ impl Journal {
         Append { stream: Stream::State, after, id: self.head.state_last, bytes: Payload::Checkpoint(Box::new(part)) }
     }
 
+    /// Turns `draft` into one write: appends, the next part of a checkpoint, trims, and the new head. `before` is the
+    /// head that the store has until this write.
     fn build_plan(&mut self, before: &Head, draft: Draft) -> Plan {
         let Draft { blocks, log, mut extras, refused, slot, mut fields } = draft;
         let mut appends = Vec::new();

@@ -179,6 +179,7 @@ pub fn read_stored(
     })
 }
 
+/// Reads blocks from `from` on, and converts each with `decode`. A gap in the heights, or no block at all, is an error.
 fn read_chain<T>(
     store: &mut dyn Store,
     from: Height,

@@ -66,11 +66,14 @@ pub struct RedbStore {
     /// The path of the database, or `None` if it is not in a file.
     path: Option<PathBuf>,
     database: DatabaseHandle,
+    /// What the database records about the log: the store it belongs to, whether it is in use, and the last folded
+    /// record.
     state: WalState,
     /// The blocks file. If it is `None`, the blocks stay in the database.
     blocks: Option<SettledBlocks>,
     /// True if the database contains blocks of an old version, which still have to move into the blocks file.
     is_moving_blocks: bool,
+    /// Progress of the background check that looks for damage in settled blocks.
     scrub: Scrub,
     /// The location of the write-ahead log and the blocks file.
     place: Box<dyn WalPlace>,
@@ -272,6 +275,8 @@ impl RedbStore {
         appended
     }
 
+    /// Encodes a write into `record`, and appends it to the log. Switches to the other half if this one is full. A
+    /// write that is too large for a half bypasses the log, and is folded directly.
     fn append_with_buffer(&mut self, write: &Write, record: &mut Vec<u8>) -> Result<(), StoreError> {
         self.current.encode(write, record);
         if !self.wal.as_ref().is_some_and(|wal| wal.has_room(record)) {

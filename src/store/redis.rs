@@ -218,6 +218,7 @@ impl RedisStore {
 
 impl Store for RedisStore {
     fn take_epoch(&mut self, token: u64) -> Result<Epoch, StoreError> {
+        // If the reply to an earlier attempt was lost, repeat that attempt instead of taking one more epoch.
         if let Some((found, next)) = self.unconfirmed_epoch.take().filter(|(_, next)| next.token == token)
             && self.set_epoch(found.as_deref(), next)?
         {

@@ -35,6 +35,7 @@ pub fn run(seed: u64) -> RunStats {
     simulate(run_plan(Plan::of(seed), seed))
 }
 
+/// Runs one simulation: injects faults while clients work, ends the faults, and checks the recovery and the history.
 async fn run_plan(plan: Plan, seed: u64) -> RunStats {
     let began = Instant::now();
     let Plan { size, opening, more_accounts, limits, timing, .. } = plan;
@@ -155,6 +156,7 @@ fn can_recover_unaided(world: &World) -> bool {
         && (left.len() == world.genesis.nodes().len() || left.iter().all(|node| admitted(node)))
 }
 
+/// Waits until all live nodes have the same tip and empty logs. Fails the run after a minute of virtual time.
 async fn settle_all(world: &World) {
     let settled = |views: &BTreeMap<NodeId, BankView>| {
         let tip = views.values().next().map(|view| view.tip);

@@ -31,6 +31,7 @@ pub struct ClientContext {
     /// Accounts that exist, or that a client asked to open.
     accounts: RefCell<Vec<AccountId>>,
     homes: Vec<NodeId>,
+    /// Opening balance of each account. Random amounts are scaled to it.
     opening: u64,
     workload: Workload,
     /// Error of all clients' clocks, in milliseconds. It jumps during a run.
@@ -93,6 +94,7 @@ pub struct Client {
     receiver: Addr<AnswerReceiver>,
     started: Instant,
     clock_off_ms: u64,
+    /// A sample of earlier requests. The client repeats and looks up these, to check that each is executed only once.
     asked: Vec<Request>,
     /// The greatest height that a node has reported to this client.
     seen: Height,
@@ -158,6 +160,8 @@ impl Client {
         Amount::new(if self.entropy.below(200) == 0 { 0 } else { units })
     }
 
+    /// Returns a random request with a new id. The opening of an account is written as a transfer of zero from the
+    /// account to itself.
     fn new_request(&mut self) -> Request {
         let id = self.new_id();
         let wait = if self.chance(self.context.workload.settled_percent) { Wait::Settled } else { Wait::Local };
@@ -177,10 +181,12 @@ impl Client {
             (from, to) = (self.any_account(), self.any_account());
         }
         let amount = self.any_amount();
+        // Pay from a share: the part of the account's money that another node can spend.
         if self.chance(self.context.workload.share_percent) {
             let site = self.any_account().home();
             from = from.at(site).unwrap_or(from);
         }
+        // A ghost is an account that does not exist.
         if self.chance(self.context.workload.ghost_percent) {
             let ghost = |home, number| AccountId::new(&format!("ghost{number}"), home).unwrap();
             match self.entropy.below(3) {
@@ -281,6 +287,7 @@ impl Client {
         }
     }
 
+    /// Records a request that `process` must answer. Returns the number that identifies the answer.
     fn record_request(&self, request: Request, process: Process) -> u64 {
         let mut record = self.context.record.borrow_mut();
         record.counts.add("transfers and openings asked for");

@@ -76,6 +76,7 @@ struct State {
     owner: Cell<Process>,
     in_flight: RefCell<Vec<InFlight>>,
     last_number: Cell<u64>,
+    /// True between a write and its sync, when a crash of the machine can lose or tear the write.
     unsynced: Cell<bool>,
     /// Number of writes until a process dies, and the moment in that write.
     dies: Cell<Option<(u64, Point)>>,
@@ -236,6 +237,8 @@ impl SimDisk {
         }
     }
 
+    /// Registers a write as in flight, so that it can race with a take-over of the store. Returns its number for
+    /// `land`.
     fn begin(&self, process: Process, write: Arc<Write>) -> u64 {
         let number = self.0.last_number.get() + 1;
         self.0.last_number.set(number);

@@ -25,8 +25,11 @@ use crate::world::World;
 pub enum Fault {
     Crash,
     CrashInAWrite,
+    /// Starts most of the nodes that are down, and continues paused ones.
     Revive,
+    /// Crashes and restarts the nodes one after the other.
     Rolling,
+    /// Crashes all nodes, then restarts them.
     AllAtOnce,
     Pause,
     SecondProcess,
@@ -35,6 +38,7 @@ pub enum Fault {
     OneWay,
     Bridge,
     Ring,
+    /// Holds back the messages of one link, until `Flush` or `HealNetwork` delivers them.
     Clog,
     Flush,
     HealNetwork,
@@ -42,9 +46,11 @@ pub enum Fault {
     BadDisk,
     RepairDisks,
     FlippedByte,
+    /// The first occurrence copies a store. The next one runs its node on that copy, which is older by then.
     StoreGoneBack,
     StoreLost,
     StoreReplaced,
+    /// Adds a node, or removes one if the plan has a node leave. Not in `ALL`, because it needs such a plan.
     NodeAdded,
     ClocksJump,
 }
@@ -327,6 +333,7 @@ impl<'a> Nemesis<'a> {
         self.world.set(Set::NetworkQuality(NetworkQuality::CALM)).await;
     }
 
+    /// Flips a byte in the store of a node, and allows its process to halt because of that.
     fn flip(&mut self, node: NodeId) {
         if self.world.disks[&node].flip(&mut self.world.entropy) {
             self.world.excuse(node, Excuse::Damaged);
@@ -382,7 +389,7 @@ impl<'a> Nemesis<'a> {
         self.world.set(Set::NoRounds(BTreeMap::new())).await;
     }
 
-    /// Destroys a store for good, if a majority of the others is left.
+    /// In one of three calls, empties the store of a node and restarts the node, if a majority of the stores is left.
     async fn lose_store(&mut self, node: NodeId) {
         let lost = self.world.record.borrow().emptied.len();
         let spare = self.world.genesis.nodes().len() - self.world.genesis.majority();
@@ -426,7 +433,8 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    /// Starts a node that is not in the bank yet, and adds it, if that is possible now.
+    /// Starts a node that is not in the bank yet, and adds it, if that is possible now. If the chain's
+    /// format level is not the newest, this call only raises it, and a later call adds the node.
     async fn add_node(&mut self) {
         let belongs = |world: &World, node| world.record.borrow().chain.tip().watermarks().contains_key(&node);
         let late = self.plan.late.iter().map(|name| name.parse::<NodeId>().unwrap());

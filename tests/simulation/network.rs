@@ -55,15 +55,18 @@ pub struct SimNetwork {
     clogged: BTreeSet<Direction>,
     /// Messages that wait on clogged links.
     held: Vec<Outgoing>,
-    /// Nodes that exchange only HELLOs, reconciliation messages, and blocks up to this height.
+    /// Nodes that exchange only HELLOs, reconciliation messages, and blocks up to this height. This keeps a node out of
+    /// Paxos while it runs on an older copy of its store.
     no_rounds: BTreeMap<NodeId, Height>,
     /// Nodes with an older program. They cannot read newer messages, and announce an older protocol version.
     old: BTreeSet<NodeId>,
     lines: Lines,
     entropy: Entropy,
     record: SharedRecord,
+    /// Messages on their way, by time of arrival. The number, from `sent`, orders those that arrive at the same time.
     in_flight: BTreeMap<(Instant, u64), Outgoing>,
     sent: u64,
+    /// Time for which the delivery timer is set.
     wakes_at: Option<Instant>,
 }
 
@@ -153,8 +156,8 @@ impl SimNetwork {
         }
     }
 
-    /// Returns true if a process accepts a message. It does not if the link is down by now, or if the message is a
-    /// HELLO of a process that was replaced.
+    /// Predicts whether the receiver will accept a message, so that the record counts only those. It will not if the
+    /// link is down by now, if the message is a HELLO of a replaced process, or if the sender's program is too old.
     fn is_accepted(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
         let older = match message {
             Message::Hello(hello) => self.process(from, to).is_none_or(|process| process.epoch != hello.epoch),
@@ -176,6 +179,7 @@ impl SimNetwork {
         }
     }
 
+    /// Moves the connection of `peer` from an older process of `node` to the newest one.
     fn reconnect(&mut self, peer: NodeId, node: NodeId) {
         if self.older.contains_key(&(peer, node)) {
             if let Some(process) = self.process(node, peer) {
@@ -245,7 +249,7 @@ impl SimNetwork {
         record.carried(outgoing, how);
     }
 
-    /// Sets the timer for the next message that is due.
+    /// Sets the timer for the next message that is due. The timer delivers all due messages, and sets itself again.
     fn wake(&mut self, ctx: &mut Context<Self>) {
         let Some((due, _)) = self.in_flight.keys().next().copied() else { return };
         if self.wakes_at.is_some_and(|at| at <= due) {

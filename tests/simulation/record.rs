@@ -1,6 +1,7 @@
 //! All events of one run, in the order in which they happened: messages, writes, answers and faults.
 //!
-//! Each event is checked against the rules at once. The first violation is kept until the run calls [`Record::judge`].
+//! Each event is checked against the rules at once. The first violation is kept until the run calls
+//! `Record::assert_no_violation`.
 //!
 //! A head is the summary record of a store: its height, promise and log positions. A collection is one PREPARE to all
 //! nodes, and the logs in their PROMISEs. A horizon is the largest id that an account has forgotten. A node is admitted
@@ -89,6 +90,7 @@ pub struct ObservedProcess {
 
 /// The last collection of a process, and the nodes whose PROMISEs for it have arrived.
 pub struct Collection {
+    /// Identifies the collection. A PROMISE counts for it only if it repeats these values.
     pub asked: (Ballot, Height, CollectionNumber),
     /// Nodes to which the PREPARE was sent.
     pub asked_of: BTreeSet<NodeId>,
@@ -117,6 +119,7 @@ pub struct Record {
     pub counts: Counts,
     pub processes: BTreeMap<Process, ObservedProcess>,
     pub reached: BTreeMap<NodeId, Reached>,
+    /// The current head of each node's store. Unlike `reached`, it goes back when an older copy is restored.
     pub heads: BTreeMap<NodeId, Head>,
     /// Nodes whose store was emptied.
     pub emptied: BTreeSet<NodeId>,
@@ -128,7 +131,8 @@ pub struct Record {
     pub exempt: Exempt,
     /// Nodes whose store is currently an older copy.
     pub rolled_back: BTreeSet<NodeId>,
-    /// Nodes in `rolled_back` to which a peer has reported newer state than their store contains.
+    /// Nodes in `rolled_back` to which a peer has reported newer state than their store contains. They have the
+    /// evidence that their store is old, so they must halt (R13).
     pub witnessed: BTreeSet<NodeId>,
     /// Nodes in `rolled_back`, each with a peer that it has asked for blocks.
     pub fetching: BTreeSet<(NodeId, NodeId)>,
@@ -154,6 +158,7 @@ pub struct Record {
     pub shared_horizons: BTreeMap<NodeId, TransferId>,
     /// The highest ballot that each process has reported to each peer as promised.
     pub reported_promises: BTreeMap<(NodeId, Epoch), BTreeMap<NodeId, Ballot>>,
+    /// Running hash of the events and their times. Two runs with the same seed must end with the same value.
     trace: u64,
     start: Instant,
     /// True if events are printed immediately.
@@ -161,6 +166,7 @@ pub struct Record {
     lines: VecDeque<(Duration, Line)>,
     /// Number of all events, including those that are no longer kept.
     line_count: usize,
+    /// The first violation, and `line_count` at that moment, so that the report can show the events around it.
     violation: Option<(String, usize)>,
 }
 
@@ -276,7 +282,8 @@ impl Record {
         }
     }
 
-    /// Records that a message has reached a process.
+    /// Records that a message has reached a process. Counts a PROMISE for its collection, and adds the receiver to
+    /// `witnessed` if the message proves that its store is an older copy.
     pub fn delivered(&mut self, from: NodeId, (to, epoch): (NodeId, Epoch), message: &Message) {
         if let (Message::Promise(promise), Some(collection)) = (message, self.collections.get_mut(&(to, epoch)))
             && (promise.ballot, promise.height, promise.collection) == collection.asked

@@ -90,6 +90,7 @@ struct Running {
     paused: bool,
 }
 
+/// The simulated cluster. Tests start, crash and pause its nodes, while `record` checks what they do.
 pub struct World {
     pub genesis: Genesis,
     pub entropy: Entropy,
@@ -201,6 +202,7 @@ impl World {
     /// Restarts a process that has asked for it, unless it has ended meanwhile.
     pub async fn restart_outdated(&mut self, (id, process): (NodeId, Process)) {
         let Some(running) = self.running.get(&id).filter(|running| running.process == process) else { return };
+        // A paused process cannot restart itself, so its request is repeated later.
         if running.paused {
             let outdated_sender = self.outdated_sender.clone();
             tokio::task::spawn_local(async move {
@@ -275,6 +277,7 @@ impl World {
         }
     }
 
+    /// Starts a real node on its simulated disk, and attaches it to the simulated network.
     async fn start_process(&mut self, id: NodeId) -> Result<Running, StoreError> {
         self.last_process += 1;
         let process = self.last_process;
@@ -344,6 +347,7 @@ impl World {
         }
     }
 
+    /// Crashes a process. If `machine` is true, its machine crashes too, which can lose or tear an unsynced write.
     async fn end(&mut self, id: NodeId, running: Running, machine: bool) {
         let Running { process, node, access, .. } = running;
         self.add_note(format!("{id} ({process}) crashes"));

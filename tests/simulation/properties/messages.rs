@@ -180,6 +180,7 @@ fn r6_one_block_per_ballot_and_height(record: &mut Record, Outgoing { message, .
 fn r6_a_majority_has_answered_the_last_collection(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     let Outgoing { from, epoch, to, message } = outgoing;
     let last = record.collections.get_mut(&(*from, *epoch));
+    // A PREPARE is only recorded. An ACCEPT or IDLE ends a collection: `over` is its ballot and height.
     let over = match message {
         Message::Prepare(prepare) => {
             let asked = (prepare.ballot, prepare.height, prepare.collection);
