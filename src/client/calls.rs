@@ -51,6 +51,7 @@ pub(super) struct FinishedBatch(pub(super) BatchResult);
 /// The result of a call with one answer.
 pub(super) type Answered = Result<Told, Arc<NodeError>>;
 
+/// The waiting calls of one connection. Callers add them, and the reader task completes them.
 pub(super) struct Calls {
     node: NodeId,
     table: Mutex<Table>,
@@ -70,7 +71,12 @@ struct Table {
 
 enum Waiting {
     One(oneshot::Sender<Answered>),
-    Batch { answers: Vec<Option<HomeAnswer>>, open: usize, ended: oneshot::Sender<FinishedBatch> },
+    /// A call of transfers, whose answers may come in several replies. `open` counts the missing ones.
+    Batch {
+        answers: Vec<Option<HomeAnswer>>,
+        open: usize,
+        ended: oneshot::Sender<FinishedBatch>,
+    },
 }
 
 /// A waiting call. Dropping it ends the wait.

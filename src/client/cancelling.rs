@@ -139,6 +139,7 @@ impl Client {
             (part, receipt.map(Receipt::is_approved))
         });
         match (decision(account, answers), not_heard.values().next().cloned()) {
+            // A site did not respond. If it has made the payment, another node may have the block.
             (Decision::Unknown, Some(last)) => {
                 if let Some(receipt) = self.find_approval(id, payer).await {
                     return Ok(receipt);
@@ -152,6 +153,7 @@ impl Client {
                 let receipt = Receipt::from(Outcome::Unknown(Unknown { id, why }));
                 Ok(Receipt { not_heard: not_heard.into_keys().collect(), ..receipt })
             }
+            // All sites responded, but one has forgotten the id, and the search of its chain gave no certain result.
             (Decision::Unknown, None) => {
                 let expired = receipts.into_values().find(has_expired);
                 Ok(expired.unwrap_or_else(|| interrupted(id)))

@@ -208,6 +208,7 @@ impl Directory {
         last: Option<NodeError>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NotFound> {
+        // The error that best explains the failure so far, with its rank.
         let mut worst = last.map(|error| (rank(&error) + 1, Arc::new(error)));
         let mut unreachable = BTreeMap::new();
         let mut probes = FuturesUnordered::new();
@@ -246,6 +247,8 @@ impl Directory {
             // Errors of addresses that belong to other nodes do not explain why this node is missing.
             *error = Arc::new(self.unreachable_error(node, unreachable));
         }
+        // A retry is useless if the wanted node itself is incompatible, or if an incompatible node is all that was
+        // found.
         let is_permanent = worst
             .as_ref()
             .is_some_and(|(rank, _)| *rank > RANK_INCOMPATIBLE || (*rank == RANK_INCOMPATIBLE && knows_no_node));

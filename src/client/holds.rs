@@ -69,6 +69,8 @@ impl Client {
         Ok(self.first_answer(payment, is_new, receipt).await)
     }
 
+    /// Finds the site that must decide a charge, and sends it there. A charge with a new id goes straight to the hold
+    /// if that is listed. Any other goes to the payer's home first, and then to the sites that have made the hold.
     async fn charge_where_held(
         &self,
         payment: &Payment,
@@ -286,6 +288,7 @@ impl Client {
         let open = self.open_hold(hold, &[from, to], within.min(LOOKUP_WITHIN)).await.ok().flatten();
         let open = open.map(|hold| hold.from).filter(|holder| holder.purse() == from);
         let site = |holder: AccountId| (holder != from).then(|| holder.home());
+        // A repetition must reach the site that approved the payment, where the hold has ended by now.
         if let Some(charge) = charge {
             let findings = self.find_from(charge, from, left()).await?;
             if let Some(found) = findings.found.iter().find(|found| matches!(found.verdict, Verdict::Approved(_))) {

@@ -1,6 +1,8 @@
 //! Changes of the nodes of a bank: one is added, removed, or continues with a new store.
 //!
-//! The *contact* is the node that the client asks for the change. The *heir* of a removed node serves its customers.
+//! The *contact* is the node that the client asks for the change. The *heir* of a removed node serves its customers. A
+//! *newcomer* is a store with which a node tried to connect, and which the bank does not know: the node is new, or has
+//! lost its old store. Its peers reject it, but report its id, which the client then names in the change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,7 +35,7 @@ enum Addition {
     Done(Height),
     /// The bank was asked to add the node.
     Asked,
-    /// The node cannot be added yet. The error is for the end of the deadline.
+    /// The node cannot be added yet. The caller polls again, and returns this error if the deadline passes.
     Waits(ClientError),
 }
 
@@ -110,6 +112,7 @@ impl Client {
         until: Instant,
     ) -> Result<Addition, ClientError> {
         let waits = |text| Ok(Addition::Waits(failed(contact, FailureCode::NotReady, text)));
+        // The contact has not seen the node. The change is sent anyway, so that a client without the right fails now.
         let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
             self.check_objections(contact, Ask::Add { node, store: NO_STORE, within_ms: 0 }).await?;
             return waits(format!(
@@ -122,14 +125,16 @@ impl Client {
             failed(contact, FailureCode::BadCall, text)
         };
         match peer {
+            // A node of this name has left the bank.
             _ if heir.is_some() => Err(failed(contact, FailureCode::BadCall, name_is_used_up(node))),
-            // This call has added it, or another one.
+            // The node has been added, by this call or an earlier one. It only remains to wait until it is connected.
             PeerStatus { newcomer: None, away_ms, .. } if joined > Height(0) => match away_ms {
                 None => Ok(Addition::Done(joined)),
                 Some(_) => {
                     waits(format!("{node} has been a member since block {joined}, but is not reachable; start it"))
                 }
             },
+            // The node is no member, and has tried to connect: ask the bank to add it with that store.
             PeerStatus { newcomer: Some(store), .. } if outside => {
                 let ask = |within| Ask::Add { node, store, within_ms: millis(within) };
                 match self.change(contact, &[node].into(), until, ask).await {
@@ -141,8 +146,10 @@ impl Client {
                     }
                 }
             }
-            // The chain has the node, but the link of the asked node has not heard of it yet.
+            // The node is a member, and shows no other store than its known one. It may just have been added, and the
+            // contact's link has not caught up, so poll again.
             PeerStatus { newcomer, store, .. } if newcomer == store => Ok(Addition::Waits(exists())),
+            // The name is taken: by a founder of the bank, or by a member that now shows another store.
             _ => Err(exists()),
         }
     }
@@ -189,8 +196,10 @@ impl Client {
         self.remove_as(node, heir, runs, deadline).await
     }
 
-    /// Removes a node like [`Client::remove`]. It either `runs`, or is off for good. If a running node stops
-    /// meanwhile, it is not treated as lost.
+    /// Removes a node like [`Client::remove`]. If it `runs`, the node itself is asked, so that it settles its log
+    /// first. Otherwise it is off for good: another node is asked, and the unsettled approvals are lost.
+    ///
+    /// `runs` holds for the whole call, so a running node that stops meanwhile is not treated as lost.
     pub(crate) async fn remove_as(
         &self,
         node: NodeId,
@@ -204,13 +213,16 @@ impl Client {
         let heard = loop {
             let is_last = left() <= POLL_INTERVAL;
             match self.member_seen_by_peer(node, left()).await {
+                // Done: another node reports that the node has left, with this heir.
                 Ok((contact, Some(MemberStatus { heir: Some(now), .. }))) if now == heir => {
                     break Heard { node: contact, told: self.seen() };
                 }
                 Err(error) if is_last => return Err(error),
+                // Only another node can remove a node that is off, and none has answered. Poll again.
                 Err(_) if !runs => {}
                 seen => {
-                    // A running node settles its own log first.
+                    // Not removed yet, as far as is known. A running node is asked itself, to settle its log first. A
+                    // node that is off goes into `without`, so that an upgrade does not wait for it.
                     let (contact, without) = match seen {
                         Ok((contact, _)) if !runs => (contact, [node].into()),
                         _ => (node, BTreeSet::new()),
@@ -218,6 +230,7 @@ impl Client {
                     let ask = |within| Ask::Remove { node, heir, within_ms: millis(within) };
                     match self.change(contact, &without, until, ask).await {
                         Err(error @ ClientError::Failed { .. }) => return Err(error),
+                        // The time is over, and the node has stopped. Only the operator may give up its approvals.
                         Err(_) if left().is_zero() && runs && !self.is_serving(node).await.unwrap_or(true) => {
                             let text = format!(
                                 "{node} stopped before it left the bank. Start it, and ask again. If it is permanently \
@@ -325,8 +338,8 @@ impl Client {
         }
     }
 
-    /// Asks for a change that is not possible yet. Returns an error if it never will be: this client may lack the
-    /// right.
+    /// Sends the change with a dummy store, to fail early instead of waiting for the node. Returns an error only if a
+    /// retry cannot help, for example because this client lacks the right.
     async fn check_objections(&self, contact: NodeId, change: Ask) -> Result<(), ClientError> {
         match self.try_once(contact, Instant::now() + STATUS_WITHIN, change).await {
             Err((error @ ClientError::Failed(_), _)) => Err(error),
@@ -334,8 +347,8 @@ impl Client {
         }
     }
 
-    /// Asks a node for a change of the bank's nodes. Raises the format level first if the change needs that, and
-    /// nothing else prevents it.
+    /// Asks `contact` for a change of the bank's nodes. If it answers that the format level of the chain is too low
+    /// (`NO_ROOM`), upgrades the bank and asks again. The upgrade does not wait for the nodes in `without`.
     async fn change(
         &self,
         contact: NodeId,
@@ -360,8 +373,8 @@ impl Client {
         self.ask_with_attempt_limit(Some(contact), false, left(), left(), ask).await
     }
 
-    /// Returns a node that can accept the new store of `node`, and the id of that store. `None` if it is
-    /// accepted already.
+    /// Polls until `node` has tried to connect with a new store. Returns a serving node that saw the attempt, and the
+    /// id of that store. The id is `None` if the store has been replaced already, so that nothing is left to ask for.
     async fn wait_for_new_store(
         &self,
         node: NodeId,
@@ -376,6 +389,8 @@ impl Client {
                 return Err(failed(status.node, FailureCode::BadCall, name_is_used_up(node)));
             }
             let contact = others().find(|status| status.state == State::Ready && shown(status).is_some());
+            // A connected node has a store that the bank accepts. If it got that store after it joined, the replacement
+            // is done. Otherwise it has never lost its store.
             if let Some(status) = others().find(|status| status.peers_up.contains(&node)) {
                 let members = self.members(until.saturating_duration_since(Instant::now())).await?.told;
                 if members.iter().any(|member| member.node == node && member.since > member.joined) {
@@ -387,6 +402,7 @@ impl Client {
             if let Some(status) = contact {
                 return Ok((status.node, shown(status)));
             }
+            // No new store was seen yet. Before waiting for one, check once that the change is allowed at all.
             if std::mem::take(&mut is_first)
                 && let Some(other) = others().find(|status| status.state == State::Ready)
             {

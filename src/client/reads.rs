@@ -202,6 +202,7 @@ impl Client {
                 }
                 Err((error, Retry::Later)) => error,
             };
+            // The node is asked again in any case, but an unreachable one does not keep the loop running.
             match &error {
                 ClientError::NoNode(_) => waited_for.remove(&node),
                 _ => waited_for.insert(node),

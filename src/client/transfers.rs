@@ -2,6 +2,9 @@
 //!
 //! Requests are grouped by home. A call contains many of them, and several calls are in progress at the same time. Each
 //! request is retried with the same id until it is decided, or until the deadline.
+//!
+//! An *order* is a request of any of these kinds, and a *call* is one message to a home. The home's *answer* to an
+//! order may be temporary, such as `Busy`. The *outcome* is what the caller gets in the end, in a *receipt*.
 
 mod clock;
 mod orders;
@@ -60,9 +63,11 @@ struct RequestQueue<'a, T> {
     is_enforced: bool,
     /// Indexes of the requests to send, in their order.
     waiting: VecDeque<usize>,
+    /// All requests without a result, waiting or in flight, by their index in `orders`.
     open: BTreeMap<usize, OpenRequest>,
     decided: Vec<(usize, Result<Receipt, ClientError>)>,
-    /// Maximum number of requests in the next call.
+    /// Maximum number of requests in the next call. It is halved to isolate a request that makes the home reject a
+    /// whole call, and doubles after any other call.
     per_call: usize,
     /// Time of the next attempt. Nothing is sent before.
     resume: Instant,
@@ -424,6 +429,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         })
     }
 
+    /// Records that the home has received the request, and returns the error with which `decide` asks for a retry.
     fn keep_for_retry(
         &mut self,
         index: usize,

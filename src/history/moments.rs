@@ -1,4 +1,7 @@
-//! Times at which entries were requested and confirmed, indexed for fast queries.
+//! When clients requested each entry, and when they learned of its approval (it is *confirmed* then).
+//!
+//! The history checker uses this to check real-time order: an answer must reflect what was confirmed before its request
+//! was sent, and nothing that was first requested after the answer arrived.
 
 use std::collections::BTreeMap;
 
@@ -8,33 +11,36 @@ use crate::types::{AccountId, Height, NodeId, Seq};
 /// An entry, and the times of its request and its answer.
 pub(super) struct EntryTimes {
     pub(super) entry: Entry,
-    /// The height at which the entry is settled.
+    /// The height at which the entry is settled. `None` if it is only in a log.
     pub(super) height: Option<Height>,
-    /// The time of the first request, and the time at which a client first learned of the approval.
+    /// The time at which a client first sent the request.
     pub(super) requested: u64,
+    /// The time at which a client first learned of the approval. `None` if none did.
     pub(super) confirmed: Option<u64>,
 }
 
 #[derive(Default)]
 struct HomeTimes {
-    /// For each time at which a client learned of an approval: the greatest seq known until then.
+    /// Sorted by time. For each confirmation: the greatest seq confirmed until then. An answer to a later request must
+    /// include the home's log at least up to that seq.
     confirmed: Vec<(u64, Seq)>,
-    /// For each time of a request: the smallest seq requested from then on.
+    /// Sorted by time. For each request: the smallest seq requested from then on. An earlier answer cannot include that
+    /// entry, nor any after it.
     requested: Vec<(u64, Seq)>,
 }
 
-/// The time at which a client learned of a credit, the height at which it is settled, and its seq.
+/// A transfer into an account: the time of its confirmation, the height at which it is settled, and its seq.
 type Credit = (u64, Height, Seq);
 
-/// The height of unsettled credits.
+/// Stands for the height of an unsettled credit. It is above all real heights, so no block includes the credit.
 const UNSETTLED: Height = Height(u64::MAX);
 
-/// Sorted times for binary search.
+/// Tells by binary search which entries an answer must include, and which it cannot include.
 #[derive(Default)]
 pub(super) struct TimeIndex {
     homes: BTreeMap<NodeId, HomeTimes>,
-    /// For each account and each origin of credits: for each time at which a client learned of one, the credit until
-    /// then with the greatest height.
+    /// Credits by receiving account and approving node, sorted by time. Each element has the height and seq of the
+    /// credit that settles last among those confirmed until then: a height that includes this one includes them all.
     credits: BTreeMap<(AccountId, NodeId), Vec<Credit>>,
 }
 
@@ -51,6 +57,7 @@ impl TimeIndex {
                 sorted.credits.entry((to, entry.origin)).or_default().push(credit);
             }
         }
+        // Turn the lists into running maxima (for requests: minima, from the end), so that one element answers a query.
         for home in sorted.homes.values_mut() {
             home.confirmed.sort_unstable();
             let mut greatest = Seq(0);
@@ -76,7 +83,7 @@ impl TimeIndex {
         sorted
     }
 
-    /// Returns the last entry of a home that a client knew before `when`.
+    /// Returns the greatest seq of `home` that was confirmed before `when`, or 0 if there is none.
     pub(super) fn last_confirmed_before(&self, home: NodeId, when: u64) -> Seq {
         let confirmed = self.homes.get(&home).map_or(&[][..], |home| &home.confirmed);
         let count = confirmed.partition_point(|(moment, _)| *moment < when);

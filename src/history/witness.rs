@@ -1,5 +1,8 @@
 //! Compares all answers in a history with the chain and the logs. The order of requests and answers in real time
 //! counts, too.
+//!
+//! A *story* is all that clients sent and received for one request. A node is *doubled* while two processes run as that
+//! node, and *destroyed* if it has lost its store; both excuse some answers.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -29,6 +32,7 @@ pub struct Witness<'a> {
     history: &'a History,
     evidence: Evidence<'a>,
     exempt: &'a Exempt,
+    /// The entries in the chain and the logs, by request. More than one for a request is a violation.
     executed: BTreeMap<Identity, Vec<Executed>>,
     /// Entries whose requests are in the history, ordered by home and seq.
     entries: Vec<EntryTimes>,
@@ -36,6 +40,7 @@ pub struct Witness<'a> {
     /// Accounts that a client knew to be open: the height of the opening, and the time at which the client learned of
     /// it.
     opened: BTreeMap<AccountId, (Height, u64)>,
+    /// Number of answers that the evidence can neither confirm nor refute.
     open: Cell<u64>,
 }
 
@@ -331,6 +336,8 @@ impl<'a> Witness<'a> {
         let least = self.moments.last_confirmed_before(home, called).max(settled);
         let too_late = self.moments.first_requested_after(home, returned);
         let in_log = self.evidence.logs.get(&home).into_iter().flatten().copied();
+        // Replay the home's entries after that block. The answer is possible if the balance equals `amount` at some
+        // point from entry `least` on, and before entry `too_late`.
         let (mut sum, mut reached) = (bank.balance(account), settled);
         let mut entries = chain.entries_of(home, settled).chain(in_log);
         loop {
@@ -352,6 +359,7 @@ impl<'a> Witness<'a> {
     /// Checks the order of a home's entries: a request after a known approval must have a higher seq (R7).
     fn r7_entries_are_in_real_time_order(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
+        // For each home: the latest request among the entries so far, which have smaller seqs than the current one.
         let mut latest: BTreeMap<NodeId, (u64, Seq)> = BTreeMap::new();
         for EntryTimes { entry: Entry { origin, seq, .. }, requested, confirmed, .. } in &self.entries {
             if let (Some(confirmed), Some((after, earlier))) = (confirmed, latest.get(origin))

@@ -114,6 +114,8 @@ impl Clients {
         Some(slot)
     }
 
+    /// Takes the most recently used idle client with these credentials out of the pool. First drops clients that were
+    /// idle for too long, or whose node may still be busy with an abandoned call.
     fn take(&self, login: &ClientCredentials) -> Option<Client> {
         let mut idle = locked(&self.idle);
         idle.retain(|idle| idle.since.elapsed() < IDLE_MAX && !idle.client.is_behind());
@@ -145,6 +147,8 @@ impl HttpCaller {
         self.with_grants(|name, grants| (name, grants.clone()))
     }
 
+    /// Passes the caller's present name and rights to `read`. Returns `None` without an access file, and an error if
+    /// the token has been withdrawn since the caller was admitted.
     fn with_grants<T>(&self, read: impl FnOnce(ClientName, &Grants) -> T) -> Result<Option<T>, Problem> {
         let (Some(access), Some(token)) = (&self.clients.access, &self.token) else { return Ok(None) };
         self.clients.admit(Some(token))?;

@@ -2,6 +2,9 @@
 //!
 //! Each event has a number. After a break, the client names the last event that it received, and the stream continues
 //! after that. If this bank never had such an event, the client gets an error.
+//!
+//! The id of a `position` event also contains a *mark* of the bank, so that a restored bank, whose events have new
+//! numbers, recognises a position of the old one.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -95,6 +98,7 @@ struct LastEvent {
     last: Option<u64>,
 }
 
+/// Returns the number of the event after which the stream begins, or `None` if the client names none.
 fn last_event(request: &HttpRequest, after: &After, mark: Mark) -> Result<Option<u64>, Problem> {
     let position = match request.headers().get(&LAST) {
         None => after.after.map(|after| after.0),
@@ -203,11 +207,13 @@ struct Source {
 struct OpenStream {
     source: Source,
     of: Subject,
+    /// Number of the last event that the client has, or that waits in `ready`.
     last: u64,
     /// True if this bank has the event `last`. False if that is not known yet.
     is_known: bool,
     /// Height up to which all entries of the account were read.
     scanned_height: u64,
+    /// Events that were read, and are not sent yet.
     ready: VecDeque<Bytes>,
     last_sent: Instant,
 }
@@ -228,7 +234,8 @@ impl Source {
         Ok((page.entries.first().map_or(0, |entry| entry.number), page.height.0))
     }
 
-    /// Returns the entries after `last` as events, or the height up to which there are none.
+    /// Returns the next page of entries after `last` as events. The inner `Err` is no failure: it is the height up to
+    /// which there are no new entries, so that the caller need not ask again before the next block.
     async fn entries(&self, account: AccountId, last: u64) -> Result<Result<Vec<Numbered>, u64>, Problem> {
         let (newest, height) = self.newest_entry(account).await?;
         let mut query = StatementQuery::new(account);
@@ -317,6 +324,7 @@ impl OpenStream {
         })
     }
 
+    /// Waits for the next event to send: a block or an entry, or the position, which also serves as heartbeat.
     async fn next(&mut self) -> Result<Bytes, Problem> {
         loop {
             // The stream ends when the caller loses the right to it, even if there are no events.

@@ -55,8 +55,8 @@ impl MemberStatus {
     }
 }
 
-/// Beginning of failures that a higher format level resolves. Clients, also those of other releases, recognise it by
-/// these words.
+/// Prefix of the failure message for a change that needs a higher format level of the chain. Clients of all releases
+/// match this prefix, to upgrade the bank and ask again. So these words must never change.
 pub(crate) const NO_ROOM: &str = "the chain has no room for that yet";
 
 /// Returns the message for an attempt to add a node again that has left.

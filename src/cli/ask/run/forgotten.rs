@@ -8,6 +8,7 @@
 //!    are decided.
 //! 3. The chain and the log of the home, read after that, have no entry for the line under any id.
 //!
+//! Each line has a fixed sequence of growing ids. A *step* is a position in it, and a line is first sent at step 0.
 //! The next id is the smallest of the line's sequence that has not expired. Expired ids never become valid again, so a
 //! later process finds the same id, or finds that it has expired too. Therefore no two ids of a line are ever executed,
 //! even if requests are still in transit.
@@ -30,6 +31,7 @@ use crate::wire::wall_clock_ms;
 /// Maximum number of accounts in `ForgottenPayments::expired`. Beyond it, the map is cleared and learned again.
 const ACCOUNTS_MAX: usize = 100_000;
 
+/// What a run knows about expired ids, and about the lines that were paid before their ids expired.
 pub(super) struct ForgottenPayments {
     client: Client,
     ids: Ids,
@@ -64,6 +66,7 @@ impl ForgottenPayments {
         self.ids.id(line.key, 0)
     }
 
+    /// Returns the approval of a line that was already paid, or else its first id that is not known to have expired.
     pub(super) fn next(&self, line: &TransferLine) -> Result<Next, SearchError> {
         let from = line.triplet.from;
         let step = self.expired.borrow().get(&from).map_or(0, |expired| self.ids.step_above(line.key, *expired));
@@ -202,6 +205,7 @@ impl ForgottenPayments {
     }
 }
 
+/// Records `id` for `account`, unless the map has a greater one.
 fn raise(expired: &mut BTreeMap<AccountId, TransferId>, account: AccountId, id: TransferId) {
     let greatest = expired.entry(account).or_insert(id);
     *greatest = id.max(*greatest);

@@ -27,6 +27,7 @@ const IN_MEMORY_MAX: usize = 1 << 20;
 pub(super) struct Checked {
     kept: BufWriter<SpooledTempFile>,
     count: u64,
+    /// Counts lines with the same payer, payee and amount. They are numbered, so that each gets ids of its own.
     repeats: Repeats,
     /// First line that names each home, and its account. One home more than a bank can have is enough to find an
     /// unknown one.
@@ -129,6 +130,7 @@ impl Checked {
         if numbers.greatest < 2 {
             return Ok(None);
         }
+        // A payer uses a reference twice. Read the lines again for the second use, then for the first, to name both.
         let mut used = None;
         let second = self.find(|from, details| {
             let hash = use_of(from, details);

@@ -1,4 +1,5 @@
-//! Finds the entries of a run in the chain and the logs of a bank.
+//! Finds the entries of a run in the chain and the logs of a bank. Once a home has forgotten the id of a line, only
+//! these entries show whether the line was paid.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -19,8 +20,11 @@ pub(super) struct EarlierPayments {
     ids: Ids,
     /// Height of the first block that was not read yet.
     next: Cell<Height>,
+    /// For each home, the entries whose approval this process has received. They need not be kept.
     received: RefCell<BTreeMap<NodeId, Seqs>>,
+    /// Paid lines that were found, by their key, with the home that approved them.
     recent: RefCell<BTreeMap<u128, (NodeId, PaidLine)>>,
+    /// The file to which `recent` is moved when it is full. `None` until then.
     older: RefCell<Option<PaidLineTable>>,
 }
 

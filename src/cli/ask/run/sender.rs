@@ -1,4 +1,6 @@
-//! Sends the lines of a file in their order, with a limited number in progress.
+//! Sends the lines of a file in their order, with a limited number in progress (the *window*).
+//!
+//! A *slice* is a group of consecutive lines that are sent and reported together.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -37,6 +39,7 @@ pub(super) struct Sender<'a> {
     window: usize,
     /// Homes that have decided something in this run.
     responsive_homes: BTreeSet<NodeId>,
+    /// The homes that are down and the accounts of undecided lines. Later lines that depend on them are held back.
     unsent: Unsent,
     began: Instant,
 }
@@ -129,6 +132,7 @@ impl<'a> Sender<'a> {
         Ok((!lines.is_empty()).then(|| Slice::new(lines, self.now())))
     }
 
+    /// Passes the results of a slice to `sink`, and records which homes respond and which lines stay undecided.
     fn report(&mut self, slice: &Slice, sink: &mut impl ResultSink) {
         let times = (slice.call, self.now());
         for (transfer, end) in slice.results() {

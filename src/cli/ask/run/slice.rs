@@ -79,6 +79,8 @@ impl Homes {
             open.iter().for_each(|index| slice.end(*index, End::UnderWay));
             let payments: Vec<_> = open.iter().map(|index| slice.payment(*index)).collect();
             let replies = self.client.pay_without_deadline(&payments, Wait::Local, self.within).await;
+            // `expired` and `late` are lines that need a new id, or are undecided. `deciding` are the homes that made
+            // progress in this round.
             let (mut expired, mut late, mut deciding) = (Vec::new(), Vec::new(), BTreeSet::new());
             for (index, result) in open.drain(..).zip(replies) {
                 let outcome = result.as_ref().map(|receipt| &receipt.outcome);
