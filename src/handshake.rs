@@ -96,6 +96,8 @@ pub struct Link {
     gone: bool,
     /// The last refusal, so that the same one is not reported with each heartbeat.
     refused: Option<LinkRefusal>,
+    /// What this node has seen of the peer's durable state. Each HELLO reports it back, so that the peer notices if its
+    /// store was lost or rolled back (R11, R13).
     known: KnownOfYou,
     /// The newest version of the protocol that the peer's program speaks, as this node's store has it.
     newest: u32,
@@ -306,12 +308,16 @@ impl Link {
         } else if hello.to != self.own.node {
             Some(LinkRefusal::Receiver { peer, wanted: hello.to, own: self.own.node })
         } else {
+            // If this node lacks a change of the nodes that the peer has, that change may have given the peer its new
+            // store. So another incarnation is no reason to refuse it.
             let is_behind = hello.members > self.members.changed();
             let other = self.known.incarnation.filter(|known| *known != hello.incarnation && !is_behind);
             other.map(|known| LinkRefusal::Incarnation { peer, found: hello.incarnation, known })
         }
     }
 
+    /// Handles the first HELLO of a connection, and the repeated ones of each heartbeat. Stores what is new about the
+    /// peer, passes its content on, and reports the link as up. A HELLO of a new process first reports it as down.
     fn on_hello(&mut self, hello: Hello) -> Effects {
         let peer = self.peer;
         if let Some(refusal) = self.refusal_for(&hello) {

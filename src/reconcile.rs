@@ -4,6 +4,11 @@
 //! when it notices that blocks are missing.
 //!
 //! An incarnation is the random number that identifies a store. It shows peers that a store was lost or replaced.
+//!
+//! A *baby* may not vote until it is admitted, normally when its peers have confirmed (*cleared*) its store. It then
+//! becomes a *zombie*, which votes but serves no clients yet. To catch up, a node asks all peers for their heights (the
+//! answer is R_ACK), and fetches blocks from the peer with the longest chain, one *frame* (a message with several
+//! blocks) at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,13 +71,15 @@ struct PeerProgress {
     has_open_request: bool,
 }
 
+/// A download of the blocks up to the height `target` from one peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Fetch {
     from: NodeId,
     target: Height,
     /// True if a frame was requested and has not arrived.
     awaited: bool,
-    /// Number of times that a part of a long message has arrived meanwhile.
+    /// Number of times that a part of a long message has arrived since the frame was requested. Each counts as
+    /// progress, so that a slow link is not taken for a dead one.
     parts: u32,
     /// The last heights of delivered frames that are not applied yet. There are at most two, so that one can be sent
     /// while the other is applied.
@@ -95,6 +102,7 @@ pub struct Reconcile {
     force: bool,
     /// Peers that have never taken part in the bank. A waiting baby can be admitted without their answers, too.
     never_came: BTreeSet<NodeId>,
+    /// True if the `GiveUp` timer has ended while this node was a baby. Only then do `force` and `never_came` apply.
     waited: bool,
     height: Height,
     tip: Hash,
@@ -102,6 +110,8 @@ pub struct Reconcile {
     /// The greatest height that a peer has reported. If it is above this node's height, the node fetches blocks.
     wanted: Height,
     fetch: Option<Fetch>,
+    /// True if blocks or parts of them have arrived, or a block was applied, since the `Retry` timer last checked. The
+    /// timer then starts again instead of abandoning the fetch.
     progress: bool,
     /// Height of the last change of the bank's nodes that confirms this node's store. Peers with an older list of nodes
     /// are behind (R16).
@@ -202,6 +212,8 @@ impl Reconcile {
     ) -> Effects {
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
         if let Some(known) = knows.filter(|known| *known != self.own) {
+            // The peer knows another store of this node. That is harmless if it only lacks the block that admitted this
+            // one. Otherwise the store was lost.
             if self.named > Some(members) {
                 return self.on_gap(height);
             }
@@ -393,7 +405,7 @@ impl Reconcile {
         up.map(|(node, _)| *node).collect()
     }
 
-    /// Returns true while this node needs answers.
+    /// Returns true while this node is catching up: it is a zombie, or a peer has reported a greater height.
     fn needs_answers(&self) -> bool {
         self.standing == Standing::Zombie || self.wanted > self.height
     }

@@ -6,6 +6,9 @@
 //!
 //! Writes of blocks can be postponed if nothing waits for them. Actions that only depend on chosen blocks need not wait
 //! for these writes, because a majority has voted for the blocks; see [`ReleaseQueue::push_past_blocks`].
+//!
+//! Each write gets a *ticket*, a consecutive number, and writes become durable in that order. So a waiting action only
+//! needs the ticket of the last write that it depends on: it leaves when `durable` reaches that ticket.
 
 use std::collections::VecDeque;
 
@@ -37,14 +40,20 @@ pub struct Released<A> {
 /// The queue of a role whose core requests actions of type `A`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ReleaseQueue<A> {
+    /// The ticket of the newest write, or 0 before the first.
     last_ticket: u64,
+    /// All writes up to this ticket are durable.
     durable: u64,
+    /// Actions from `push`, each with the ticket that it waits for: that of the last write before it.
     held: VecDeque<(u64, A)>,
-    /// The last write that contains other records than blocks.
+    /// The ticket of the last write with a record that is neither a block nor a checkpoint. Actions from
+    /// `push_past_blocks` wait for this write.
     last_other_write: u64,
-    /// Actions that only wait for such writes.
+    /// Actions from `push_past_blocks`, each with the ticket that it waits for. They do not wait for later writes of
+    /// blocks, so they can overtake `held`.
     overtaking: VecDeque<(u64, A)>,
-    /// The last urgent write. Later ones are postponed.
+    /// The ticket of the last urgent write. The store may postpone later writes, so these must be made urgent when an
+    /// action begins to wait for them.
     urgent: u64,
     halted: bool,
 }
@@ -137,6 +146,8 @@ impl<A> ReleaseQueue<A> {
         actions
     }
 
+    /// Takes the records collected so far, and returns them as the write with the newest ticket. Returns `None` if
+    /// there are none.
     fn write(&mut self, records: &mut Vec<Record>, urgency: Urgency) -> Option<Write> {
         if records.is_empty() {
             return None;
@@ -150,7 +161,8 @@ impl<A> ReleaseQueue<A> {
         Some(Write { ticket: self.last_ticket, records: std::mem::take(records), urgency })
     }
 
-    /// Returns a write without records if this write was postponed and is now urgent.
+    /// Returns a write without records, which tells the store to stop postponing. Returns `None` if the write with
+    /// `ticket` is urgent already.
     fn make_urgent(&mut self, ticket: u64) -> Option<Write> {
         if ticket <= self.urgent {
             return None;

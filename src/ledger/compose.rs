@@ -3,6 +3,10 @@
 //! In a *collection*, the proposer gets the unsettled log of each node with its PROMISE. The *origin* of an entry is
 //! the home that approved it, a *run* is a sequence of entries of one origin, and an origin's *watermark* is the number
 //! (seq) of its last settled entry.
+//!
+//! A block has a limited size. *Room* is space in the block, counted in operations without details; an operation with
+//! details needs more. A node is *not heard* if its log is missing from the block, or only partly in it. Its entries
+//! may bring money, so a refusal for lack of funds names such nodes (R9).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -53,9 +57,11 @@ pub struct Composition {
     pub value: Value,
     /// Nodes whose accepted block does not fit this node's state. Their PROMISE does not count (R5).
     pub excluded: BTreeMap<NodeId, BlockFault>,
-    /// Entries that failed. The run of their origin ends before them, and the origin counts as not heard.
+    /// For each origin, its first invalid entry and the fault. The block takes nothing of that origin from this entry
+    /// on, so the origin counts as not heard.
     pub rejected: BTreeMap<NodeId, (Seq, EntryFault)>,
-    /// Nodes with entries that must wait for the next block. No refusal may follow at once (R9).
+    /// Nodes with entries that must wait for the next block. These entries may bring money, so this collection alone
+    /// cannot justify a refusal for lack of funds (R9).
     pub left_out: BTreeSet<NodeId>,
 }
 
@@ -70,28 +76,31 @@ pub struct OwnLog<'a> {
     pub extras: &'a Extras,
 }
 
-/// The part of a log that can follow on the chain.
+/// The entries of one log that the next block can take: those directly after the watermark of its origin.
 #[derive(Clone, Copy)]
 struct Offer<'a> {
     origin: NodeId,
     first: Seq,
     operations: &'a [Operation],
-    /// Times and details of the whole log, and the number of entries before the first one of this part.
+    /// Times and details of the whole log, including the skipped entries.
     extras: &'a Extras,
+    /// Number of entries at the start of the log that are settled already, and so are not in `operations`.
     skipped: usize,
 }
 
 impl Offer<'_> {
-    /// Returns how many operations fit into this room. The unit of room is an operation without details.
+    /// Returns how many operations fit into `room`, which is space in the block.
     fn count_fitting(&self, room: usize) -> usize {
         self.extras.within(self.first, self.operations.len(), room)
     }
 
+    /// Returns the space in the block that the first `count` operations need.
     fn room(&self, count: usize) -> usize {
         self.extras.room(self.first, count)
     }
 
-    /// Returns how many of the first `count` operations remain if a group must not be cut.
+    /// Rounds `count` down so that the first `count` operations do not end inside a group: payments that must be
+    /// settled together or not at all (L6).
     fn count_without_cut_group(&self, count: usize) -> usize {
         let cut = self.extras.group_cut_at(self.first.plus(count as u64));
         cut.map_or(count, |(begin, _)| {
@@ -162,7 +171,8 @@ pub fn compose_unasked(
     build(bank, offers, Some(own), block_bytes_max)
 }
 
-/// Returns the parts of the logs that can follow on the chain, and the nodes whose entries are not all there.
+/// Returns the unsettled part of each log. Also returns the nodes with entries that this block cannot take: their log
+/// was truncated, or begins after a gap.
 fn offers<'a>(bank: &Bank, logs: impl Iterator<Item = (NodeId, &'a LogOffer)>) -> (Vec<Offer<'a>>, BTreeSet<NodeId>) {
     let mut left_out = BTreeSet::new();
     let mut offers = Vec::new();
@@ -181,6 +191,8 @@ fn offers<'a>(bank: &Bank, logs: impl Iterator<Item = (NodeId, &'a LogOffer)>) -
     (offers, left_out)
 }
 
+/// Builds a block from the offers. Calls `try_build` until no group fails in the middle, and each time cuts the offer
+/// before the group that failed.
 fn build(
     bank: &Bank,
     mut offers: Vec<Offer<'_>>,
@@ -207,6 +219,11 @@ fn build(
 /// A group that fails in the middle: its origin, the number of entries before the group, and the entry that failed.
 type FailedGroup = (NodeId, usize, (Seq, EntryFault));
 
+/// Makes one attempt at a block: applies each origin's quota of entries to a trial state, and ends its run before the
+/// first invalid entry.
+///
+/// Fails if that entry is in the middle of a group. The trial then contains the group's earlier payments and cannot
+/// undo them, so the caller must start again.
 fn try_build(
     bank: &Bank,
     offers: &[Offer<'_>],

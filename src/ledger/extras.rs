@@ -22,10 +22,10 @@ pub const TOGETHER_MAX: usize = 1_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "StoredExtras", into = "StoredExtras")]
 pub struct Extras {
-    /// Numbers of entries with the same time: when their home approved them, in milliseconds since 1970, or 0 if that
-    /// is unknown. Neighbours differ. Empty if no time is known.
+    /// The times, run-length encoded: a number of consecutive entries, and when their home approved them, in
+    /// milliseconds since 1970, or 0 if that is unknown. Neighbours have different times. Empty if no time is known.
     times: VecDeque<(u32, u64)>,
-    /// The sum of these numbers.
+    /// Number of entries that `times` covers.
     timed: usize,
     details: BTreeMap<Seq, Details>,
 }

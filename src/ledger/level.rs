@@ -1,7 +1,11 @@
 //! The format level of a chain defines what its blocks may contain (R14).
 //!
-//! It rises only if all nodes can read the next level, so an update never locks a node out. The first use of a new
-//! feature raises it. In a bank that began with an older program, an operator does.
+//! The level rises only if all nodes can read the next one, so updating some nodes never locks the others out. The
+//! first use of a feature that needs a higher level raises it. In a bank that began with an older program, an operator
+//! raises it.
+//!
+//! This file also defines `Change`: the content of a block that changes the bank itself, for example its level or its
+//! nodes.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,11 +24,12 @@ pub const LEVEL_WITH_UNIT: u8 = 3;
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVEL_WITH_UNIT;
 
-/// Returns the level of records that name none, for serde.
+/// Returns the default for serde: a record without a level has the first one.
 pub(crate) const fn first() -> u8 {
     LEVEL_FIRST
 }
 
+/// Returns true for the default level, which serde need not write.
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
 pub(crate) const fn is_first(level: &u8) -> bool {
     *level == LEVEL_FIRST
@@ -104,7 +109,7 @@ impl Change {
         }
     }
 
-    /// Returns true if the bank has other nodes from the next block on. Every process restarts then (R17).
+    /// Returns true if this change adds or removes a node. Every process restarts after such a change (R17).
     pub fn has_other_nodes(&self) -> bool {
         matches!(self, Self::Add(_) | Self::Remove(_))
     }
@@ -123,7 +128,8 @@ impl Change {
         }
     }
 
-    /// Returns the level that a program must support in order to read this change.
+    /// Returns the level that a program must support in order to read this change. It differs from `level` only for a
+    /// raise: the chain is still at the old level, but the program must know the new one.
     pub(super) fn read_up_to(&self) -> u8 {
         if let Self::Level(level) = self { *level } else { self.level() }
     }

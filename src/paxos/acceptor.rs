@@ -73,8 +73,10 @@ pub struct Acceptor {
     /// after the block.
     height: Height,
     promise: Option<Ballot>,
+    /// The last vote: a ballot and its block. It is kept until a block of that height is durable.
     slot: Option<Slot>,
-    /// The height at which the promised ballot was last used, while that round may be in progress.
+    /// The height at which the promised ballot was last used, while that round may be in progress. A NACK reports such
+    /// a round as open, so that the outbid proposer waits for its block instead of competing.
     round_at: Option<Height>,
     /// For each proposer, the last message that this node can only answer after it has caught up (R1).
     deferred: BTreeMap<NodeId, Message>,

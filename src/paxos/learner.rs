@@ -51,6 +51,8 @@ pub struct Learner {
     handed: Height,
     /// Number of entries in blocks that were handed to the ledger and are not durable yet.
     unapplied: usize,
+    /// Limit of `unapplied`, so that a slow store does not fill the memory. At the limit, blocks of COMMITs are not
+    /// handed over, and are fetched later.
     unapplied_max: usize,
 }
 
@@ -210,6 +212,8 @@ impl Learner {
         vec![LearnerAction::Halt(HaltReason::OtherBlock { height, ours: self.tip, theirs, peer })]
     }
 
+    /// Passes a chosen block to the ledger if it is the next one, and drops what was kept for its height. Ignores any
+    /// other block.
     fn hand_over(&mut self, block: Arc<Block>, urgency: Urgency) -> Actions {
         if block.height() != self.handed.next() {
             return Vec::new();
