@@ -109,11 +109,13 @@ const MAILBOX: usize = 4_096;
 /// The Board of one node.
 pub struct Board {
     status: Status,
+    /// The greatest height that each peer has reported, to tell how far this node is behind.
     heights: BTreeMap<NodeId, Height>,
     /// The newest version of the protocol that each peer speaks, or spoke when it was last connected.
     peer_versions: BTreeMap<NodeId, u32>,
     /// The peers that have confirmed that they know this node.
     confirmed_by: BTreeSet<NodeId>,
+    /// Why each peer cannot be reached, as the network has last reported it.
     troubles: BTreeMap<NodeId, String>,
     /// The peers to which this process ever had a link.
     linked: BTreeSet<NodeId>,
@@ -123,6 +125,7 @@ pub struct Board {
     dials: BTreeSet<NodeId>,
     stores: Stores,
     halted: Option<HaltReason>,
+    /// Those who have sent `WhenHalted`, and wait for the halt.
     waiting: Vec<oneshot::Sender<HaltReason>>,
     listener: Option<Recipient<Halted>>,
     /// The role that writes the index.
@@ -131,8 +134,11 @@ pub struct Board {
     access: Option<Access>,
     /// Other machines can reach the node's ports.
     is_reachable: bool,
+    /// The address at which this node accepts peers, if it is not in the genesis. Operators give it to the others.
     peers_at: Option<String>,
+    /// The node's settings name no peer, so with an empty store it would begin a new bank.
     begins_alone: bool,
+    /// The free space on the disk of the store, for warnings.
     room: Room,
     /// The unit of amounts, and the total amount of money.
     money: Option<(Unit, Amount)>,
@@ -210,6 +216,8 @@ impl Board {
         Self { access, is_reachable, ..self }
     }
 
+    /// Returns the part of the status about access, which also carries `peers_at` and the warning of a filling disk.
+    /// Returns `None` if there is nothing to report.
     fn access(&self) -> Option<AccessStatus> {
         let mut status = AccessStatus::default();
         match &self.access {
@@ -230,6 +238,7 @@ impl Board {
         self
     }
 
+    /// Returns the status of each other node: for how long it has had no link, and with which store it has connected.
     fn peers(&self) -> PeerStatuses {
         // Nodes that want to join the bank are included.
         let peers: BTreeSet<_> = self.status.homes.keys().chain(self.stores.newcomers()).collect();

@@ -5,11 +5,19 @@
 //! - [`Close`] and [`GiveWay`] end it.
 //! - [`Service`] and [`ClientPorts`] are the parts of the node that answer its calls.
 //!
-//! The window limits the calls that are read from the socket and not answered yet. The actor matches the answers of the
-//! Ledger with open calls, and writes outcomes to the socket itself. The writer task sends the rest of a frame if the
-//! socket does not accept all of it. A client that does not read its replies is disconnected in the end, and no further
-//! calls are read from it until then. Calls other than transfers are answered one after the other in `questions.rs`,
-//! without this actor. A *slot* is the number that this actor gives to an open call.
+//! The terms:
+//!
+//! - A *call* is one frame from the client. It is an order or a question.
+//! - An *order* has *requests* that the Ledger decides, such as transfers or an opening.
+//! - The Ledger sends this actor an *answer* to each request. An *outcome* is that answer as the client gets it.
+//! - A *question* is any other call, such as one for a balance. Questions are answered one after the other in
+//!   `questions.rs`, without this actor.
+//! - A *slot* is the number that this actor gives to an open call, to match the Ledger's answers with it.
+//! - The *window* limits the calls that are read from the socket and not answered yet.
+//!
+//! The actor writes outcomes to the socket itself. The writer task sends the rest of a frame if the socket does not
+//! accept all of it. A client that does not read its replies is disconnected in the end, and no further calls are read
+//! from it until then.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -76,22 +84,26 @@ const ANSWERS_MAX: usize = 1;
 /// Time for the answers to the last questions of a client that has closed its side.
 const FAREWELL: Duration = Duration::from_secs(5);
 
-/// A call of transfers with missing outcomes.
+/// A call whose replies are not all sent yet: an order, or any call that is being refused.
 struct OpenCall {
+    /// The client's own number for the call, which each reply repeats.
     tag: u64,
-    /// Number of missing outcomes.
+    /// Number of requests that the Ledger has not answered yet.
     open: usize,
     /// Outcomes that are not sent yet.
     decided: Vec<Outcome>,
     /// Failure that replaces the missing outcomes.
     failure: Option<Failure>,
+    /// Collects the outcomes for the call's line in the audit log.
     audit: Option<CallAudit>,
+    /// Adds the outcomes of payments to the metrics.
     counted: Option<Counted>,
     /// End of the client's waiting time.
     until: Instant,
-    /// Payments of a group, until the home has tried them once.
+    /// A copy of the payments if they are a group, which is approved or refused as a whole. It is kept until the
+    /// Ledger's first answer, because the group may have to be sent again after a settlement.
     group: Option<Vec<Described>>,
-    /// Size of the call in the window; `None` if the call could not be read.
+    /// The call's share of the window, which is freed with the call. `None` if the call could not be read.
     _room: Option<OwnedSemaphorePermit>,
 }
 
@@ -102,17 +114,25 @@ pub struct ClientConnection {
     /// Clock for new ids, which the status reports.
     clock: Option<Recipient<ReadClock>>,
     statements: Statements,
+    /// The socket, until the actor starts and splits it between reader and writer.
     stream: Option<TcpStream>,
     access: Option<Access>,
+    /// Who the client is, which determines its rights.
     caller: Caller,
+    /// The client's address, for the audit log.
     from: Option<SocketAddr>,
+    /// The client as the audit log names it. `None` before its first call, and without an access file.
     introduced: Option<Rc<IntroducedClient>>,
     /// Audit record of the call that is being read.
     audit: Option<CallAudit>,
+    /// The Listener's number for this connection.
     number: u64,
     listener: Recipient<Gone>,
+    /// The window and the client's activity, shared with the reader, the writer and the Listener.
     pulse: Rc<Pulse>,
+    /// Sends outcomes to the socket. `None` before the connection is open, and after the last outcome of a closing one.
     outcomes: Option<Outcomes>,
+    /// Open calls by their slot.
     calls: BTreeMap<u32, OpenCall>,
     last_slot: u32,
     /// Calls with outcomes or a failure to send, in the order in which these came.
@@ -121,9 +141,11 @@ pub struct ClientConnection {
     deadlines: BTreeSet<(Instant, u32)>,
     /// Timer for the first of these times, or for an earlier one.
     next_timer: Option<(Instant, SpawnHandle)>,
+    /// No more calls are read. The connection ends when the open ones are answered.
     closing: bool,
     /// Future that waits for the next call.
     listening: Option<SpawnHandle>,
+    /// The queue of `answerer`, the task that answers questions.
     questions: Option<mpsc::Sender<ClientQuestion>>,
     answerer: Option<Task>,
     writer: Option<Task>,
@@ -237,7 +259,8 @@ impl ClientConnection {
         self.next_timer = Some((first, timer));
     }
 
-    /// Sends outcomes and failures as long as the socket has room.
+    /// Sends the outcomes and failures of the calls in `ready`, as long as the socket has room. If a call has both, its
+    /// outcomes go first, and the failure follows in a reply of its own.
     fn flush(&mut self) {
         while let (Some(slot), Some(outcomes)) = (self.ready.front().copied(), &self.outcomes) {
             if !outcomes.has_room() {
@@ -265,6 +288,7 @@ impl ClientConnection {
         }
     }
 
+    /// Forgets a call whose last reply is sent, which frees its share of the window.
     fn finish(&mut self, slot: u32) {
         if let Some(call) = self.calls.remove(&slot) {
             self.deadlines.remove(&(call.until, slot));
@@ -272,7 +296,7 @@ impl ClientConnection {
         self.close_if_done();
     }
 
-    /// Adds the outcomes of some requests to their call.
+    /// Turns answers of the Ledger into outcomes of their call, which the next `flush` sends.
     fn add_outcomes(&mut self, slot: u32, answers: &Answers) {
         let Some(call) = self.calls.get_mut(&slot) else { return };
         if call.decided.is_empty() {
@@ -301,7 +325,7 @@ impl ClientConnection {
         call.failure = Some(failure);
     }
 
-    /// Ends the connection.
+    /// Ends the connection at once. Unlike `close`, this leaves the open calls unanswered.
     fn end(&mut self, ctx: &mut Context<Self>) {
         // The client does not read these answers any more.
         let calls = std::mem::take(&mut self.calls);
@@ -365,6 +389,8 @@ impl Handler<Answers> for ClientConnection {
     fn handle(&mut self, answers: Answers, ctx: &mut Context<Self>) {
         // All answers belong to one call, because the Ledger groups them by batch.
         if let Some((slot, _)) = answers.iter().next().map(|(number, _)| slot_and_index(number)) {
+            // If a group lacks money or an account, the Ledger answers `Pending`, because it may only refuse after a
+            // settlement (R9). The client does not get that answer: this actor settles, and sends the group again.
             match self.undecided_group(slot, &answers) {
                 Some(payments) => self.settle_and_retry(slot, payments, ctx),
                 None => self.add_outcomes(slot, &answers),

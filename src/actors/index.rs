@@ -199,6 +199,7 @@ impl IndexActor {
         self.entries -= oldest.map_or(0, |block| block.entry_count());
     }
 
+    /// Reads some of the blocks after `indexed` from the store, and gives them to the index.
     fn read(&mut self, indexed: Height, ctx: &mut Context<Self>) {
         let Some(feed) = &self.feed else { return };
         self.is_busy = true;
@@ -250,6 +251,8 @@ impl IndexActor {
         }
     }
 
+    /// Passes a question to the index, or refuses it. If the index lacks only a few of the blocks that the answer must
+    /// include, the question waits for them.
     fn answer_or_queue(&mut self, ReadPast { question, durable }: ReadPast) {
         let height = durable.unwrap_or_default();
         let missing = self.indexed.map(|indexed| height.0.saturating_sub(indexed.0));

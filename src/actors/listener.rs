@@ -48,6 +48,7 @@ pub struct ListenerActor {
     counts: Option<Arc<Counts>>,
     clients: BTreeMap<u64, ConnectedClient>,
     clients_max: usize,
+    /// The number of the newest connection. Numbers begin at 1, and are the keys of `clients`.
     last: u64,
     /// The task of each listener. Empty once the node accepts no more clients.
     accepting: Vec<Task>,

@@ -11,6 +11,9 @@
 //! connections. It accepts or refuses each new connection ([`crate::handshake::Link::judge`]). So a wrong address,
 //! another bank or an older process does not disturb a working link, and a restarted peer replaces the connection of
 //! its older process at once.
+//!
+//! Three things are *shown* here. A peer's store is shown to operators, in the status (`StoreShown`). A block is shown
+//! to a peer when an ACCEPT carries it (`ShownBlocks`). A peer shows its certificate in the TLS handshake.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -99,6 +102,7 @@ pub struct TcpNetwork {
     connections: BTreeMap<NodeId, LinkConnection>,
     /// The number of connections, shared with the tasks that dial peers.
     connected: Arc<AtomicUsize>,
+    /// The number of connections opened so far, from which each one gets its number.
     opened: u64,
     /// The last problem that was logged for each peer or address, so that a repetition is not logged.
     troubles: BTreeMap<String, String>,
@@ -106,8 +110,9 @@ pub struct TcpNetwork {
     board: Recipient<PeerTrouble>,
     /// The Board, which shows operators the store of each peer that connects.
     stores: Option<Recipient<StoreShown>>,
-    /// Limits the log lines about incoming connections.
+    /// Limits the log lines about incoming connections. The field `unsaid` of a line counts those left out before it.
     lines: LogLimiter,
+    /// The tasks that dial and accept peers. They end when this actor is dropped.
     tasks: Vec<Task>,
     /// Credentials to check peers. Without them, the name in a peer's HELLO is trusted.
     access: Option<Access>,
@@ -116,6 +121,7 @@ pub struct TcpNetwork {
 
 /// The connection that a link uses. Dropping the queue closes it.
 struct LinkConnection {
+    /// Identifies the connection, so that the late `Closed` of a replaced one does not remove its successor.
     number: u64,
     /// The connection is encrypted.
     secured: bool,
@@ -233,7 +239,7 @@ impl TcpNetwork {
 }
 
 impl TcpNetwork {
-    /// Publishes the number of connections.
+    /// Publishes the number of connections to the tasks that dial, and the number of encrypted ones to `access`.
     fn publish_count(&self) {
         self.connected.store(self.connections.len(), Ordering::Relaxed);
         if let Some(access) = &self.access {
@@ -241,7 +247,8 @@ impl TcpNetwork {
         }
     }
 
-    /// Tells the Board about a peer's store. A lost message does no harm: the peer's next connection repeats it.
+    /// Tells the Board with which store a peer has connected, for the status. A lost message does no harm: the peer's
+    /// next connection repeats it.
     fn show(&self, shown: StoreShown) {
         if let Some(stores) = &self.stores {
             drop(stores.try_send(shown));
@@ -296,13 +303,16 @@ pub(crate) struct AttachTo {
     pub(crate) node: Recipient<Acquainted>,
 }
 
-/// This node is outdated: an unknown node has connected, which knows this one with another store, or knows later
-/// changes of the bank's nodes.
+/// Tells the root of this node that the named node, to which it has no link, knows more about the bank. Its HELLO knows
+/// this node with another store, or reports a later change of the bank's nodes.
+///
+/// Links are only created at the start. So the root asks for a restart, after which this node has a link to that one.
 #[derive(Clone, Copy, Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct Acquainted(pub(crate) NodeId);
 
-/// The state of this node with which unknown nodes are compared.
+/// What this node knows of its bank; see `AttachTo` for the fields. The HELLO of a node without a link is compared with
+/// it, to decide whether to send `Acquainted`.
 #[derive(Clone)]
 pub(super) struct OwnBank {
     cluster: Hash,
@@ -324,6 +334,8 @@ impl Handler<AttachTo> for TcpNetwork {
 }
 
 impl TcpNetwork {
+    /// Starts a task that dials each peer with a known address, and a task that accepts peers on each listener. Peers
+    /// outside `dials` are dialled only while this node has no connection.
     fn attach(
         &mut self,
         ports: BTreeMap<NodeId, LinkPort>,
@@ -395,6 +407,7 @@ impl Handler<Opened> for TcpNetwork {
 struct Closed {
     peer: NodeId,
     port: LinkPort,
+    /// The number that `Opened` returned for this connection.
     number: u64,
 }
 
@@ -443,6 +456,8 @@ impl Handler<ConnectionReport> for TcpNetwork {
             self.troubles.clear();
         }
         let is_new = self.troubles.get(&who) != Some(&what);
+        // The outer `Option` says whether a line may be logged. The inner one, `unsaid`, counts the lines that the
+        // limiter has left out. So `Some(None)` means: log it, with no such count.
         let admitted = || if dialled { Some(None) } else { self.lines.admit() };
         let Some(unsaid) = is_new.then(admitted).flatten() else {
             debug!(peer = who, "{what}");
@@ -467,6 +482,7 @@ impl Handler<Outgoing> for TcpNetwork {
             Message::Accept(accept) => Some(accept.block.hash()),
             _ => None,
         };
+        // The message is dropped if the queue is full, or still has a bulky message of the same kind.
         let queued = bulky.admit(shown.shorten(message)).and_then(|queued| Some((queue.try_reserve().ok()?, queued)));
         if let Some((slot, queued)) = queued {
             self.sent.record(to, &queued.0);

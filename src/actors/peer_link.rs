@@ -43,7 +43,8 @@ pub struct PeerLinkActor {
     round_trips: RoundTripTimer,
     /// The time of a request that only measures the peer. No role gets the response.
     probe_sent_at: Option<Instant>,
-    /// The node, if it waits to be let in.
+    /// Set after `WaitOutside`: the node has stopped, and the link only introduces it. The recipient is told when the
+    /// peer knows the node's new store.
     outside: Option<Recipient<LetIn>>,
 }
 
@@ -87,7 +88,8 @@ impl PeerLinkActor {
         let peer = self.peer;
         for action in actions {
             match action {
-                // A near home gets the COMMIT at almost the same time.
+                // A vote for another node's ballot only serves to tell the peer early that the block is chosen. A near
+                // peer gets the COMMIT at almost the same time, so the vote is not sent to it.
                 LinkAction::Send(Message::Accepted(vote)) if vote.ballot.node != peer && !self.round_trips.is_far() => {
                 }
                 LinkAction::Send(message) => {

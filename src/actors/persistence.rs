@@ -48,6 +48,7 @@ pub struct PersistenceActor {
     durable: Head,
     node: Recipient<Halt>,
     timing: PersistenceTiming,
+    /// The records for the next write, with the roles that wait for them.
     waiting: Vec<Persist>,
     /// Number of urgent requests in `waiting`.
     urgent: usize,
@@ -57,16 +58,20 @@ pub struct PersistenceActor {
     took: Duration,
     reads: VecDeque<ReadBlocks>,
     under_way: Option<UnderWay>,
-    /// True if the last write contained more than one urgent request.
+    /// True if the last write contained more than one urgent request. Then more are likely to come, and the next write
+    /// gathers them first.
     shared: bool,
     /// True while a write waits for requests that are about to arrive.
     gathering: bool,
+    /// True while the store reads blocks or checks its owner. No write starts meanwhile.
     reading: bool,
     /// Number of writes in a row that were done while a reader was waiting.
     writes_before_read: u32,
+    /// Number of failed attempts of the current write, which determines the delay before the next one.
     failures: u32,
     /// The message for the operator while the store accepts no writes.
     trouble: Option<String>,
+    /// Notices if the store was deleted or moved.
     search: Search,
     /// Damaged blocks in the store, which the node can run without.
     damaged: DamagedBlocks,
@@ -152,6 +157,8 @@ impl PersistenceActor {
         });
     }
 
+    /// Gives the store its next job, unless it is busy: an urgent write, or else a read, or else the next part of a
+    /// checkpoint. A reader goes first once it has waited for `WRITES_BEFORE_READ_MAX` writes.
     fn proceed(&mut self, ctx: &mut Context<Self>) {
         if self.under_way.is_some() || self.gathering || self.reading || self.halted {
             return;
@@ -181,6 +188,8 @@ impl PersistenceActor {
         }
     }
 
+    /// Sends the result of a read to its reader. A lasting error halts the node, unless it is about a damaged block
+    /// that the node can run without.
     fn reply_when_read<T: 'static>(
         &self,
         read: StoreFuture<T>,

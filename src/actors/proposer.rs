@@ -132,6 +132,7 @@ impl ProposerActor {
         }
     }
 
+    /// Starts a timer of the core, and cancels the running one of the same kind.
     fn start(&mut self, timer: ProposerTimer, ctx: &mut Context<Self>) {
         let (kind, delay) = match timer {
             ProposerTimer::Repeat => (REPEAT, Some(self.repeat())),

@@ -5,6 +5,9 @@
 //! - It sends and answers RECONCILE_REQUEST and R_BLOCKS_REQ, and passes fetched blocks to the Learner.
 //! - It announces [`RoleMessage::Admitted`] and [`RoleMessage::Ready`]. [`ReconcileTiming`] has its timeouts.
 //!
+//! A *baby* is a node with a new store, which does not vote until it is admitted. A *zombie* is an admitted node that
+//! has yet to learn which blocks it missed.
+//!
 //! The rules R2, R11 and R13 are in [`crate::reconcile::Reconcile`]. The actor waits for Persistence, and for the
 //! Learner to apply the blocks that it fetched.
 
@@ -56,8 +59,10 @@ pub struct ReconcileActor {
     timing: ReconcileTiming,
     timers: BTreeMap<ReconcileTimer, SpawnHandle>,
     ahead: Option<Ahead>,
+    /// Fetches copies of the blocks that are damaged in this node's store.
     mending: BlockRepair,
     distances: Distances,
+    /// Limits the number of blocks that one request asks for.
     portion: Portion,
     start_delay: Duration,
 }
@@ -137,6 +142,7 @@ impl ReconcileActor {
         self.neighbours.send(RoleMessage::Transmit(to, message.into()));
     }
 
+    /// Reads the requested blocks, unless they were read ahead, and sends them to the peer.
     fn serve(&mut self, to: NodeId, request: BlocksRequest, ctx: &mut Context<Self>) {
         let ahead = self.ahead.take_if(|ahead| ahead.peer == to && ahead.from == request.from);
         // A busy node does not answer, and the peer asks another one.

@@ -134,7 +134,8 @@ impl Others {
         Self { names, met, listen_first, never_came: BTreeSet::new() }
     }
 
-    /// Returns nodes outside the chain to which this node must have links.
+    /// Returns nodes outside the chain to which this node must have links: those in `met`, and those in `names` until
+    /// this node's store is admitted.
     fn linked(&self, me: NodeId, admitted: bool) -> BTreeSet<NodeId> {
         let named = self.names.iter().filter(|_| !admitted);
         named.chain(&self.met).copied().filter(|node| *node != me).collect()
@@ -311,7 +312,7 @@ impl Node {
         }
     }
 
-    /// Returns the receiver of reports about unknown nodes that know this node with another store.
+    /// Returns the receiver of reports about unknown nodes that know more about the bank. A report asks for a restart.
     pub(crate) fn acquainted(&self) -> Recipient<Acquainted> {
         self.root.clone().recipient()
     }

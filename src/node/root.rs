@@ -26,6 +26,7 @@ const SECOND_REASON_WAIT: Duration = Duration::from_millis(100);
 /// Knows all roles of a node, so that all of them stop if one does.
 pub(super) struct Root {
     id: NodeId,
+    /// The connected peers that vote.
     voters: BTreeSet<NodeId>,
     roles: Vec<Recipient<Stop>>,
     links: Vec<Addr<PeerLinkActor>>,
@@ -36,8 +37,10 @@ pub(super) struct Root {
     halting: Option<HaltReason>,
     /// True if the node has to be started again; see [`Node::let_in`](super::Node::let_in).
     needs_restart: bool,
+    /// Those who have sent `WhenLetIn`. They get `met` when the node has to be started again.
     waiting: Vec<oneshot::Sender<BTreeSet<NodeId>>>,
-    /// Nodes that know this node with another store.
+    /// Nodes without a link that know this node with another store, or know later changes of the bank's nodes. The next
+    /// start creates links to them.
     met: BTreeSet<NodeId>,
     /// True while a new store also waits for nodes outside its chain.
     asks_strangers: bool,
@@ -64,6 +67,8 @@ impl Root {
         Self { asks_strangers, ..self }
     }
 
+    /// Reports why the node has stopped, and ends this actor. After a lost disk the actor stays, to learn from the
+    /// links when an operator has let the new store in.
     fn report_halt(&mut self, ctx: &mut Context<Self>) {
         let Some(reason) = self.halting.take() else { return };
         error!(node = %self.id, "stopped for good: {}", halt_text(&reason));
@@ -118,6 +123,7 @@ impl Handler<Halt> for Root {
     type Result = ();
 
     fn handle(&mut self, Halt(reason): Halt, ctx: &mut Context<Self>) {
+        // After a lost disk the links keep running: they introduce the new store, so that an operator can let it in.
         if matches!(reason, HaltReason::LostDisk { .. }) {
             let own: Recipient<LetIn> = ctx.address().recipient();
             self.links.iter().for_each(|link| link.do_send(WaitOutside(own.clone())));

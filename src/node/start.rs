@@ -35,6 +35,7 @@ pub(crate) struct Start {
     /// False for a baby, whose new store was not admitted yet (R11), and for a node that does not belong to the bank.
     admitted: bool,
     promise: Option<Ballot>,
+    /// The acceptor's stored vote, with its block.
     slot: Option<Slot>,
     /// The incarnations that peers have reported.
     known_peers: BTreeMap<NodeId, Peer>,
@@ -64,7 +65,9 @@ impl Start {
         }
         let slot = recovered.slot.filter(|_| is_member);
         let admitted = recovered.admitted && is_member;
-        // Nodes that have left the bank are no strangers: the node has links to them anyway.
+        // Nodes that have left the bank are no strangers: the node has links to them anyway. The bank has a watermark
+        // (the last settled entry) for every node that ever belonged to it, so these keys list present and former
+        // nodes.
         let mut strangers = others.linked(me, recovered.admitted);
         strangers.retain(|node| !bank.watermarks().contains_key(node));
         // The store of a node that was added later says nothing about the programs of the founders.

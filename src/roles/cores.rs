@@ -1,7 +1,8 @@
 //! Connects the cores of the roles with their mail: the function that handles each message, and the message that each
 //! action sends.
 //!
-//! The cores have no clocks, so they ignore the distances of peers. Their actors use these for timers.
+//! A *core* has the rules of a role, without I/O: it takes a message, and returns actions for its actor to perform. The
+//! cores have no clocks, so they ignore the distances (answer times) of peers. Their actors use these for timers.
 
 use super::{Examined, HelloHeard, LinkChanged, RoleMessage, ToAcceptor, ToLearner, ToProposer, ToReconcile};
 use crate::effect::Effect;

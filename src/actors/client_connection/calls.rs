@@ -21,6 +21,7 @@ use crate::wire::client::{
 };
 
 impl ClientConnection {
+    /// Waits for the next call, handles it, and listens again, until no more calls are to be read.
     pub(super) fn listen(&mut self, reader: CallReader, ctx: &mut Context<Self>) {
         let incoming = reader.next().into_actor(self);
         self.listening = Some(ctx.spawn(incoming.map(|(reader, incoming), actor, ctx| {
@@ -47,6 +48,8 @@ impl ClientConnection {
         }
     }
 
+    /// Checks the client's rights, and passes the call on as a question or an order. `room` is the call's share of the
+    /// window. Returns false if no more calls are read from this client.
     fn handle_call(&mut self, Call { tag, ask }: Call, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());

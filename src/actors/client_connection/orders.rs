@@ -171,7 +171,8 @@ impl ClientConnection {
         }
     }
 
-    /// Returns the payments of a group if their home lacks money or an account for it.
+    /// Returns the payments of a group for a second try, if the Ledger has answered all of them with `Pending`: their
+    /// home lacks money or an account. The call's copy is removed in any case, so there is no third try.
     pub(super) fn undecided_group(&mut self, slot: u32, answers: &Answers) -> Option<Vec<Described>> {
         let group = self.calls.get_mut(&slot)?.group.take()?;
         let is_open = answers.len() == group.len() && answers.iter().all(|(_, answer)| answer == Answer::Pending);
@@ -184,6 +185,7 @@ impl ClientConnection {
         let service = self.service.clone();
         let settled = async move {
             let Collected { not_heard, .. } = service.collect(SETTLED_WITHIN).await?;
+            // This tells the home that a settlement has run since the group arrived, and which nodes it missed.
             payments.iter_mut().for_each(|payment| payment.past.not_heard = Some(not_heard.clone()));
             Ok(Order::Payments(payments))
         };
@@ -231,6 +233,8 @@ impl Service {
         Ok(())
     }
 
+    /// Fills in `past` for the transfers that have a reference or are refunds. With `durable`, the answer of the index
+    /// includes the blocks up to that height.
     async fn look_up_at(
         &self,
         index: &Statements,

@@ -62,7 +62,9 @@ pub(super) struct Answerer {
     pub(super) service: Service,
     pub(super) clock: Option<Recipient<ReadClock>>,
     pub(super) statements: Statements,
+    /// The questions, in the order in which the connection has read them.
     pub(super) asked: mpsc::Receiver<ClientQuestion>,
+    /// Encoded replies, for the task that writes to the socket.
     pub(super) replies: mpsc::Sender<Vec<u8>>,
 }
 
@@ -114,6 +116,7 @@ impl Answerer {
         if paid.is_empty() || self.statements.is_err() {
             return Ok(response);
         }
+        // The index is asked as if each payment were to be refunded. Its answer has the amount refunded so far.
         let refund = |found: &&mut Found| {
             let details = Details { refund_of: Some(found.id), ..Details::default() };
             PastQuery { id: found.id, from: found.to, to: found.from, details }

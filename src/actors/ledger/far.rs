@@ -49,7 +49,8 @@ impl Far {
         Some(expected.until.saturating_duration_since(Instant::now())).filter(|left| !left.is_zero())
     }
 
-    /// Returns the time after which an entry is settled, at most `age`.
+    /// Returns the time after which an entry is settled, at most `age`. With near peers it is `age`. With far ones,
+    /// entries are settled at once, but only once in the time that all peers take to answer.
     pub(super) fn settles_after(&self, age: Duration) -> Duration {
         let answers_within = self.distances.all_answer_within();
         if answers_within.is_zero() {
@@ -59,6 +60,7 @@ impl Far {
         next.unwrap_or_default().min(age)
     }
 
+    /// Records that the timer for a settlement has fired, so that `settles_after` delays the next one.
     pub(super) fn settles(&mut self) {
         self.early = Some(Instant::now());
     }

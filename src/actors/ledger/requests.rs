@@ -38,6 +38,8 @@ impl LedgerActor {
         }
         let turn = self.turns.take();
         let mut requests: Vec<_> = turn.iter().flat_map(Undecided::requests).collect();
+        // A request that is rejected below may be a retry of one that is pending. Its deadline still applies to that
+        // one, which `bring_deadline` ensures.
         if self.is_stalled() {
             let has_deadline = |(.., until): &mut (Ticket, &Request, Deadline)| *until != Deadline::NEVER;
             let late: Vec<_> = requests.extract_if(.., has_deadline).collect();

@@ -118,6 +118,8 @@ impl Default for Turns {
 }
 
 impl Turns {
+    /// Queues the transfers of a call behind the earlier ones of its client. If the client has no queue yet, the size
+    /// of this call determines whether it counts as a client with small calls.
     pub(super) fn push(
         &mut self,
         batch: u64,
@@ -210,6 +212,7 @@ impl Turns {
         let mut turn = Vec::new();
         self.is_held_back = self.is_far_ahead_of_store();
         while self.left > 0 {
+            // While clients with large calls wait, the end of the turn is reserved for them.
             let left_for_small = if self.small_clients == self.clients.len() {
                 self.left
             } else {
@@ -217,7 +220,7 @@ impl Turns {
             };
             let is_small = self.small_clients > 0 && left_for_small > 0;
             if is_small && self.small_quota == 0 {
-                // The client has sent many small calls.
+                // The client has used up its quota with many small calls. It now queues with the large ones.
                 let client = self.pop_small_client();
                 self.clients.extend(client);
                 continue;

@@ -142,6 +142,8 @@ async fn answer(
         if let Err(reason) = connection.check_identity(peer) {
             return Ok(connection.refuse(reason).await);
         }
+        // A node without a link is always refused. If it has the same cluster id, operators see it in the status, so
+        // that they can add it.
         let Some(port) = ports.get(&peer) else {
             let reason = match own {
                 Some(own) if hello.cluster == own.cluster => {
@@ -165,6 +167,7 @@ async fn answer(
             show_newcomer(network, &refusal, &hello);
             return Ok(connection.refuse(link_refusal_text(&refusal)).await);
         }
+        // The handshake is over, so this connection can no longer be closed to make room for other handshakes.
         drop(opening);
         Ok(connection.exchange_messages(network, peer, port, hello).await)
     };
@@ -185,6 +188,7 @@ pub(super) struct Connection {
     to: WriteHalf,
     /// Credentials to check the peer.
     access: Option<Access>,
+    /// The certificate that the peer has shown in the TLS handshake, if any.
     shown: Option<Shown>,
     timing: NetworkTiming,
 }
@@ -298,6 +302,8 @@ async fn wait_until_revoked(access: Option<Access>, shown: Option<Shown>) {
     }
 }
 
+/// Passes the peer's messages to its link until the connection ends. While a long frame arrives, the link gets notices,
+/// so that the peer does not count as silent.
 async fn receive(mut from: BufReader<ReadHalf>, peer: NodeId, port: &LinkPort, timing: &NetworkTiming) -> Ended {
     let mut last_notice = Instant::now();
     let mut part = || {
@@ -324,6 +330,7 @@ async fn receive(mut from: BufReader<ReadHalf>, peer: NodeId, port: &LinkPort, t
     }
 }
 
+/// Writes the queued messages until a write fails, or until the network drops the queue for a newer connection.
 async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing: &NetworkTiming) -> Ended {
     while let Some(Queued(message, _permit)) = waiting.recv().await {
         if let Err(ended) = write(&mut to, &message, timing.frame).await {
@@ -333,6 +340,7 @@ async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing
     Ended::Replaced
 }
 
+/// Writes one message. `within` limits each step and not the whole frame, so that a slow connection can finish it.
 async fn write(to: &mut WriteHalf, message: &Message, within: Duration) -> Result<(), Ended> {
     let frame = frame_of(message);
     if frame.len() > PEER_FRAME_BYTES_MAX {

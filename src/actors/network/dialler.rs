@@ -67,6 +67,7 @@ impl Dialler {
             if matches!(ended, Ended::Stopping) {
                 return;
             }
+            // It is the peer's job to dial, so its mere absence is not reported.
             if self.only_alone.is_some() && !ended.is_serious() {
                 continue;
             }
