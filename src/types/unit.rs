@@ -204,6 +204,14 @@ impl Unit {
     fn without_name(self, text: &str) -> Option<(&str, bool)> {
         let number = text.trim_matches(|c: char| !c.is_ascii_digit());
         let around = text.replacen(number, "", 1);
+        // The point of `Rs.500` ends an abbreviation. That of `$.50` is a decimal point.
+        let before = text.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default().trim();
+        if before
+            .strip_suffix('.')
+            .is_some_and(|sign| sign.chars().count() < 2 || !sign.chars().all(char::is_alphabetic))
+        {
+            return None;
+        }
         match around.trim() {
             "" => Some((number, false)),
             name if name.eq_ignore_ascii_case(self.name()) || has_sign(self.name(), name) => Some((number, true)),

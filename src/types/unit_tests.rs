@@ -147,6 +147,10 @@ fn a_dash_or_a_sign_never_makes_another_sum() {
         ("EUR", "E$12.50"),
         ("EUR", "５０"),
         ("EUR", ",-"),
+        ("USD", "$.50"),
+        ("USD", "US$.50"),
+        ("EUR", "€.99"),
+        ("ZAR", "R.50"),
     ] {
         assert!(unit(name).read(text).is_err(), "{text:?} is {:?}", unit(name).read(text));
     }
