@@ -72,11 +72,11 @@ fn r13_an_archive_beside_a_new_redis_or_that_of_another_store_is_refused() {
     // The archive belongs to the same node of the same bank, but to another incarnation.
     let mut flushed = ArchivedBench { server: other.server, directory: bench.directory };
     flushed.server.flush_all();
-    assert_other_archive(start_node(&flushed), "there is no store of this node");
+    assert_other_archive(start_node(&flushed), "contains no store of this node");
     let mut new_store = redis_bench::open(&flushed.server.address_unix());
     recover(&mut new_store, &RecoverOptions { incarnation: Incarnation(7), ..options() }).unwrap();
     drop(new_store);
-    assert_other_archive(start_node(&flushed), "there is store 0000000000000007 of node A");
+    assert_other_archive(start_node(&flushed), "contains store 0000000000000007 of node A");
     assert!(matches!(run_check(&flushed), Err(StoreError::OtherArchive { .. })));
     assert_eq!(std::fs::read(flushed.file()).unwrap().len(), mine.len(), "it was left as it was");
     flushed.server = bench.server;
