@@ -7,7 +7,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 echo "campaigns: the simulation"
-# With the packages and features of tests/all.sh, so that its build is used.
+# With the settings, packages and features of tests/all.sh, so that its build is used.
+export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0} CARGO_PROFILE_DEV_DEBUG=${CARGO_PROFILE_DEV_DEBUG:-0}
 SIM_SEEDS=${SIM_SEEDS:-250} cargo test --locked -p paxos-banking -p paxos-banking-proofs --features paxos-banking/http --test simulation
 if [ "${PLANTED:-1}" != 0 ]; then
     echo "campaigns: does the simulation notice? Planting known bugs in a copy of the tree"
