@@ -1,4 +1,10 @@
 //! Tests that requests share a write on a busy node, and that a single client does not wait for others.
+//!
+//! If the last write contained more than one urgent request, Persistence waits a moment for further requests before it
+//! starts the next write. Otherwise it writes at once. Requests that arrive during a write share the next one.
+//!
+//! "B" and "C" name two roles that ask for writes, and `Durable` answers each with the ticket of its request. A write
+//! lasts until the test calls `end_write`. `expect_nothing` lets Persistence run, so that it starts the write.
 
 use super::*;
 use crate::ledger::{Action, Reason, Refusal};
@@ -40,7 +46,7 @@ async fn a_write_is_shared_where_the_last_one_was_asked_for_by_two() {
     fixture.script.end_write(Ok(()));
     fixture.recorder.expect([Durable(4).into()]).await;
     fixture.see_whether_both_share(5, false).await;
-    // Two requests arrive during a write.
+    // 8 and 9 arrive during the write of 7, and share the next one. After that write, 10 waits for 11.
     fixture.persist("B", 7, promise(7));
     fixture.recorder.expect_nothing().await;
     fixture.persist("B", 8, promise(8));

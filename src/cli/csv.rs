@@ -63,6 +63,7 @@ pub(super) fn to_read_back<'a>(reference: &'a str, note: &'a str) -> [Cow<'a, st
     [marked(reference, has_mark(reference)), marked(note, note_has_mark(note))]
 }
 
+/// Returns the cell of a text. The *mark* is an apostrophe before it, which tells a reader that the cell is a text.
 fn marked(text: &str, needs_mark: bool) -> Cow<'_, str> {
     quoted(if needs_mark { format!("'{text}").into() } else { text.into() })
 }
@@ -89,11 +90,17 @@ fn is_changed_by_spreadsheets(text: &str) -> bool {
     match text.chars().next() {
         // Some spreadsheets take it for their own mark, and drop it.
         Some('\'') => true,
+        // An account, such as `1001@A`.
         Some(first) if first.is_alphanumeric() && text.contains('@') => false,
+        // `Mai 5` is a date, and `R-1042` is not. `MONTHS` has only Latin names, so any other script may be a date.
         Some(first) if first.is_alphabetic() && has_digit => !is_in_latin || is_month(),
+        // Digits outside ASCII, such as `１２`.
         Some(first) if first.is_numeric() && !first.is_ascii() => true,
+        // A number, a date or a truth value, such as `007`, `3/4` or `Wahr`.
         Some(first) if first.is_alphanumeric() => is_misread(text) || TRUTHS.split(' ').any(|truth| truth == plain),
+        // `#DIV/0!` is an error value, but `#17` stays a text.
         Some('#') => has_mark(text),
+        // Any other first character may begin a number or a formula: `(5)`, `$5`, `=1+1`.
         _ => has_digit || is_misread(text),
     }
 }

@@ -74,8 +74,9 @@ impl KnownClocks {
 impl Clocks {
     /// Adopts the clock in a status, except for a home that has rejected an id.
     ///
-    /// That home reports its wall clock to other connections, and does not accept ids by it. [`Self::learn_for_ids`]
-    /// adopts its clock for ids.
+    /// A home reports one of two times. Connections that have sent payments get its time for new ids, which can be
+    /// ahead of its wall clock after it has rejected an id as expired. Other connections get the wall clock, and ids
+    /// with that time could be rejected again. So only [`Self::learn_for_ids`] updates the clock of such a home.
     pub(super) fn learn(&self, status: &Status) {
         let last_rejecting_home = locked(&self.0).last_rejecting_home;
         self.adopt(status, last_rejecting_home);
@@ -89,7 +90,7 @@ impl Clocks {
     fn adopt(&self, status: &Status, except: Option<NodeId>) {
         if let Some(ms) = status.clock_ms {
             let reading = ClockReading { ms, received: Instant::now() };
-            // A node also decides with this clock for the nodes whose customers it serves.
+            // The heir of a node that has left the bank checks the ids of its customers by its own clock.
             let served = status.heirs.iter().filter(|(_, heir)| **heir == status.node).map(|(node, _)| *node);
             // A node that has left the bank may still run, but decides nothing.
             let own = Some(status.node).filter(|node| !status.heirs.contains_key(node));

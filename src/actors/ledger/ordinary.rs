@@ -1,4 +1,7 @@
-//! Tracks the ordinary accounts: those that are not shares of a multi-site account. Rights of clients depend on this.
+//! Tracks the ordinary accounts whose names look like those of shares, such as `alice..A@B` without an `alice@A`.
+//!
+//! A client's rights to an account also cover its shares. Rights are checked before the Ledger is asked, and a name
+//! alone does not show whether it is a share. So the Ledger keeps a shared set of these exceptions up to date.
 
 use actix::{Context, Handler, Message as ActixMessage};
 
@@ -20,6 +23,7 @@ impl Handler<KeepOrdinary> for LedgerActor {
 }
 
 impl LedgerActor {
+    /// Updates the set, and the bank's unit that is kept with it. `known` counts the accounts that were looked at before.
     pub(super) fn update_ordinary(&mut self) {
         if let Some((accounts, known)) = &mut self.ordinary {
             *known = accounts.update(self.core.bank(), *known);

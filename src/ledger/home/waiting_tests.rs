@@ -1,3 +1,8 @@
+//! Tests of clients that stop waiting, of clients that wait for a collection, and of reading the unsettled log.
+//!
+//! The home is A, and its account has 100. `request(id, to, amount)` pays from it, `ticket(index)` is a request of
+//! batch 1, and `approved(seq, height)` is an approval, with the height of its block once it is settled.
+
 use super::super::tests::{answer, approved, block, from_b, home, home_with, node, request, submit, ticket};
 use super::*;
 use crate::ledger::home::HomeLimits;
@@ -38,6 +43,8 @@ fn requests_that_clients_left_behind_still_count_against_the_bound() {
 #[test]
 fn r9_a_client_waits_for_a_complete_collection_that_began_after_it_arrived() {
     let mut home = home();
+    // The clients get the arrival numbers 1 and 2. `Settle(Some(n))` asks for a collection that begins after number n
+    // has arrived, and `collection_done(n, ..)` ends it, with the nodes that were not heard.
     assert_eq!(home.collect(ticket(0)), [Effect::Act(HomeAction::Settle(Some(1)))]);
     let nobody = BTreeSet::new();
     assert_eq!(home.collect(ticket(1)), [], "one is under way");
