@@ -475,6 +475,8 @@ impl<'a> Nemesis<'a> {
             if !self.world.record.borrow().is_out(node) {
                 self.restart_if_stopped(node).await;
                 self.world.revive(node).await;
+                // The restart may have torn a write. The first start has then reported that, and the store is repaired.
+                self.world.revive(node).await;
             }
         }
         self.context.update_accesses(self.world);
