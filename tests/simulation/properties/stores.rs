@@ -68,6 +68,11 @@ fn r11_all_peers_know_an_admitted_node(record: &Record, node: NodeId, head: &Hea
             format!("R16: {node} is admitted at {head:?}, before {member:?}")
         });
     }
+    // A lost store that is found again may not have reached the block that replaced it. An earlier block admits it.
+    let is_replaced = record.chain.tip().members().store_of(node).is_some_and(|store| store != own);
+    if is_replaced && record.rolled_back.contains(&node) {
+        return Ok(());
+    }
     // A peer that has lost its store since its answer no longer knows any node.
     let peers = record.genesis.nodes().iter().filter(|peer| **peer != node && !record.emptied.contains(peer));
     for peer in peers {
