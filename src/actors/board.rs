@@ -125,7 +125,7 @@ pub struct Board {
     dials: BTreeSet<NodeId>,
     stores: Stores,
     halted: Option<HaltReason>,
-    /// Those who have sent `WhenHalted`, and wait for the halt.
+    /// Senders of `WhenHalted` that wait for the halt.
     waiting: Vec<oneshot::Sender<HaltReason>>,
     listener: Option<Recipient<Halted>>,
     /// The role that writes the index.

@@ -117,7 +117,7 @@ pub struct ClientConnection {
     /// The socket, until the actor starts and splits it between reader and writer.
     stream: Option<TcpStream>,
     access: Option<Access>,
-    /// Who the client is, which determines its rights.
+    /// The client's identity, which determines its rights.
     caller: Caller,
     /// The client's address, for the audit log.
     from: Option<SocketAddr>,

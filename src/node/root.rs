@@ -37,7 +37,7 @@ pub(super) struct Root {
     halting: Option<HaltReason>,
     /// True if the node has to be started again; see [`Node::let_in`](super::Node::let_in).
     needs_restart: bool,
-    /// Those who have sent `WhenLetIn`. They get `met` when the node has to be started again.
+    /// Senders of `WhenLetIn`. They get `met` when the node has to be started again.
     waiting: Vec<oneshot::Sender<BTreeSet<NodeId>>>,
     /// Nodes without a link that know this node with another store, or know later changes of the bank's nodes. The next
     /// start creates links to them.

@@ -1,4 +1,4 @@
-//! Who receives what.
+//! The receivers of each message between roles.
 
 use super::Mail::{self, Acceptor, Learner, Ledger, Link, Links, Proposer, Reconcile, Root};
 use super::{Distance, Examine, RoleMessage, ToAcceptor, ToLearner, ToLedger, ToLink, ToProposer, ToReconcile, ToRoot};

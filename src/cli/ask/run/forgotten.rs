@@ -31,7 +31,7 @@ use crate::wire::wall_clock_ms;
 /// Maximum number of accounts in `ForgottenPayments::expired`. Beyond it, the map is cleared and learned again.
 const ACCOUNTS_MAX: usize = 100_000;
 
-/// What a run knows about expired ids, and about the lines that were paid before their ids expired.
+/// The expired ids of a run, and the lines that were paid before their ids expired.
 pub(super) struct ForgottenPayments {
     client: Client,
     ids: Ids,
