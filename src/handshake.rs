@@ -96,7 +96,7 @@ pub struct Link {
     gone: bool,
     /// The last refusal, so that the same one is not reported with each heartbeat.
     refused: Option<LinkRefusal>,
-    /// What this node has seen of the peer's durable state. Each HELLO reports it back, so that the peer notices if its
+    /// The peer's durable state, as this node has seen it. Each HELLO reports it back, so that the peer notices if its
     /// store was lost or rolled back (R11, R13).
     known: KnownOfYou,
     /// The newest version of the protocol that the peer's program speaks, as this node's store has it.

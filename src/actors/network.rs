@@ -311,7 +311,7 @@ pub(crate) struct AttachTo {
 #[rtype(result = "()")]
 pub(crate) struct Acquainted(pub(crate) NodeId);
 
-/// What this node knows of its bank; see `AttachTo` for the fields. The HELLO of a node without a link is compared with
+/// The bank as this node knows it; see `AttachTo` for the fields. The HELLO of a node without a link is compared with
 /// it, to decide whether to send `Acquainted`.
 #[derive(Clone)]
 pub(super) struct OwnBank {

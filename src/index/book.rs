@@ -28,7 +28,7 @@ pub(super) struct ChainIndex {
     pub(super) nodes: Vec<NodeId>,
     /// The accounts by their numbers.
     pub(super) accounts: Accounts<Account>,
-    /// Where a search by reference or for refunds begins: the newest row of each hash chain.
+    /// The start of a search by reference or for refunds: the newest row of each hash chain.
     pub(super) chain_ends: ChainEnds,
     pub(super) height: Height,
     tip: Hash,

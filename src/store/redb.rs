@@ -66,7 +66,7 @@ pub struct RedbStore {
     /// The path of the database, or `None` if it is not in a file.
     path: Option<PathBuf>,
     database: DatabaseHandle,
-    /// What the database records about the log: the store it belongs to, whether it is in use, and the last folded
+    /// The database's record of the log: the store it belongs to, whether it is in use, and the last folded
     /// record.
     state: WalState,
     /// The blocks file. If it is `None`, the blocks stay in the database.
