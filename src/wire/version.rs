@@ -20,7 +20,8 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 5: logs and blocks of format level 3; moving shared money away from a node that will be stopped; unsettled
 ///   payments in a search by reference; the wall clock as `clock_ms` of a status, except on connections that make
 ///   payments.
-pub const CLIENT_PROTOCOL_NEWEST: u32 = 5;
+/// - 6: the calls of release 0.4.0, which `calls.rs` lists.
+pub const CLIENT_PROTOCOL_NEWEST: u32 = 6;
 
 /// Lowest version with which a node refuses payments after their deadline.
 pub const KEEPS_DEADLINES: u32 = 3;
