@@ -130,8 +130,31 @@ pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
 }
 
 /// Returns a transfer as text: `A→B 20`.
+///
+/// A share appears as its account and its site: `alice@A→shop@B 5 at B`, or `move alice@A 5 from A to B` for a transfer
+/// between the sites of one account.
 pub fn transfer_text(from: AccountId, to: AccountId, amount: Amount) -> String {
-    format!("{from}→{to} {}", in_unit(amount))
+    let (payer, payee, amount) = (from.purse(), to.purse(), in_unit(amount));
+    if from != to && payer == payee {
+        return format!("move {payer} {amount} from {} to {}", from.home(), to.home());
+    }
+    format!("{payer}→{payee} {amount}{}{}", site_text(" at ", from), site_text(" to ", to))
+}
+
+/// Returns an account as text. A share appears as its account and its site: `alice@A at B`.
+pub(crate) fn account_text(account: AccountId) -> String {
+    format!("{}{}", account.purse(), site_text(" at ", account))
+}
+
+/// Returns an account as arguments of a command: `alice@A`, or `alice@A --at B` for a share.
+#[cfg(feature = "cli")]
+pub(crate) fn account_arguments(account: AccountId) -> String {
+    format!("{}{}", account.purse(), site_text(" --at ", account))
+}
+
+/// Returns the site of a share after `prefix`. Empty for other accounts.
+fn site_text(prefix: &str, account: AccountId) -> String {
+    if account.is_share() { format!("{prefix}{}", account.home()) } else { String::new() }
 }
 
 /// Returns the opening of an account as text: `open alice@A`.
@@ -147,12 +170,14 @@ pub fn action_text(entry: &Entry) -> String {
 pub(crate) fn action_text_of(action: &Action) -> String {
     match *action {
         Action::Transfer { from, to, amount } => transfer_text(from, to, amount),
-        Action::Open { account } => opening_text(account),
-        Action::Hold { from, to, amount: Amount::ZERO } => format!("release {from}→{to}"),
-        Action::Hold { from, to, amount } => format!("hold {from}→{to} {}", in_unit(amount)),
-        Action::Set { account, state: AccountState::Open } => format!("reopen {account}"),
-        Action::Set { account, state: AccountState::Frozen } => format!("freeze {account}"),
-        Action::Set { account, state: AccountState::Closed } => format!("close {account}"),
+        Action::Open { account } => format!("open {}", account_text(account)),
+        Action::Hold { from, to, amount: Amount::ZERO } => {
+            format!("release {}→{}{}", from.purse(), to.purse(), site_text(" at ", from))
+        }
+        Action::Hold { from, to, amount } => format!("hold {}", transfer_text(from, to, amount)),
+        Action::Set { account, state: AccountState::Open } => format!("reopen {}", account_text(account)),
+        Action::Set { account, state: AccountState::Frozen } => format!("freeze {}", account_text(account)),
+        Action::Set { account, state: AccountState::Closed } => format!("close {}", account_text(account)),
     }
 }
 
@@ -179,7 +204,7 @@ pub fn nodes_text<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
 pub(crate) fn request_text(outcome: &json::OutcomeJson) -> String {
     match (outcome.action(), outcome.from) {
         (Some(action), _) => action_text_of(&action) + &details_text(Some(&outcome.details())),
-        (None, Some(from)) => format!("from {from}"),
+        (None, Some(from)) => format!("from {}", account_text(from)),
         (None, None) => String::new(),
     }
 }
@@ -216,5 +241,30 @@ pub(crate) fn held_text(outcome: &json::OutcomeJson) -> String {
         (Some(_), Some(amount), Some(id)) => format!("; {} of it was paid, with the id {id}", in_unit(amount)),
         (Some(_), ..) => "; it has ended without a payment".to_owned(),
         (None, ..) => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_share_appears_as_its_account_and_its_site() {
+        let [alice, at_b, shop, shop_at_c] =
+            ["alice@A", "alice..A@B", "shop@B", "shop..B@C"].map(|name| name.parse::<AccountId>().unwrap());
+        let amount = Amount::new(5);
+        for (action, text) in [
+            (Action::Transfer { from: alice, to: shop, amount }, "alice@A→shop@B 5"),
+            (Action::Transfer { from: at_b, to: shop, amount }, "alice@A→shop@B 5 at B"),
+            (Action::Transfer { from: at_b, to: shop_at_c, amount }, "alice@A→shop@B 5 at B to C"),
+            (Action::Transfer { from: alice, to: at_b, amount }, "move alice@A 5 from A to B"),
+            (Action::Transfer { from: alice, to: alice, amount }, "alice@A→alice@A 5"),
+            (Action::Hold { from: at_b, to: shop, amount }, "hold alice@A→shop@B 5 at B"),
+            (Action::Hold { from: at_b, to: shop, amount: Amount::ZERO }, "release alice@A→shop@B at B"),
+            (Action::Open { account: at_b }, "open alice@A at B"),
+            (Action::Set { account: at_b, state: AccountState::Frozen }, "freeze alice@A at B"),
+        ] {
+            assert_eq!(action_text_of(&action), text);
+        }
     }
 }

@@ -8,7 +8,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::Payer;
 use crate::json::{self, OutcomeCode};
-use crate::render::{outcome_text, refunded_text, request_text};
+use crate::render::{account_arguments, account_text, outcome_text, refunded_text, request_text};
 use crate::types::{AccountId, NodeId, TransferId};
 
 const EXAMPLES: &str = "Examples:
@@ -70,7 +70,8 @@ impl CancelTransfer {
         let mut others = findings.iter().flat_map(|findings| &findings.found);
         let other = others.find(|found| found.from.purse() != from.purse() && !found.was_never_seen());
         if let (false, false, Some(other)) = (receipt.is_approved(), is_used, other) {
-            let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from);
+            let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.purse());
+            let from = account_text(from);
             return Err(Failure::usage(format!(
                 "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: paxbank cancel {id} {account}"
             )));
@@ -80,7 +81,7 @@ impl CancelTransfer {
             OutcomeCode::Refused => (0, text.replacen("refused", "never will be executed", 1)),
             OutcomeCode::Approved => (1, format!("{text}{}; it is too late to cancel it", refunded_text(&outcome))),
             OutcomeCode::Unknown | OutcomeCode::NotSent => {
-                (4, format!("{text}\nRun it again: paxbank cancel {id} {from}"))
+                (4, format!("{text}\nRun it again: paxbank cancel {id} {}", account_arguments(from)))
             }
         };
         let human = format!("{}  {text}\nid {id}", request_text(&outcome));

@@ -12,7 +12,7 @@ use crate::cli::{Failure, Finished, Report};
 use crate::client::{Heard, Hold};
 use crate::json;
 use crate::ledger::{Details, Wait};
-use crate::render::nodes_text;
+use crate::render::{account_text, nodes_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
 use crate::types::unit::in_unit;
@@ -151,7 +151,7 @@ pub(in crate::cli) struct ShowHolds {
 pub(super) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zone: &Zone) -> String {
     let note = note.as_deref().map(|note| format!(" ({})", printable(note))).unwrap_or_default();
     let until = format!("{} ({})", zone.text(*until_ms), zone.name());
-    format!("{from} holds {} for {to} until {until}{note}  id {id}", in_unit(*amount))
+    format!("{} holds {} for {} until {until}{note}  id {id}", account_text(*from), in_unit(*amount), to.purse())
 }
 
 impl ShowHolds {

@@ -10,6 +10,7 @@ use super::clocks::cause;
 use crate::cli::{Failure, remark};
 use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
 use crate::ledger::Action;
+use crate::render::account_arguments;
 use crate::types::{Amount, AmountError, TransferId, Unit};
 
 /// Place where a command is typed. The advice on how to ask again depends on it.
@@ -63,7 +64,8 @@ impl Sending<'_> {
     fn print_id(&self, id: TransferId) {
         if self.typed != Typed::Prompt {
             let (what, from) = (self.what, self.action.account());
-            remark(format_args!("sending {what} with the id {id}; to ask for it later: paxbank outcome {id} {from}"));
+            let payer = account_arguments(from);
+            remark(format_args!("sending {what} with the id {id}; to ask for it later: paxbank outcome {id} {payer}"));
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::cli::{Failure, Finished, Report};
 use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Unknown, Why};
 use crate::json;
 use crate::ledger::{Action, Details, Reason, Wait};
-use crate::render::{action_text_of, details_text, outcome_text, refunded_text};
+use crate::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
 use crate::types::{AccountId, NodeId, TransferId};
@@ -157,7 +157,8 @@ pub(super) async fn ask<T>(
         }
     };
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["reason"]["code"] == "deadline") {
-        report.human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {from}"));
+        let payer = account_arguments(from);
+        report.human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {payer}"));
     }
     // Users cannot open a share: only its site can.
     if let (Some(report), Some(account)) = (&mut finished.report, missing.filter(|account| !account.is_share()))
@@ -189,12 +190,13 @@ pub(super) fn finished(
     })?;
     let mut outcome = json::OutcomeJson::of(id, receipt).waited_for(wait);
     let mut text = sentence(&outcome);
+    let payer = account_arguments(from);
     let again = match (typed, site) {
         (Typed::CommandLine, Some(site)) => format!(
-            "Ask again with --at {site} and --id {id}: at another site it would be a second payment. Or ask with: paxbank outcome {id} {from}",
+            "Ask again with --at {site} and --id {id}: at another site it would be a second payment. Or ask with: paxbank outcome {id} {payer}",
         ),
         (Typed::CommandLine, None) => {
-            format!("Ask again with the same command and --id {id}, or with: paxbank outcome {id} {from}")
+            format!("Ask again with the same command and --id {id}, or with: paxbank outcome {id} {payer}")
         }
         (Typed::Script | Typed::Prompt, _) => format!("Look up the outcome with: outcome {id}"),
     };
@@ -209,7 +211,7 @@ pub(super) fn finished(
         Outcome::Approved(_) => (0, None),
         Outcome::Refused(_) => (1, None),
         Outcome::Unknown(Unknown { why: Why::Expired, .. }) if typed == Typed::CommandLine => {
-            (4, Some(format!("Look it up with: paxbank outcome {id} {from}")))
+            (4, Some(format!("Look it up with: paxbank outcome {id} {payer}")))
         }
         Outcome::Unknown(_) => (4, Some(again)),
     };
