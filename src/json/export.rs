@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::fields::ActionFields;
 use crate::ledger::{
     AccountState, Addition, Block, BlockError, Change, Details, Entry, Extras, Genesis, LEVEL_FIRST, LEVEL_WITH_EXTRAS,
-    Operation, Removal, Replacement, Run, Supply,
+    LEVEL_WITH_UNIT, Operation, Removal, Replacement, Run, Supply,
 };
 use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
@@ -24,7 +24,9 @@ const GROWING: u32 = 3;
 const WITH_UNIT: u32 = 4;
 /// File format of `paxbank export --follow` for a bank that began with a unit.
 const GROWING_WITH_UNIT: u32 = 5;
-pub(crate) const NEWEST: u32 = GROWING_WITH_UNIT;
+/// File format for chains of format level 4.
+const OF_FOURTH_LEVEL: u32 = 6;
+pub(crate) const NEWEST: u32 = OF_FOURTH_LEVEL;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -147,7 +149,8 @@ pub(crate) fn genesis_line(genesis: &Genesis, height: Height, level: u8) -> Stri
     let format = match level {
         0..=LEVEL_FIRST => 1,
         LEVEL_WITH_EXTRAS => WITH_EXTRAS,
-        _ => WITH_UNIT,
+        LEVEL_WITH_UNIT => WITH_UNIT,
+        _ => OF_FOURTH_LEVEL,
     };
     text(&GenesisLine {
         format,

@@ -21,8 +21,11 @@ pub const LEVEL_WITH_EXTRAS: u8 = 2;
 /// Adds a unit, new money, holds, groups, and frozen and closed accounts.
 pub const LEVEL_WITH_UNIT: u8 = 3;
 
+/// Adds what release 0.4.0 writes into a chain, and what its homes must find there.
+pub const LEVEL_FOURTH: u8 = 4;
+
 /// The highest level that this program can read.
-pub const LEVEL_NEWEST: u8 = LEVEL_WITH_UNIT;
+pub const LEVEL_NEWEST: u8 = LEVEL_FOURTH;
 
 /// Returns the default for serde: a record without a level has the first one.
 pub(crate) const fn first() -> u8 {
@@ -40,7 +43,8 @@ pub const fn program_for(level: u8) -> &'static str {
     match level {
         0..=LEVEL_FIRST => "0.1.0",
         LEVEL_WITH_EXTRAS => "0.2.0",
-        _ => "0.3.0",
+        LEVEL_WITH_UNIT => "0.3.0",
+        _ => "0.4.0",
     }
 }
 

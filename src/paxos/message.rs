@@ -8,7 +8,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::effect::Slot;
-use crate::ledger::{Block, BlockBytesError, EntryFault, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, Lack, LogOffer};
+use crate::ledger::{
+    Block, BlockBytesError, EntryFault, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Lack, LogOffer,
+};
 use crate::types::{Ballot, CollectionNumber, Epoch, Hash, Height, Incarnation, NodeId, Seq};
 
 /// The lowest version of the peer protocol that this program speaks. A node rejects peers with a lower one.
@@ -20,14 +22,16 @@ pub const PROTOCOL_VERSION: u32 = 2;
 /// - 3: ACCEPTED also goes to the homes whose entries are in the block, and not only to the proposer.
 /// - 4: logs and blocks of format level 2.
 /// - 5: logs and blocks of format level 3.
-pub const PROTOCOL_NEWEST: u32 = 5;
+/// - 6: chains of format level 4.
+pub const PROTOCOL_NEWEST: u32 = 6;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.
 pub const fn protocol_for(level: u8) -> u32 {
     match level {
         0..=LEVEL_FIRST => PROTOCOL_VERSION,
         LEVEL_WITH_EXTRAS => 4,
-        _ => 5,
+        LEVEL_WITH_UNIT => 5,
+        _ => 6,
     }
 }
 

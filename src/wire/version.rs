@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use crate::codec;
-use crate::ledger::{LEVEL_FIRST, LEVEL_WITH_EXTRAS};
+use crate::ledger::{LEVEL_FIRST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
 
 /// Lowest version of the client protocol that this program speaks.
 pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
@@ -20,7 +20,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 5: logs and blocks of format level 3; moving shared money away from a node that will be stopped; unsettled
 ///   payments in a search by reference; the wall clock as `clock_ms` of a status, except on connections that make
 ///   payments.
-/// - 6: the calls of release 0.4.0, which `calls.rs` lists.
+/// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 6;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -37,7 +37,8 @@ pub const fn client_protocol_for(level: u8) -> u32 {
     match level {
         0..=LEVEL_FIRST => CLIENT_PROTOCOL_VERSION,
         LEVEL_WITH_EXTRAS => 4,
-        _ => 5,
+        LEVEL_WITH_UNIT => 5,
+        _ => 6,
     }
 }
 
