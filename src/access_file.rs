@@ -27,7 +27,7 @@ use crate::types::{AmountError, ClientName, Unit};
 const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client"];
 /// The keys outside the sections of clients.
 const GENERAL: &[&str] = &["plain-nodes", "withdrawn"];
-const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "most", "may", "except"];
+const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except"];
 const POWERS: &[&str] = &["settle", "members", "supply", "freeze"];
 const ACCOUNTS: &str = "a list of accounts, such as [\"shop@A\", \"card*@A\", \"*@B\"]";
 
@@ -181,7 +181,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     }
     file.check_keys(table, GRANTS)?;
     check_key_order(file, table, "most", &["debit"])?;
-    check_key_order(file, table, "except", &["read", "debit", "open"])?;
+    check_key_order(file, table, "except", &["read", "debit", "open", "freeze"])?;
     let mut grants = Grants::default();
     let named = |key: &'static str| match table.get(key) {
         Some(value) => list(file, key, value, ACCOUNTS, Accounts::from_str),
@@ -190,9 +190,10 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     let except: Arc<[Accounts]> = named("except")?.into();
     let accounts = |key| {
         let accounts = named(key)?.into_iter().map(|accounts| accounts.except(except.clone()));
-        Ok::<_, AccessFileError>(accounts.collect())
+        Ok::<Vec<_>, AccessFileError>(accounts.collect())
     };
     (grants.read, grants.debit, grants.open) = (accounts("read")?, accounts("debit")?, accounts("open")?);
+    grants.grant_freezing(accounts("freeze")?);
     if let Some(value) = table.get("tokens") {
         let expected = "a list as paxbank certs token prints it, such as [\"sha256:6b1f...\"]";
         grants.tokens = list(file, "tokens", value, expected, Fingerprint::from_str)?;
@@ -207,6 +208,11 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         let has = |power: &str| powers.contains(power);
         (grants.settle, grants.members) = (has("settle"), has("members"));
         (grants.supply, grants.freeze) = (has("supply"), has("freeze"));
+        if grants.freeze && table.get("freeze").is_some() {
+            let what =
+                "\"freeze\" in may covers all accounts; remove it, so that the list freeze limits the right".into();
+            return Err(AccessFileError::Value { place: file.place(value.span().start), what });
+        }
     }
     Ok(grants)
 }

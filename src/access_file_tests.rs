@@ -1,4 +1,6 @@
 use super::*;
+use crate::ledger::{AccountState, Wait};
+use crate::wire::client::Ask;
 
 const EXAMPLE: &str = r#"
 withdrawn = ["shop sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"]
@@ -27,6 +29,20 @@ fn a_valid_file_grants_its_rights() {
     assert!(admin.may_read_all() && admin.settle && admin.members && admin.debit.is_empty());
     assert_eq!(rights.of_token(Fingerprint::of(b"abc")), Some("web".parse().unwrap()));
     assert_eq!(parse("").unwrap().clients.len(), 0, "an empty file lets nobody in");
+}
+
+#[test]
+fn the_right_to_freeze_can_be_limited_to_some_accounts_and_opens_none() {
+    let rights = parse("[client.desk]\nexcept = ['card-0@A']\nopen = ['new@A']\nfreeze = ['card-*@*']").unwrap();
+    let desk = &rights.clients[&"desk".parse().unwrap()];
+    let allowed = |account: &str| {
+        let (id, account, wait, within_ms) = (1.into(), account.parse().unwrap(), Wait::Local, 1);
+        let freeze = Ask::Set { id, account, state: AccountState::Frozen, wait, within_ms };
+        [freeze, Ask::Open { id, account, wait, within_ms }].map(|ask| desk.allow(&ask).is_ok())
+    };
+    assert_eq!(["card-7@A", "card-7..A@B"].map(allowed), [[true, false]; 2]);
+    assert_eq!(["treasury@A", "treasury..A@B", "card-0@A", "card-0..A@B"].map(allowed), [[false, false]; 4]);
+    assert_eq!(allowed("new@A"), [false, true]);
 }
 
 #[test]
@@ -62,6 +78,11 @@ fn a_mistake_is_named_by_its_line_and_nothing_of_the_file_counts() {
         ("withdrawn = [\"shop\"]", "access.toml, line 1: a fingerprint is sha256: and 64 digits"),
         ("[client.shop]\ndebit = [\"A\"]\nmost = 5", "access.toml, line 3: most has to stand above debit"),
         ("[client.shop]\nopen = [\"*@*\"]\nexcept = [\"A\"]", "access.toml, line 3: except has to stand above open"),
+        (
+            "[client.desk]\nfreeze = [\"*@*\"]\nexcept = [\"A\"]",
+            "access.toml, line 3: except has to stand above freeze",
+        ),
+        ("[client.desk]\nfreeze = [\"A\"]\nmay = [\"freeze\"]", "access.toml, line 3: \"freeze\" in may covers all"),
         ("[client.shop]\nplain-nodes = true", "access.toml, line 2: plain-nodes belongs above the first"),
         ("plain-nodes = \"yes\"", "access.toml, line 1: plain-nodes must be true or false"),
     ] {

@@ -36,7 +36,8 @@ pub struct Grants {
     pub read: Vec<Accounts>,
     /// The accounts that it may spend from and read.
     pub debit: Vec<Accounts>,
-    /// The accounts that it may open.
+    /// The accounts that it may open: see [`may_open`](Self::may_open). The list also carries the patterns of
+    /// [`may_freeze`](Self::may_freeze), because released programs name all fields of this struct.
     pub open: Vec<Accounts>,
     /// The largest amount of one transfer. Zero if the limit is written in the unit of the bank: see
     /// [`most_in`](Self::most_in).
@@ -47,7 +48,7 @@ pub struct Grants {
     pub members: bool,
     /// Allows it to create money.
     pub supply: bool,
-    /// Allows it to freeze, close and reopen accounts.
+    /// Allows it to freeze, close and reopen all accounts.
     pub freeze: bool,
 }
 
@@ -63,6 +64,8 @@ pub struct Accounts {
     /// The largest transfer from these accounts as people write it, such as `50.00`. Its value depends on the unit of
     /// the bank, which may be named after the file was read.
     most: Option<Arc<str>>,
+    /// True if the pattern grants freezing these accounts, and not opening them.
+    is_for_freezing: bool,
 }
 
 impl FromStr for Accounts {
@@ -76,7 +79,14 @@ impl FromStr for Accounts {
             }
             let account: AccountId = text.parse().map_err(|error| wrong(format!("{error}")))?;
             let (name, home) = (account.name().into(), Some(account.home()));
-            return Ok(Self { name, is_prefix: false, home, except: Arc::default(), most: None });
+            return Ok(Self {
+                name,
+                is_prefix: false,
+                home,
+                except: Arc::default(),
+                most: None,
+                is_for_freezing: false,
+            });
         };
         let home = match home {
             "*" => None,
@@ -88,7 +98,7 @@ impl FromStr for Accounts {
             let any = || "A".parse().expect("a node's name");
             AccountId::new(name, home.unwrap_or_else(any)).map_err(|error| wrong(format!("{error}")))?;
         }
-        Ok(Self { name: name.into(), is_prefix, home, except: Arc::default(), most: None })
+        Ok(Self { name: name.into(), is_prefix, home, except: Arc::default(), most: None, is_for_freezing: false })
     }
 }
 
@@ -158,6 +168,21 @@ impl Grants {
             supply: true,
             freeze: true,
         }
+    }
+
+    /// Returns the accounts that the client may open.
+    pub fn may_open(&self) -> Vec<Accounts> {
+        self.open.iter().filter(|accounts| !accounts.is_for_freezing).cloned().collect()
+    }
+
+    /// Returns the accounts that the client may freeze, close and reopen even without [`freeze`](Self::freeze).
+    pub fn may_freeze(&self) -> Vec<Accounts> {
+        self.open.iter().filter(|accounts| accounts.is_for_freezing).cloned().collect()
+    }
+
+    /// Allows the client to freeze, close and reopen these accounts.
+    pub fn grant_freezing(&mut self, accounts: impl IntoIterator<Item = Accounts>) {
+        self.open.extend(accounts.into_iter().map(|accounts| Accounts { is_for_freezing: true, ..accounts }));
     }
 
     /// Limits transfers to an amount as people write it, such as `50.00` or `50 EUR`.
@@ -232,11 +257,12 @@ impl Grants {
                 let spends = any_covers(&self.debit, account, ordinary);
                 unless(spends, &|| format!("may not cancel what concerns {account}; nothing was changed"))
             }
-            Right::Open(account) => unless(any_covers(&self.open, account, ordinary), &|| {
+            Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), &|| {
                 format!("may not open {account}; nothing was changed")
             }),
             Right::Freeze(account) => {
-                unless(self.freeze, &|| format!("may not freeze, close or open {account}; nothing was changed"))
+                let freezes = self.freeze || any_covers(&self.may_freeze(), account, ordinary);
+                unless(freezes, &|| format!("may not freeze, close or open {account}; nothing was changed"))
             }
             Right::Read(account) => unless(self.may_read_in(ordinary, account), &|| format!("may not read {account}")),
             Right::ReadAll => unless(self.may_read_all(), &|| {

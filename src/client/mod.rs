@@ -60,6 +60,7 @@ mod refunds;
 #[cfg(feature = "cli")]
 mod sending;
 mod statements;
+mod states;
 mod status;
 mod steady;
 mod transfers;

@@ -4,8 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use tokio::time::Instant;
+
 use super::Client;
 use crate::types::{AccountId, NoShare, NodeId};
+use crate::wire::client::STANDS_IN;
 
 /// The payments that a search or a cancellation is about. The same id may be used with several accounts, and by several
 /// sites of one account.
@@ -69,6 +72,20 @@ impl Client {
                 parts_at(account, self.directory.homes().into_keys().chain(self.heirs().into_keys()))
             }
         }
+    }
+
+    /// Returns the shares of an account at the other nodes of the bank, existing or not, in the order of the nodes'
+    /// names. Empty if the bank never had the home of the account.
+    pub(super) fn shares_elsewhere(&self, account: AccountId) -> Vec<AccountId> {
+        let (nodes, home) = (self.directory.homes(), self.directory.serving_node(account.home()));
+        let is_other = |site: &&NodeId| **site != home && self.directory.serving_node(**site) == **site;
+        let others = nodes.keys().filter(is_other).filter(|_| nodes.contains_key(&home));
+        others.filter_map(|site| account.at(*site).ok()).collect()
+    }
+
+    /// Returns true if a site can be reached, and its program can stand in for the home of an account.
+    pub(super) async fn stands_in(&self, site: NodeId, until: Instant) -> bool {
+        self.directory.connection(Some(site), until).await.is_ok_and(|at| at.protocol_version() >= STANDS_IN)
     }
 
     /// Returns the nodes that decide about payments of this payer. `None` stands for all nodes.

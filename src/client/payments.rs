@@ -1,11 +1,11 @@
-//! Payments with a deadline that their home enforces, groups of payments, and the state of accounts.
+//! Payments with a deadline that their home enforces, and groups of payments.
 
 use std::time::Duration;
 
 use super::error::{ClientError, NodeError, Outcome, Unknown, Why};
-use super::transfers::{DescribedTransfer, NewAccount, NewState, Together};
+use super::transfers::{DescribedTransfer, NewAccount, Together};
 use super::{Client, Receipt};
-use crate::ledger::{AccountState, Action, Details, Opening, Wait};
+use crate::ledger::{Action, Details, Opening, Wait};
 use crate::types::{AccountId, Amount, TransferId};
 use crate::wire::client::Transfer;
 
@@ -127,25 +127,6 @@ impl Client {
         let mut receipts = self.orders(&together, wait, (deadline, true)).await;
         self.add_refunds(payments, &mut receipts).await;
         Ok(receipts)
-    }
-
-    /// Freezes, closes or reopens an account.
-    ///
-    /// A frozen account cannot pay. A closed account is empty, and cannot receive money either. All sites know the new
-    /// state once it is settled.
-    ///
-    /// # Errors
-    /// As [`Client::transfer`].
-    pub async fn set_state(
-        &self,
-        id: TransferId,
-        account: AccountId,
-        state: AccountState,
-        wait: Wait,
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let mut receipts = self.orders(&[NewState(id, account, state)], wait, (deadline, false)).await;
-        receipts.pop().unwrap_or_else(|| Ok(interrupted(id)))
     }
 
     /// Makes many payments like [`Client::pay_all`], but without a deadline for the homes. They may decide later.

@@ -22,8 +22,12 @@ pub struct Receipt {
     pub payer: Option<AccountId>,
     /// The sum of all refunds of the approved payment. Only known for earlier payments, which are not made again.
     pub refunded: Option<Amount>,
-    /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown.
+    /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown. For an approved
+    /// change of an account's state: the sites that it may not have reached.
     pub not_heard: BTreeSet<NodeId>,
+    /// The settled money that the sites in `not_heard` have of an account that was frozen. They can pay it until they
+    /// know of the freeze. `None` if the client may not read the account.
+    pub can_still_pay: Option<Amount>,
     /// The earliest time that a new id needs, in milliseconds since 1970. Only set if the id was expired, and an id
     /// with the present time would be expired too.
     pub ids_from_ms: Option<u64>,
@@ -36,7 +40,8 @@ impl Receipt {
             Some(Cause::PaidBefore(id)) => Some(id),
             _ => None,
         };
-        Self { outcome, cause, id, payer: None, refunded: None, not_heard: BTreeSet::new(), ids_from_ms: None }
+        let (payer, refunded, not_heard, can_still_pay, ids_from_ms) = Default::default();
+        Self { outcome, cause, id, payer, refunded, not_heard, can_still_pay, ids_from_ms }
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.

@@ -80,6 +80,10 @@ pub(super) struct NewState {
     /// `frozen`: nothing can be paid out of the account. `closed`: nothing can be paid into it either. `open`: no
     /// restrictions.
     state: AccountState,
+    /// The only site to ask. A site freezes the whole account, and undoes only its own freeze [default: the account's
+    /// own node, or another site if that does not respond; all sites to reopen].
+    #[serde(default)]
+    at: Option<NodeId>,
     /// Id of the change. Retries must repeat it [default: a new id].
     #[serde(default)]
     id: Option<TransferId>,
@@ -88,13 +92,15 @@ pub(super) struct NewState {
 /// Freezes, closes or reopens an account.
 ///
 /// Approved payments and existing holds stay valid. Only an account without money and without holds can be closed.
+///
+/// Any site can freeze an account, also while its own node is down. `not_heard` has the sites that were not reached.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), SettleParams, ManyKey),
     request_body = NewState,
     responses(
         (status = 200, description = "The state is changed.", body = OutcomeJson),
-        (status = 202, description = "The state is changed at the home, and not settled yet.", body = OutcomeJson),
+        (status = 202, description = "The state is changed, and not settled yet; or a site that did not respond keeps the account frozen.", body = OutcomeJson),
         (status = 409, description = "The change is refused.", body = OutcomeJson),
         (status = 504, description = "The outcome is unknown after the timeout. Retry with the same `id`.", body = OutcomeJson),
         Problems,
@@ -108,12 +114,13 @@ pub(super) async fn set_state(
     request: HttpRequest,
     new: Body<NewState>,
 ) -> Result<HttpResponse, Problem> {
-    let (NewState { state, id }, SettleParams { wait, within_ms }) = (new.0, settling.into_inner());
+    let (NewState { state, at, id }, SettleParams { wait, within_ms }) = (new.0, settling.into_inner());
     let (account, id, wait) = (*account, id.or(id_of(&request)?), wait.into());
+    let part = at.map(|site| account.at(site)).transpose().map_err(|error| Problem::usage(error.to_string()))?;
     let action = Action::Set { account, state };
     let set = move |client: Borrowed| async move {
-        let given = (id.unwrap_or_else(|| client.new_id_for(account)), id.is_some());
-        let send = |id, left| client.set_state(id, account, state, wait, left);
+        let given = (id.unwrap_or_else(|| client.new_id_for(part.unwrap_or(account))), id.is_some());
+        let send = |id, left| client.set_state_of(id, (account, part), state, wait, left);
         send_until_decided(&client, given, (action, None), (wait, within_ms.0), send).await
     };
     let outcome = caller.run_to_completion(set).await??;

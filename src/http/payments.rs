@@ -265,7 +265,7 @@ fn conflict(id: TransferId, from: AccountId, has_reference: bool) -> String {
 /// Returns the HTTP status for an outcome.
 pub(super) fn status_of(outcome: &OutcomeJson) -> StatusCode {
     match outcome.outcome {
-        OutcomeCode::Approved if outcome.reason.is_some() => StatusCode::ACCEPTED,
+        OutcomeCode::Approved if outcome.reason.is_some() || outcome.reach.is_incomplete() => StatusCode::ACCEPTED,
         OutcomeCode::Approved => StatusCode::OK,
         OutcomeCode::Refused | OutcomeCode::NotSent => StatusCode::CONFLICT,
         OutcomeCode::Unknown => StatusCode::GATEWAY_TIMEOUT,

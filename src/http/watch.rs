@@ -130,8 +130,10 @@ pub(super) struct CallerRights {
     members: bool,
     /// The caller may create money.
     supply: bool,
-    /// The caller may freeze, close and reopen accounts.
+    /// The caller may freeze, close and reopen all accounts.
     freeze: bool,
+    /// Accounts that the caller may freeze, close and reopen, if `freeze` is false.
+    freeze_accounts: Vec<String>,
     /// Unit of the bank; `null` if it has none, or if no node is ready to report it.
     #[schema(required)]
     unit: Option<UnitJson>,
@@ -144,14 +146,14 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
     let (client, grants) = caller.grants()?.unzip();
     let grants = grants.unwrap_or_else(Grants::all);
     let names = |accounts: &[Accounts]| accounts.iter().map(ToString::to_string).collect();
-    let Grants { read, debit, open, settle, members, supply, freeze, .. } = &grants;
+    let Grants { read, debit, settle, members, supply, freeze, .. } = &grants;
     let unit = caller.client().await?.unit(UNIT_WITHIN).await.unwrap_or_default();
     let most = grants.most_in(unit);
     Ok(web::Json(CallerRights {
         client: client.map(|client| client.to_string()),
         read: names(read),
         debit: names(debit),
-        open: names(open),
+        open: names(&grants.may_open()),
         except: names(grants.except()),
         most,
         most_text: most.map(Digits),
@@ -159,6 +161,7 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
         members: *members,
         supply: *supply,
         freeze: *freeze,
+        freeze_accounts: names(&grants.may_freeze()),
         unit: UnitJson::new(unit),
     }))
 }

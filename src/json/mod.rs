@@ -16,6 +16,7 @@ pub(crate) mod export;
 mod fields;
 mod node;
 mod payment;
+mod reach;
 mod reason;
 #[cfg(feature = "http")]
 mod schema;
@@ -30,6 +31,7 @@ pub(crate) use chain::UnitJson;
 pub(crate) use chain::{BlockJson, EntryJson};
 pub(crate) use node::{MemberJson, SettledJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
+pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;
 
 use crate::types::Amount;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::fields::{ActionFields, DetailsJson, TermsJson};
-use super::{Digits, ReasonJson};
+use super::{Digits, ReachJson, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Outcome, Payer, Receipt};
 use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
 use crate::render::nodes_text;
@@ -94,6 +94,9 @@ pub(crate) struct OutcomeJson {
     /// Fields of holds, of groups of payments, and of changes of an account's state.
     #[serde(flatten)]
     pub(crate) terms: TermsJson,
+    /// The sites that a change of an account's state has not reached.
+    #[serde(flatten)]
+    pub(crate) reach: ReachJson,
     /// The state of the money, if the request was a hold.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) hold_state: Option<HeldMoney>,
@@ -141,6 +144,7 @@ impl OutcomeJson {
             refunded,
             refunded_text,
             terms,
+            reach: ReachJson::default(),
             hold_state,
             charged_by,
             charged,
@@ -160,6 +164,7 @@ impl OutcomeJson {
                     Some(Cause::PaidBefore(id)) => Some(id),
                     _ => None,
                 },
+                reach: ReachJson::of(receipt),
                 ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
             },
             Outcome::Refused(reason) => {

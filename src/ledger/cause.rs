@@ -41,8 +41,10 @@ pub enum Cause {
     NotHeld,
     /// The amount is larger than the held amount.
     MoreThanHeld,
-    /// The debit account is frozen.
+    /// The debit account is frozen. For the approval of a reopening: another site keeps the account frozen or closed.
     Frozen,
+    /// The site was to reopen its share of an account, and has not frozen it.
+    NotFrozen,
     /// The debit or the credit account is closed.
     Closed,
     /// The account cannot be closed, because it has money or holds.
@@ -73,6 +75,7 @@ impl Cause {
             Self::NotHeld => "not_held",
             Self::MoreThanHeld => "more_than_held",
             Self::Frozen => "frozen",
+            Self::NotFrozen => "not_frozen",
             Self::Closed => "closed",
             Self::NotEmpty => "not_empty",
             Self::Together => "together",
@@ -88,8 +91,8 @@ impl Cause {
     /// Returns true if the [`Reason`] says nothing about the payer's money, although programs of version 0.1.0 read it
     /// so.
     pub(crate) fn replaces_reason(&self) -> bool {
-        use Cause::{Closed, Frozen, MoreThanHeld, NotEmpty, NotHeld, Together, Withheld};
-        matches!(self, NotHeld | MoreThanHeld | Frozen | Closed | NotEmpty | Together | Withheld)
+        use Cause::{Closed, Frozen, MoreThanHeld, NotEmpty, NotFrozen, NotHeld, Together, Withheld};
+        matches!(self, NotHeld | MoreThanHeld | Frozen | NotFrozen | Closed | NotEmpty | Together | Withheld)
     }
 }
 
@@ -111,6 +114,7 @@ impl<'de> Deserialize<'de> for Cause {
             Self::NotHeld,
             Self::MoreThanHeld,
             Self::Frozen,
+            Self::NotFrozen,
             Self::Closed,
             Self::NotEmpty,
             Self::Together,

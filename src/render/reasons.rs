@@ -40,6 +40,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason) -> String {
         Cause::NotHeld => "there is no such hold for this payee: it ended, was paid out, or is another's".to_owned(),
         Cause::MoreThanHeld => "it is more than the hold keeps".to_owned(),
         Cause::Frozen => "the payer's account is frozen".to_owned(),
+        Cause::NotFrozen => "this site has not frozen the account".to_owned(),
         Cause::Closed => "one of the two accounts is closed".to_owned(),
         Cause::NotEmpty => "the account has money, or money is held out of it or for it; pay it out, and charge or release the holds first".to_owned(),
         Cause::Together => "another one that was to be made together with it is refused".to_owned(),

@@ -21,6 +21,7 @@ pub use super::outcome::Outcome;
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::statement::{Referred, STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 pub use super::status::{Levels, State, Status};
+pub(crate) use super::version::STANDS_IN;
 pub use super::version::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, REFERS_TO_LOGS, TELLS_WALL_CLOCK,
     client_protocol_for, common_version, newest_in, token_in,
@@ -179,7 +180,7 @@ pub enum Ask {
         within_ms: u64,
     },
     /// Freezes, closes or reopens an account of this home. Answered by [`Told::Outcomes`] with one outcome, whose index
-    /// is 0. Version 5.
+    /// is 0. Version 5. From version 6 on, a node also freezes and reopens its share of another node's account.
     Set {
         /// Id of the request, kept through retries.
         id: TransferId,

@@ -20,7 +20,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 5: logs and blocks of format level 3; moving shared money away from a node that will be stopped; unsettled
 ///   payments in a search by reference; the wall clock as `clock_ms` of a status, except on connections that make
 ///   payments.
-/// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists.
+/// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists; any site freezes an account.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 6;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -31,6 +31,9 @@ pub const REFERS_TO_LOGS: u32 = 5;
 
 /// Lowest version with which a status reports the wall clock, except on connections that make payments.
 pub const TELLS_WALL_CLOCK: u32 = 5;
+
+/// Lowest version with which a site stands in for the home of an account, and freezes it.
+pub(crate) const STANDS_IN: u32 = 6;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

@@ -187,7 +187,7 @@ async fn a_frozen_account_pays_at_no_site_and_a_closed_one_receives_nothing() {
     for command in ["open x@A", "transfer A x@A 50 --wait settled", "transfer x@A B 5 --at B --wait settled"] {
         succeeds(&bank, command).await;
     }
-    assert_eq!(refused(&bank, "freeze x..A@B").await, "not_home", "the account decides for its shares");
+    assert_eq!(refused(&bank, "close x..A@B").await, "not_home", "only the home closes an account");
     succeeds(&bank, "freeze x@A").await;
     assert_eq!(refused(&bank, "transfer x@A B 1").await, "frozen");
     assert_eq!(refused(&bank, "hold x@A B 1").await, "frozen");

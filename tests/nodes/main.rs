@@ -8,6 +8,7 @@ mod redis;
 
 mod access;
 mod bank;
+mod cards;
 mod certificates;
 mod load;
 mod process;

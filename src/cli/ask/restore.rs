@@ -323,7 +323,9 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
             states.insert(account, state);
         }
     }
-    for (account, state) in states {
+    // Any site can have frozen an account. Closed comes last in the order of states, and wins.
+    let states: BTreeSet<_> = states.into_iter().map(|(part, state)| (longest.bank.purse_of(part), state)).collect();
+    for (account, state) in BTreeMap::from_iter(states) {
         let account = now(account);
         remarks.extend(match state {
             AccountState::Open => None,

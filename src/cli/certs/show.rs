@@ -94,11 +94,18 @@ fn texts(accounts: &[Accounts]) -> Vec<String> {
 }
 
 fn sentence(grants: &Grants) -> String {
-    let Grants { read, debit, open, most, settle, members, supply, freeze, .. } = grants;
+    let Grants { read, debit, most, settle, members, supply, freeze, .. } = grants;
+    let (open, freezes) = (grants.may_open(), grants.may_freeze());
     let most = grants.written_most().map(str::to_owned).or(most.map(|most| most.to_string()));
     let most = most.map(|most| format!(", at most {most} at a time")).unwrap_or_default();
     let mut parts = Vec::new();
-    for (verb, accounts, more) in [("read", read, ""), ("spend from", debit, most.as_str()), ("open", open, "")] {
+    let lists = [
+        ("read", read, ""),
+        ("spend from", debit, most.as_str()),
+        ("open", &open, ""),
+        ("freeze and close", &freezes, ""),
+    ];
+    for (verb, accounts, more) in lists {
         if !accounts.is_empty() {
             parts.push(format!("{verb} {}{more}", texts(accounts).join(", ")));
         }
@@ -126,9 +133,10 @@ fn sentence(grants: &Grants) -> String {
 }
 
 fn json_of(grants: &Grants) -> Value {
-    let Grants { read, debit, open, most, settle, members, supply, freeze, tokens } = grants;
+    let Grants { read, debit, most, settle, members, supply, freeze, tokens, .. } = grants;
     let mut json = json!({
-        "read": texts(read), "debit": texts(debit), "open": texts(open), "settle": settle,
+        "read": texts(read), "debit": texts(debit), "open": texts(&grants.may_open()), "settle": settle,
+        "freeze_accounts": texts(&grants.may_freeze()),
         "members": members, "supply": supply, "freeze": freeze, "tokens": tokens.len(), "except": texts(grants.except()),
     });
     set_amount(&mut json, "most", *most);

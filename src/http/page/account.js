@@ -2,7 +2,7 @@
 
 import { ask, order } from './ask.js';
 import { accountLink, digitsOf, el, moment, put, sleep, sum } from './dom.js';
-import { holdsOf } from './holds.js';
+import { has, holdsOf } from './holds.js';
 
 /** How often the newest entries are read again. */
 const LOOK_MS = 2000;
@@ -33,6 +33,7 @@ export function account(root, { rest: name, rights }) {
     root.append(balance, state, said, holds.element, el('div', { class: 'wide' }, table), older);
 
     const path = `/v1/accounts/${encodeURIComponent(name)}`;
+    const mayFreeze = rights.freeze || (has(rights.freeze_accounts, name) && !has(rights.except, name));
     let known;
     /** Says what can be done with the account, and lets those change it who may. */
     const showState = ({ state: is = 'open' }) => {
@@ -40,7 +41,7 @@ export function account(root, { rest: name, rights }) {
         known = is;
         const [next, text] = is === 'open' ? ['frozen', 'Freeze this account'] : ['open', 'Open it again'];
         const set = () => order(said, `${path}/state?wait=local&within_ms=4000`, { state: next }, '').then(look).catch(() => {});
-        put(state, is !== 'open' && el('strong', {}, `${STATES[is]} `), rights.freeze && el('button', { id: 'state', click: set }, text));
+        put(state, is !== 'open' && el('strong', {}, `${STATES[is]} `), mayFreeze && el('button', { id: 'state', click: set }, text));
     };
     let [open, height, next, newest] = [true, null, null, 0];
     const page = (before) => ask(`${path}/entries?count=${PAGE}${before ? `&before=${before}` : ''}`);

@@ -12,7 +12,8 @@ const day = (ms) => new Date(Date.now() + ms).toLocaleDateString('sv');
 /** `alice@A`, as grants name it: of what a site can spend, the account; of a node's own, both names. */
 const parts = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, '$1@$2').replace(/^[^@]+$/, '$&@$&').split('@');
 
-function has(grants, account) {
+/** Whether one of these grants covers the account. */
+export function has(grants, account) {
     const [name, home] = parts(account);
     return grants.some((grant) => {
         const [granted, at] = parts(grant);

@@ -1,7 +1,9 @@
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
 use crate::ledger::home::{Described, HomeLimits, HomeStart, Paid, Past};
-use crate::ledger::{Bank, Block, Change, Extras, Genesis, LEVEL_WITH_EXTRAS, Memory, Opening, Removal, Run};
+use crate::ledger::{
+    Answer, Bank, Block, Change, Extras, Genesis, LEVEL_WITH_EXTRAS, Memory, Opening, Removal, Run, Wait,
+};
 use crate::types::{Height, Incarnation, Seq};
 use std::sync::Arc;
 

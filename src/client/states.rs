@@ -1,0 +1,246 @@
+//! Freezes, closes and reopens accounts.
+//!
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. Each site can
+//! freeze its own part, and the account is frozen while any part is (L9). So one site is enough to freeze an account,
+//! and all are asked to reopen it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+
+use super::payments::interrupted;
+use super::reads::{Missed, MoreAnswers, Retry};
+use super::transfers::NewState;
+use super::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
+use crate::ledger::{AccountState, Approval, Cause, Wait};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::wire::client::{Ask, Balance, ReadLevel, State, Told};
+
+/// Time limit for a question to one site, after which the client goes on without it.
+const SITE_WITHIN: Duration = Duration::from_secs(2);
+
+/// A change of an account's state.
+#[derive(Clone, Copy)]
+struct StateChange {
+    id: TransferId,
+    state: AccountState,
+    wait: Wait,
+    until: Instant,
+}
+
+impl StateChange {
+    fn new(id: TransferId, state: AccountState, wait: Wait, deadline: Duration) -> Self {
+        Self { id, state, wait, until: moment_after(Instant::now(), deadline) }
+    }
+
+    fn time_left(self) -> Duration {
+        self.until.saturating_duration_since(Instant::now())
+    }
+
+    /// Returns the time at which a site is skipped. It leaves most of the time to the others.
+    fn skip_at(self) -> Instant {
+        Instant::now() + SITE_WITHIN.min(self.time_left() / 3)
+    }
+}
+
+impl Client {
+    /// Freezes, closes or reopens an account.
+    ///
+    /// A frozen account cannot pay. A closed account is empty, and cannot receive money either. All sites know the new
+    /// state once it is settled.
+    ///
+    /// - The home of the account freezes it. If the home does not respond, the first other site that does freezes it.
+    ///   [`Receipt::not_heard`] has the sites that may not know it yet, and [`Receipt::can_still_pay`] their money.
+    /// - All sites are asked to reopen it. If it stays frozen, for example by a site in [`Receipt::not_heard`], the
+    ///   approval has [`Cause::Frozen`]. Clients that may not read the account do not learn that.
+    /// - Only the home closes it.
+    ///
+    /// # Errors
+    /// As [`Client::transfer`].
+    pub async fn set_state(
+        &self,
+        id: TransferId,
+        account: AccountId,
+        state: AccountState,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let change = StateChange::new(id, state, wait, deadline);
+        match state {
+            AccountState::Frozen if !account.is_share() => {
+                self.set_part(self.part_to_freeze(account, change).await, change).await
+            }
+            AccountState::Open if !account.is_share() => self.reopen(account, change).await,
+            _ => self.set_part(account, change).await,
+        }
+    }
+
+    /// Like [`Client::set_state`], but asks only one site. `part` is what that site can spend of the account: see
+    /// [`AccountId::at`].
+    ///
+    /// # Errors
+    /// As [`Client::transfer`].
+    pub async fn set_state_at(
+        &self,
+        id: TransferId,
+        part: AccountId,
+        state: AccountState,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        self.set_part(part, StateChange::new(id, state, wait, deadline)).await
+    }
+
+    /// Changes the state of an account, at the site of `part` if the user has named one.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn set_state_of(
+        &self,
+        id: TransferId,
+        (account, part): (AccountId, Option<AccountId>),
+        state: AccountState,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        match part {
+            Some(part) => self.set_state_at(id, part, state, wait, deadline).await,
+            None => self.set_state(id, account, state, wait, deadline).await,
+        }
+    }
+
+    /// Sends a change to one site, and finds out what its approval means for the whole account.
+    async fn set_part(&self, part: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
+        let mut receipt = self.send_state(part, change).await?;
+        let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
+        match change.state {
+            AccountState::Frozen => {
+                receipt.not_heard = self.unaware_sites(part.purse(), approval, change.wait).await;
+                receipt.can_still_pay = self.money_at(&receipt.not_heard, part.purse(), approval.origin).await;
+            }
+            AccountState::Open => receipt.cause = self.remaining_freeze(part.purse(), approval.origin).await,
+            AccountState::Closed => {}
+        }
+        Ok(receipt)
+    }
+
+    async fn send_state(&self, part: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
+        let order = [NewState(change.id, part, change.state)];
+        let mut receipts = self.orders(&order, change.wait, (change.time_left(), false)).await;
+        receipts.pop().unwrap_or_else(|| Ok(interrupted(change.id)))
+    }
+
+    /// Returns the part at the first site that serves clients: the home, then the others by name.
+    async fn part_to_freeze(&self, account: AccountId, change: StateChange) -> AccountId {
+        if !self.serves_clients(account.home(), change.skip_at()).await {
+            for share in self.shares_elsewhere(account) {
+                let skip_at = change.skip_at();
+                if self.stands_in(share.home(), skip_at).await && self.serves_clients(share.home(), skip_at).await {
+                    return share;
+                }
+            }
+        }
+        account
+    }
+
+    /// Asks all sites to reopen their parts. Sites other than the home refuse that unless they have frozen theirs.
+    async fn reopen(&self, account: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
+        let skip_at = change.skip_at();
+        // The first connection tells the client which sites there are. Without one, the home is retried below.
+        drop(self.directory.connection(None, skip_at).await);
+        let ask = async |part: AccountId| match self.serves_clients(part.home(), skip_at).await {
+            true => (part, Some(self.send_state(part, change).await)),
+            false => (part, None),
+        };
+        let (mut approvals, mut not_heard) = (Vec::new(), BTreeSet::new());
+        for (part, result) in join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await {
+            match result {
+                Some(Ok(Receipt { outcome: Outcome::Approved(approval), .. })) => approvals.push((part, approval)),
+                Some(result) if part == account => return result,
+                Some(Ok(Receipt { outcome: Outcome::Refused(_), .. })) => {}
+                _ => drop(not_heard.insert(self.directory.serving_node(part.home()))),
+            }
+        }
+        // The account is open for all sites only when the last approval is settled.
+        approvals.sort_by_key(|(part, approval)| (approval.height.is_some(), *part != account));
+        let Some((_, approval)) = approvals.first().copied() else {
+            let receipt = self.set_part(account, change).await?;
+            not_heard.retain(|site| receipt.is_approved() && *site != self.directory.serving_node(account.home()));
+            return Ok(Receipt { not_heard, ..receipt });
+        };
+        // No site knows the unsettled approvals of the others, so it would report their freezes.
+        let is_known = approvals.len() == 1 || approval.height.is_some();
+        let cause = if is_known { self.remaining_freeze(account, approval.origin).await } else { None };
+        Ok(Receipt { not_heard, ..Receipt::new(Outcome::Approved(approval), cause).for_request(change.id) })
+    }
+
+    async fn serves_clients(&self, site: NodeId, until: Instant) -> bool {
+        self.check_height(site, Height(0), until).await.is_ok()
+    }
+
+    /// Checks that a site serves clients, and has the block at `height`.
+    async fn check_height(&self, site: NodeId, height: Height, until: Instant) -> Result<(), Missed> {
+        match self.try_once(site, until, Ask::Status).await? {
+            Told::Status(status) if status.state == State::Ready && status.height >= height => Ok(()),
+            _ => Err((ClientError::Late(Arc::new(NodeError::Silent { node: site })), Retry::Later)),
+        }
+    }
+
+    /// Returns the sites that do not respond, or that lack the block of a freeze for which the client has waited.
+    async fn unaware_sites(&self, account: AccountId, approval: Approval, wait: Wait) -> BTreeSet<NodeId> {
+        let mut sites = self.deciders(Payer::Account(account)).unwrap_or_default();
+        sites.remove(&approval.origin);
+        if wait == Wait::Settled && approval.height.is_none() {
+            return sites;
+        }
+        let (height, until) = (approval.height.unwrap_or_default(), Instant::now() + SITE_WITHIN);
+        let check = |site| self.check_height(site, height, until);
+        self.ask_each(sites.into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await.into_keys().collect()
+    }
+
+    /// Returns the settled money of an account at these sites, as `node` knows it. `None` if there are no sites, or if
+    /// the client may not read the account.
+    async fn money_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Option<Amount> {
+        let mut sum = (!sites.is_empty()).then_some(Amount::ZERO)?;
+        for part in self.parts_of(Payer::Account(account)) {
+            if sites.contains(&self.directory.serving_node(part.home())) {
+                match self.settled_at(node, part, Instant::now() + SITE_WITHIN).await {
+                    Ok(balance) => sum = sum.checked_add(balance.settled)?,
+                    Err(error) if error.code() == "unknown_account" => {}
+                    Err(_) => return None,
+                }
+            }
+        }
+        Some(sum)
+    }
+
+    /// Returns the cause for which an account still cannot pay at `node`, which has just reopened its part.
+    async fn remaining_freeze(&self, account: AccountId, node: NodeId) -> Option<Cause> {
+        let until = Instant::now() + SITE_WITHIN;
+        // The node may not have the block yet in which another site has reopened its part.
+        self.wait_for_seen_blocks(node, until).await;
+        let balance = self.settled_at(node, account, until).await.ok()?;
+        (!balance.state.is_open()).then_some(Cause::Frozen)
+    }
+
+    /// Waits until a node has all blocks that this client has seen.
+    async fn wait_for_seen_blocks(&self, node: NodeId, until: Instant) {
+        let check = |node| self.check_height(node, self.seen(), until);
+        self.ask_each([node].into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await;
+    }
+
+    /// Reads the settled balance and the state of an account or a share at one node.
+    pub(super) async fn settled_at(
+        &self,
+        node: NodeId,
+        account: AccountId,
+        until: Instant,
+    ) -> Result<Balance, ClientError> {
+        let ask = Ask::Balance { account, read: ReadLevel::Settled, seen: self.seen(), within_ms: millis(SITE_WITHIN) };
+        match self.try_once(node, until, ask).await.map_err(|(error, _)| error)? {
+            Told::Balance(balance) => Ok(balance),
+            _ => Err(self.unexpected_response(node, "a balance")),
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Frozen and closed accounts (L8, L9).
+//!
+//! The *parts* of an account are the account itself and its shares at other nodes (*sites*). Each site sets the state of
+//! its own part, so the order in which entries of different sites arrive does not matter.
+
+use std::collections::BTreeSet;
+
+use super::{Home, HomeAction, Step};
+use crate::effect::Effect;
+use crate::ledger::cause::{Cause, Grounds};
+use crate::ledger::entry::{AccountState, Action, Operation};
+use crate::ledger::{Answer, Reason, Ticket, Wait};
+use crate::types::{AccountId, Amount, TransferId};
+
+impl Home {
+    /// Returns the state of an account, including changes that are only in the log of this node.
+    ///
+    /// An account is frozen while one of its parts is. A share has the state of its account, also before it is opened.
+    pub fn state_of(&self, account: AccountId) -> AccountState {
+        let purse = self.bank.purse_of(account);
+        let mut parts = self.bank.watermarks().keys().filter_map(|site| purse.at(*site).ok());
+        match self.holds.state(purse) {
+            AccountState::Open if parts.any(|part| self.is_frozen_part(part)) => AccountState::Frozen,
+            state => state,
+        }
+    }
+
+    /// Returns true if the site of this part has frozen it.
+    fn is_frozen_part(&self, part: AccountId) -> bool {
+        self.holds.state(part) == AccountState::Frozen
+    }
+
+    /// Copies the state of an account to all its parts in the book, where the rules for payments read it.
+    pub(super) fn cache_state(&mut self, account: AccountId) {
+        let (state, parts) = (self.state_of(account), self.bank.parts_of(account));
+        parts.for_each(|(_, at)| self.book.set_state(at, state));
+    }
+
+    /// Freezes, closes or reopens an account, or freezes or reopens this site's share of one.
+    pub fn set(
+        &mut self,
+        ticket: Ticket,
+        (id, account, state): (TransferId, AccountId, AccountState),
+        wait: Wait,
+    ) -> Vec<Effect<HomeAction>> {
+        let mut step = Step::default();
+        if self.is_halted() {
+            return self.finish(step);
+        }
+        self.end_holds(&mut step);
+        match self.bank.share_of(account) {
+            _ if !self.has_terms() => step.actions.reply(ticket, Answer::NotReady),
+            Some(whole) if state == AccountState::Closed => step.actions.reply(ticket, self.not_home(whole)),
+            _ => {
+                let operation = Operation { id, action: Action::Set { account, state } };
+                self.decide_account(&mut step, (ticket, wait), operation);
+                // Requests that wait for money of this account may be refused now.
+                self.decide_pending(&mut step, None);
+            }
+        }
+        self.finish(step)
+    }
+
+    /// Returns why an account cannot have this state.
+    pub(super) fn grounds_against_state(&self, state: AccountState, account: AccountId) -> Option<Grounds> {
+        let refused = |cause| Grounds { reason: self.legacy_reason(account), cause: Some(cause) };
+        if self.bank.share_of(account).is_some() {
+            // Clients ask all sites to reopen an account. Only those that have frozen it need an entry.
+            let changes_nothing = state.is_open() && !self.is_frozen_part(account);
+            return changes_nothing.then(|| refused(Cause::NotFrozen).without_balance());
+        }
+        if self.own_place(account).is_none() {
+            return Some(Reason::UnknownAccount { height: self.bank.height(), account: account.purse() }.into());
+        }
+        // A payee who closes the account could no longer charge what is held for it.
+        let has_money =
+            || self.purse_spendable(account, &BTreeSet::new()) > Amount::ZERO || !self.holds_about(account).is_empty();
+        (state == AccountState::Closed && has_money()).then(|| refused(Cause::NotEmpty))
+    }
+}
+
+#[cfg(test)]
+#[path = "states_tests.rs"]
+mod tests;
