@@ -17,7 +17,7 @@ use crate::wire::client::{Ask, Hold, Told};
 use crate::wire::wall_clock_ms;
 
 /// The time for one home to list its holds. After that, the others are asked.
-const LOOKUP_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const LOOKUP_WITHIN: Duration = Duration::from_secs(2);
 
 /// Returns the default end time of a hold: the end of the seventh day after the time of its id, in UTC. A repeated
 /// request has the same end time.
@@ -171,9 +171,9 @@ impl Client {
         Ok(self.pay(&Payment { from: part, ..payment.clone() }, wait, deadline).await?.by(part))
     }
 
-    /// Returns the outcome of a payment out of a hold whose site does not respond: approved if a block has the payment,
-    /// otherwise unknown.
-    async fn charged_before(
+    /// Returns the outcome of a request that ends a hold whose site does not respond: approved if a block has the
+    /// request, otherwise unknown.
+    pub(super) async fn charged_before(
         &self,
         part: AccountId,
         payment: &Payment,
@@ -320,7 +320,7 @@ fn approval_of<'a>(payment: &Payment, uses: impl Iterator<Item = &'a Found>) -> 
     })
 }
 
-fn is_approved_hold(found: &Found) -> bool {
+pub(super) fn is_approved_hold(found: &Found) -> bool {
     found.is_hold && matches!(found.verdict, Verdict::Approved(_))
 }
 

@@ -57,6 +57,7 @@ mod reads;
 mod receipt;
 mod recorded;
 mod refunds;
+mod replacing;
 #[cfg(feature = "cli")]
 mod sending;
 mod statements;

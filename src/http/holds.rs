@@ -11,9 +11,9 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_of};
-use super::payments::{NewPayment, check_unambiguous, send, status_of};
+use super::payments::{NewPayment, asked, check_unambiguous, send, send_until_decided, status_of};
 use super::waiting::{SettleParams, TimeoutParams};
-use crate::client::Payment;
+use crate::client::{Client, Details, Payment};
 use crate::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::Wait;
 use crate::types::{AccountId, Amount, NodeId, TransferId};
@@ -44,6 +44,10 @@ pub(super) struct NewHold {
     #[serde(default)]
     #[schema(max_length = 140)]
     note: Option<String>,
+    /// Id of a hold for the same payee that this one replaces, in one step. If this one is refused, the old one stays.
+    /// The end time and the note of the old hold are the defaults. Leave out `at`.
+    #[serde(default)]
+    instead_of: Option<TransferId>,
 }
 
 /// Reserves money for a payee. The money stays on the account, and only the hold can spend it.
@@ -71,7 +75,7 @@ pub(super) async fn hold_money(
 ) -> Result<HttpResponse, Problem> {
     let SettleParams { wait, within_ms } = settling.into_inner();
     let until = Instant::now() + within_ms.left(&request);
-    let NewHold { from, at, to, amount, until_ms, id, note } = hold.0;
+    let NewHold { from, at, to, amount, until_ms, id, note, instead_of } = hold.0;
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -87,12 +91,8 @@ pub(super) async fn hold_money(
             Ok(checked) => checked,
             Err(refused) => return Ok(*refused),
         };
-        let until_ms = match until_ms {
-            Some(until_ms) => until_ms,
-            None => client.end_of_hold(given, payment.from, within_ms.0).await,
-        };
         // A hold with an id may be a retry, and its home repeats the first answer.
-        if given.is_none() && until_ms <= wall_clock_ms() {
+        if given.is_none() && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
             let why = "`until_ms` is in the past; it counts milliseconds since 1970".to_owned();
             return Ok(OutcomeJson::without_entry(
                 payment.id,
@@ -100,11 +100,36 @@ pub(super) async fn hold_money(
                 ReasonJson::new("until", Some(why)),
             ));
         }
+        if let Some(old) = instead_of {
+            let details = Details { until_ms, ..payment.details.clone() };
+            return replace_hold(&client, old, (given, payment.with(details)), wait.into(), until).await;
+        }
+        let until_ms = match until_ms {
+            Some(until_ms) => until_ms,
+            None => client.end_of_hold(given, payment.from, within_ms.0).await,
+        };
         let left = until.saturating_duration_since(Instant::now());
         send(&client, (given, payment.held_until(until_ms)), wait.into(), left).await
     };
     let outcome = caller.run_to_completion(hold).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+}
+
+/// Makes a hold in place of the hold `old`. `given` is its id, if the request has one.
+async fn replace_hold(
+    client: &Client,
+    old: TransferId,
+    (given, mut hold): (Option<TransferId>, Payment),
+    wait: Wait,
+    until: Instant,
+) -> Result<OutcomeJson, Problem> {
+    let left = || until.saturating_duration_since(Instant::now());
+    hold.details = client.details_instead_of(old, (hold.from, hold.to), hold.details.clone(), left()).await?;
+    let replace = |id, left| {
+        let hold = Payment { id, ..hold.clone() };
+        async move { client.hold_instead(old, &hold, wait, left).await }
+    };
+    send_until_decided(client, (hold.id, given.is_some()), asked(&hold), (wait, left()), replace).await
 }
 
 /// The accounts of a hold.

@@ -57,3 +57,39 @@ async fn a_card_is_frozen_while_its_node_is_down_and_reopened_by_the_sites_that_
     assert_eq!([&reopened["still_frozen"], &reopened["not_heard"]], [&Value::Null; 2], "{reopened}");
     ends(&bank, 0, "transfer card@A B 1").await;
 }
+
+#[tokio::test]
+async fn a_deposit_is_raised_extended_and_lowered_at_the_site_that_keeps_it() {
+    let mut bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let id_of = |answer: &Value| answer["id"].as_str().unwrap().to_owned();
+    let until_ms = bank.client().new_id().unix_ms() + 30 * 24 * 3_600_000;
+    let first = json!({ "from": "card@A", "at": "C", "to": "B", "amount": 20, "until_ms": until_ms, "note": "room 7" });
+    let first = id_of(&http.post("/v1/holds", &first).await.1);
+    let holds = async |bank: &Bank| {
+        let holds = ends(bank, 0, "holds B").await;
+        let terms = |hold: &Value| json!([hold["id"], hold["amount"], hold["until_ms"], hold["note"]]);
+        holds["holds"].as_array().unwrap().iter().map(terms).collect::<Vec<_>>()
+    };
+
+    let too_much = ends(&bank, 1, &format!("hold card@A B 101 --instead-of {first}")).await;
+    assert_eq!(too_much["reason"]["spendable"], 100, "the money of the old hold counts: {too_much}");
+    // C needs money of the other sites. After its restart, it repeats its answer.
+    let second = bank.client().new_id();
+    let raise = format!("hold card@A B 90 --instead-of {first} --id {second}");
+    let raised = ends(&bank, 0, &raise).await;
+    bank.kill("C").await;
+    bank.run("C").await;
+    bank.all_ready().await;
+    let again = ends(&bank, 0, &raise).await;
+    assert_eq!([&again["origin"], &again["seq"]], [&json!("C"), &raised["seq"]]);
+    assert_eq!(holds(&bank).await, [json!([second, 90, until_ms, "room 7"])]);
+    let ended = ends(&bank, 1, &format!("hold card@A B 5 --instead-of {first}")).await;
+    assert_eq!(ended["reason"]["code"], "not_held");
+
+    let lower = json!({ "from": "card@A", "to": "B", "amount": 10, "until_ms": until_ms + 1, "instead_of": second });
+    let (status, third) = http.post("/v1/holds", &lower).await;
+    assert_eq!((status, &third["origin"]), (200, &json!("C")), "{third}");
+    bank.settled().await;
+    assert_eq!(holds(&bank).await, [json!([third["id"], 10, until_ms + 1, "room 7"])]);
+}

@@ -3,16 +3,16 @@
 use clap::Args;
 use serde_json::json;
 
-use super::sending::{Typed, TypedAmount, parse_amount};
+use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
 use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
-use crate::client::{Heard, Hold};
+use crate::client::{Client, Heard, Hold, Payment};
 use crate::json;
-use crate::ledger::{Details, Wait};
-use crate::render::{account_text, nodes_text};
+use crate::ledger::{Action, Details, Wait};
+use crate::render::{account_text, action_text_of, details_text, nodes_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
 use crate::types::unit::in_unit;
@@ -21,6 +21,7 @@ use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
   paxbank hold guest@A inn@B 100 --until 2026-12-31
+  paxbank hold guest@A inn@B 150 --instead-of ID       raises it; with --until, extends it
   paxbank transfer guest@A inn@B 80 --from-hold ID     charges 80 of it; the rest is free at once
   paxbank release ID guest@A                           charges nothing
   paxbank holds guest@A";
@@ -28,6 +29,9 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 The money stays on the account, and nothing else can spend it. The hold ends with one payment out of it, when it is
 released, or when its time is over.
+
+With --instead-of, the old hold ends and the new one begins in one step; if the new one is refused, the old one stays.
+The new hold has a new id, and keeps the last day and the note of the old one unless it gets its own.
 
 Exit status: as for paxbank transfer.";
 
@@ -53,6 +57,9 @@ pub(in crate::cli) struct HoldMoney {
     /// The id of the hold, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
+    /// The id of a hold for the same payee that this one replaces.
+    #[arg(long, value_name = "ULID", conflicts_with = "at")]
+    instead_of: Option<TransferId>,
     /// The purpose of the hold, up to 140 bytes.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
@@ -69,12 +76,9 @@ pub(in crate::cli) struct HoldMoney {
 impl HoldMoney {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
-        let until_ms = match &self.until {
-            Some(until) => self.zone.end(until),
-            None => client.end_of_hold(self.id, self.from, self.deadline.deadline).await,
-        };
+        let until_ms = self.until.as_ref().map(|until| self.zone.end(until));
         // A hold with an id may be a retry. Its home knows the first answer.
-        if self.until.is_some() && self.id.is_none() && until_ms <= wall_clock_ms() {
+        if self.id.is_none() && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
             return Err(Failure::usage("--until is in the past; give a later day"));
         }
         let mut signals = Signals::new()?;
@@ -85,8 +89,35 @@ impl HoldMoney {
         let details = Details::new("", &self.note, None).map_err(|error| Failure::usage(error.to_string()))?;
         let typed = Triplet { from: self.from, to: self.to, amount };
         let triplet = self.at.map_or(Ok(typed), |site| typed.paid_at(site, &details)).map_err(Failure::usage)?;
+        if let Some(old) = self.instead_of {
+            return self.replace(&client, old, (triplet, Details { until_ms, ..details }), &mut signals).await;
+        }
+        let until_ms = match until_ms {
+            Some(until_ms) => until_ms,
+            None => client.end_of_hold(self.id, self.from, self.deadline.deadline).await,
+        };
         let hold = (self.id, (triplet, details.held_until(until_ms)), self.wait.into());
         transfer::ask(&client, hold, self.deadline.deadline, signals.next(), Typed::CommandLine).await
+    }
+
+    /// Makes the hold in place of the hold `old`.
+    async fn replace(
+        &self,
+        client: &Client,
+        old: TransferId,
+        (Triplet { from, to, amount }, details): (Triplet, Details),
+        signals: &mut Signals,
+    ) -> Result<Finished, Failure> {
+        let (within, wait, typed) = (self.deadline.deadline, self.wait.into(), Typed::CommandLine);
+        let details = &client.details_instead_of(old, (from, to), details, within).await.map_err(nothing_sent)?;
+        let action = Action::Hold { from, to, amount };
+        let what = format!("{}{} instead of {old}", action_text_of(&action), details_text(Some(details)));
+        let send = |id, within| async move {
+            client.hold_instead(old, &Payment::new(id, from, to, amount).with(details.clone()), wait, within).await
+        };
+        let sending = Sending { client, what: &what, action, id: self.id, within, typed };
+        let (id, result) = sending.run(send, signals.next()).await?;
+        transfer::finished(&what, (id, from, None), wait, result, typed)
     }
 }
 

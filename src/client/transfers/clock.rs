@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{ClientOrder, RequestQueue};
-use crate::client::millis;
+use crate::client::{ClientError, millis};
 use crate::wire::client::{Ask, State, Told};
 
 /// Time limit for reading the clock of a home.
@@ -35,20 +35,29 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 .then_some((*index, is_first))
         };
         let rejected: BTreeMap<usize, bool> = self.waiting.iter().filter_map(too_far_ahead).collect();
-        if rejected.is_empty() {
-            return;
-        }
+        let Some((&first_index, &is_first)) = rejected.first_key_value() else { return };
         clocks.record_rejection(self.home);
+        if T::TOGETHER {
+            // The rest of a group must not be sent without this order.
+            let error = self.clock_error(first_index, is_first);
+            return std::mem::take(&mut self.waiting)
+                .into_iter()
+                .for_each(|index| self.set_result(index, Err(error.clone())));
+        }
         self.waiting.retain(|index| !rejected.contains_key(index));
         for (index, is_first) in rejected {
-            let id = self.orders[index].id();
-            // If the id was sent before, perhaps by another process, the order may have been executed.
-            let advice = if is_first { ", and generate a new id" } else { "" };
-            let why = format!(
-                "it does not accept the id {id}, which is more than a minute ahead of its clock; set the clocks \
-                 (NTP){advice}"
-            );
-            self.set_result(index, Err(self.not_ready(&why)));
+            self.set_result(index, Err(self.clock_error(index, is_first)));
         }
+    }
+
+    /// Returns the error for an order whose id is too far ahead. `is_first` is true if the id was never sent before.
+    fn clock_error(&self, index: usize, is_first: bool) -> ClientError {
+        let id = self.orders[index].id();
+        // If the id was sent before, perhaps by another process, the order may have been executed.
+        let advice = if is_first { ", and generate a new id" } else { "" };
+        self.not_ready(&format!(
+            "it does not accept the id {id}, which is more than a minute ahead of its clock; set the clocks \
+             (NTP){advice}"
+        ))
     }
 }
