@@ -233,6 +233,12 @@ pub(crate) fn refunded_text(outcome: &json::OutcomeJson) -> String {
     outcome.refunded.map(|refunded| format!("; {} of it came back", in_unit(refunded))).unwrap_or_default()
 }
 
+/// Returns the amounts of a payment up to a price as text that follows its outcome. Empty for other requests.
+pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
+    let amounts = outcome.amount.zip(outcome.rest);
+    amounts.map(|(paid, rest)| format!("; {} paid, {} left to pay", in_unit(paid), in_unit(rest))).unwrap_or_default()
+}
+
 /// Returns the state of a hold as text that follows its outcome. Empty if the state is unknown, or if the request was
 /// no hold.
 pub(crate) fn held_text(outcome: &json::OutcomeJson) -> String {

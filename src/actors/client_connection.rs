@@ -46,6 +46,7 @@ use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
 use questions::ClientQuestion;
 use socket::Outcomes;
+use up_to::Gathering;
 
 pub(crate) mod audit;
 mod caller;
@@ -59,6 +60,7 @@ mod referred;
 mod search;
 mod service;
 mod socket;
+mod up_to;
 mod upgrade;
 
 pub(crate) use pulse::Pulse;
@@ -103,6 +105,8 @@ struct OpenCall {
     /// A copy of the payments if they are a group, which is approved or refused as a whole. It is kept until the
     /// Ledger's first answer, because the group may have to be sent again after a settlement.
     group: Option<Vec<Described>>,
+    /// A payment up to a price that is tried again if the Ledger leaves it undecided.
+    gathering: Option<Box<Gathering>>,
     /// The call's share of the window, which is freed with the call. `None` if the call could not be read.
     _room: Option<OwnedSemaphorePermit>,
 }
@@ -314,6 +318,9 @@ impl ClientConnection {
         }
         let outcome = |(number, answer, cause)| Outcome::with_cause(slot_and_index(number).1, answer, cause);
         call.decided.extend(answers.with_causes().map(outcome));
+        if let (Some(paid), Some(outcome)) = (answers.paid(), call.decided.last_mut()) {
+            outcome.set_paid(paid);
+        }
     }
 
     /// Ends a call with a failure, which replaces the missing outcomes.
@@ -393,6 +400,7 @@ impl Handler<Answers> for ClientConnection {
             // settlement (R9). The client does not get that answer: this actor settles, and sends the group again.
             match self.undecided_group(slot, &answers) {
                 Some(payments) => self.settle_and_retry(slot, payments, ctx),
+                None if self.retry_up_to(slot, &answers, ctx) => {}
                 None => self.add_outcomes(slot, &answers),
             }
         }

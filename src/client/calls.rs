@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::connection::locked;
 use super::error::NodeError;
 use crate::ledger::{Answer, Cause};
-use crate::types::NodeId;
+use crate::types::{Amount, NodeId};
 use crate::wire::client::{Outcome, Reply, Told};
 
 /// A home's answer to one transfer.
@@ -21,6 +21,8 @@ pub(super) struct HomeAnswer {
     pub(super) answer: Answer,
     /// The cause of a refusal, which is more specific than its reason.
     pub(super) cause: Option<Cause>,
+    /// The amount of a payment up to a price, if that is less than the price.
+    pub(super) paid: Option<Amount>,
 }
 
 /// The result of one call of transfers.
@@ -236,9 +238,9 @@ fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<Outcome>, home: NodeId
         if position.is_some() {
             return Err(format!("a second outcome of transfer {index} of a call"));
         }
-        let cause = outcome.take_cause();
+        let (cause, paid) = (outcome.take_cause(), outcome.paid());
         let answer = outcome.answer(home).ok_or_else(|| format!("an incomplete outcome for transfer {index}"))?;
-        *position = Some(HomeAnswer { answer, cause });
+        *position = Some(HomeAnswer { answer, cause, paid });
     }
     Ok(count)
 }

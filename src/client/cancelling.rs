@@ -277,7 +277,7 @@ impl Client {
             return Ok(receipt);
         }
         let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
-        let Ok(findings) = self.search_id(id, payer, deadline.max(SEARCH_MIN)).await else { return Ok(receipt) };
+        let Ok(findings) = self.find_forgotten(id, account, deadline).await else { return Ok(receipt) };
         if let Some(approved) = approval_in(&findings, payer) {
             let found = findings.of(account).map(Found::action);
             let is_same = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
@@ -287,6 +287,16 @@ impl Client {
             return Ok(receipt);
         }
         Ok(Receipt { payer: receipt.payer, ids_from_ms, ..self.never_executed() })
+    }
+
+    /// Searches the chain for an id that the home of `part` has forgotten. This may take longer than `deadline`.
+    pub(super) async fn find_forgotten(
+        &self,
+        id: TransferId,
+        part: AccountId,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
+        self.search_id(id, Payer::Part(part), deadline.max(SEARCH_MIN)).await
     }
 
     /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some

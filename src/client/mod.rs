@@ -65,6 +65,7 @@ mod states;
 mod status;
 mod steady;
 mod transfers;
+mod up_to;
 mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};

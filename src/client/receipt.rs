@@ -22,6 +22,10 @@ pub struct Receipt {
     pub payer: Option<AccountId>,
     /// The sum of all refunds of the approved payment. Only known for earlier payments, which are not made again.
     pub refunded: Option<Amount>,
+    /// The amount of an approved payment up to a price: see [`Client::pay_up_to`](super::Client::pay_up_to).
+    pub paid: Option<Amount>,
+    /// The part of that price which is not paid, or 0.
+    pub rest: Option<Amount>,
     /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown. For an approved
     /// change of an account's state: the sites that it may not have reached.
     pub not_heard: BTreeSet<NodeId>,
@@ -40,8 +44,8 @@ impl Receipt {
             Some(Cause::PaidBefore(id)) => Some(id),
             _ => None,
         };
-        let (payer, refunded, not_heard, can_still_pay, ids_from_ms) = Default::default();
-        Self { outcome, cause, id, payer, refunded, not_heard, can_still_pay, ids_from_ms }
+        let (payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms) = Default::default();
+        Self { outcome, cause, id, payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms }
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.

@@ -25,7 +25,7 @@ use super::{Client, millis, moment_after};
 use crate::ledger::{Answer, Approval, Opening, Reason, Request, Wait};
 use crate::types::{NodeId, TransferId};
 use crate::wire::client::{FailureCode, KEEPS_DEADLINES, Transfer};
-pub(super) use orders::{Cancelling, ClientOrder, DescribedTransfer, NewAccount, NewState, Terms, Together};
+pub(super) use orders::{Cancelling, ClientOrder, DescribedTransfer, NewAccount, NewState, Terms, Together, UpToPrice};
 
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]
@@ -350,7 +350,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
 
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
     fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
-        let HomeAnswer { answer, cause } = home_answer;
+        let HomeAnswer { answer, cause, paid } = home_answer;
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
         // itself names another node, the account is a share, and only the home of the whole account can change its
@@ -406,7 +406,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 );
             }
         };
-        self.set_result(index, result.map(|outcome| Receipt::new(outcome, cause)));
+        self.set_result(index, result.map(|outcome| Receipt { paid, ..Receipt::new(outcome, cause) }));
         Ok(())
     }
 

@@ -91,6 +91,10 @@ pub(super) async fn make_transfers(
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
+    if let Some(index) = transfers.iter().position(|new| new.up_to) {
+        let advice = "send a payment with `up_to` on its own, to /v1/transfers";
+        return Err(Problem::usage(format!("transfers[{index}]: {advice}; nothing is paid")));
+    }
     let terms = (wait.into(), within_ms.left(&request));
     if together {
         let outcomes = caller.run_to_completion(move |client| pay_together(client, transfers, key, terms)).await??;

@@ -84,8 +84,8 @@ pub(super) async fn hold_money(
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     check_unambiguous(&caller, once(&amount)).await?;
     let key = id_of(&request)?.map(Key::Id);
-    let (reference, refund_of, from_hold) = Default::default();
-    let payment = NewPayment { from, at, to, amount, id, reference, note, refund_of, from_hold };
+    let (reference, refund_of, from_hold, up_to) = Default::default();
+    let payment = NewPayment { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to };
     let hold = move |client: Borrowed| async move {
         let (given, payment) = match payment.check(key.as_ref(), &client) {
             Ok(checked) => checked,

@@ -58,6 +58,10 @@ pub(super) struct NewPayment {
     /// available at once.
     #[serde(default)]
     pub(super) from_hold: Option<TransferId>,
+    /// Pay as much as the payer has, up to `amount`. The answer has the paid `amount`, and the `rest`. Not for refunds,
+    /// out of holds, or in batches.
+    #[serde(default)]
+    pub(super) up_to: bool,
 }
 
 /// A payment that can be sent, with the id that the request gave it, or the outcome of a payment that cannot be sent.
@@ -89,7 +93,7 @@ impl NewPayment {
 
     /// Checks the payment, and returns it with the id from the body or the header.
     pub(super) fn check(self, key: Option<&Key>, client: &Client) -> Checked {
-        let Self { from, at, to, amount, id, reference, note, refund_of, from_hold } = self;
+        let Self { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to } = self;
         let ended = |kind, id: Option<TransferId>, code, why| {
             let id = id.unwrap_or_else(|| client.new_id_for(from));
             Box::new(OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why))).moving(
@@ -124,6 +128,10 @@ impl NewPayment {
         }
         let details = Details::new(&reference.unwrap_or_default(), &note.unwrap_or_default(), refund_of);
         let details = details.map_err(|error| refused(id, "details", error.to_string()))?;
+        if up_to && (refund_of.is_some() || from_hold.is_some()) {
+            let why = "`up_to` cannot be combined with `refund_of` or `from_hold`";
+            return Err(refused(id, "details", why.to_owned()));
+        }
         let details = Details { from_hold, ..details };
         let asked = Triplet { from, to, amount: amount.amount };
         let paid = at.map_or(Ok(asked), |site| asked.paid_at(site, &details));
@@ -181,8 +189,10 @@ pub(super) async fn make_transfer(
         if payment.reference.is_some() || matches!(key, Some(Key::Reference(_))) {
             payment = payment.with_site_of_hold(None, &client, within_ms.0).await?;
         }
+        let (up_to, left) = (payment.up_to, until.saturating_duration_since(Instant::now()));
         match payment.check(key.as_ref(), &client) {
-            Ok(payment) => send(&client, payment, wait.into(), until.saturating_duration_since(Instant::now())).await,
+            Ok(payment) if up_to => send_up_to(&client, payment, wait.into(), left).await,
+            Ok(payment) => send(&client, payment, wait.into(), left).await,
             Err(refused) => Ok(*refused),
         }
     };
@@ -200,6 +210,20 @@ pub(super) async fn send(
     let pay = |id, left| {
         let payment = Payment { id, ..payment.clone() };
         async move { client.send(&payment, wait, left).await }
+    };
+    send_until_decided(client, (payment.id, given.is_some()), asked(&payment), (wait, within), pay).await
+}
+
+/// Like [`send`], for a payment up to a price.
+async fn send_up_to(
+    client: &Client,
+    (given, payment): (Option<TransferId>, Payment),
+    wait: Wait,
+    within: Duration,
+) -> Result<OutcomeJson, Problem> {
+    let pay = |id, left| {
+        let payment = Payment { id, ..payment.clone() };
+        async move { client.pay_up_to(&payment, wait, left).await }
     };
     send_until_decided(client, (payment.id, given.is_some()), asked(&payment), (wait, within), pay).await
 }

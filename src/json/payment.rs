@@ -73,12 +73,18 @@ pub(crate) struct OutcomeJson {
     /// The account that is opened.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) open: Option<AccountId>,
-    /// The amount of the payment.
+    /// The amount of the payment. Of an approved payment up to a price, the part that is paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) amount: Option<Amount>,
     /// `amount` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) amount_text: Option<Digits>,
+    /// Only for an approved payment up to a price: the part of the price that is not paid, or 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rest: Option<Amount>,
+    /// `rest` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rest_text: Option<Digits>,
     /// Time of approval, in milliseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
@@ -123,7 +129,7 @@ impl OutcomeJson {
 
     fn approved(id: TransferId) -> Self {
         let (origin, seq, height, reason, paid_before) = Default::default();
-        let (from, to, open, amount, amount_text) = Default::default();
+        let (from, to, open, amount, amount_text, rest, rest_text) = Default::default();
         let (time_ms, details, refunded, refunded_text, terms, others) = Default::default();
         let (hold_state, charged_by, charged, charged_text) = Default::default();
         Self {
@@ -139,6 +145,8 @@ impl OutcomeJson {
             open,
             amount,
             amount_text,
+            rest,
+            rest_text,
             time_ms,
             details,
             refunded,
@@ -165,6 +173,10 @@ impl OutcomeJson {
                     _ => None,
                 },
                 reach: ReachJson::of(receipt),
+                amount: receipt.paid,
+                amount_text: receipt.paid.map(Digits),
+                rest: receipt.rest,
+                rest_text: receipt.rest.map(Digits),
                 ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
             },
             Outcome::Refused(reason) => {
@@ -219,6 +231,8 @@ impl OutcomeJson {
     /// Adds the content of the request.
     pub(crate) fn asked(self, action: &Action, details: Option<&Details>) -> Self {
         let ActionFields { from, to, amount, open, .. } = action.into();
+        // A payment up to a price keeps the amount that was paid.
+        let amount = self.rest.and(self.amount).or(amount);
         let (amount_text, terms) = (amount.map(Digits), TermsJson::of(action, details));
         Self { from, to, amount, amount_text, open, terms, ..self }
     }

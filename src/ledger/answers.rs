@@ -4,13 +4,14 @@
 
 use super::cause::{Cause, Grounds};
 use super::request::{Answer, Approval, Ticket};
-use crate::types::TransferId;
+use crate::types::{Amount, TransferId};
 
 /// Answers to the requests of a batch, each with the number of its request, in the order of the decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Answers {
     runs: Vec<AnswerRun>,
     len: usize,
+    paid: Option<Amount>,
 }
 
 /// A single answer, or the approvals of requests with consecutive numbers and entries.
@@ -62,6 +63,16 @@ impl Answers {
         self.len += 1;
         let (answer, cause) = (Answer::Approved(approval), Some(Cause::PaidBefore(paid)));
         self.runs.push(AnswerRun { number, count: 1, answer, cause });
+    }
+
+    pub(super) fn set_paid(&mut self, paid: Amount) {
+        self.paid = Some(paid);
+    }
+
+    /// Returns the amount of a payment up to a price, if that is less than the price. Such a payment is the only request
+    /// of its batch.
+    pub fn paid(&self) -> Option<Amount> {
+        self.paid
     }
 
     /// Returns the number of answers.

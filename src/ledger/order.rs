@@ -2,7 +2,7 @@
 
 use super::cause::Deadline;
 use super::entry::AccountState;
-use super::home::{Described, Home, HomeAction};
+use super::home::{Described, Home, HomeAction, UpTo};
 use super::request::{Opening, Request, Ticket, Wait};
 use crate::effect::Effect;
 use crate::types::{AccountId, TransferId};
@@ -16,6 +16,8 @@ pub enum Order {
     Transfers(Vec<Request>, Deadline),
     /// Makes payments with details, holds, or groups of payments.
     Payments(Vec<Described>),
+    /// Pays as much as the payer has, up to a price.
+    UpTo(Box<UpTo>),
     /// Opens an account.
     Open(Opening),
     /// Freezes, closes or reopens an account.
@@ -44,7 +46,7 @@ impl Order {
         match self {
             Self::Transfers(requests, _) => requests.len(),
             Self::Payments(payments) => payments.len(),
-            Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => 1,
+            Self::UpTo(_) | Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => 1,
         }
     }
 
@@ -56,7 +58,9 @@ impl Order {
     /// Returns the ids of the requests, in their order.
     pub(crate) fn ids(&self) -> Vec<TransferId> {
         match self {
-            Self::Transfers(..) | Self::Payments(_) => self.transfers().map(|(request, _)| request.id).collect(),
+            Self::Transfers(..) | Self::Payments(_) | Self::UpTo(_) => {
+                self.transfers().map(|(request, _)| request.id).collect()
+            }
             Self::Open(Opening { id, .. }) | Self::Set { id, .. } | Self::Cancel { id, .. } => vec![*id],
         }
     }
@@ -66,6 +70,7 @@ impl Order {
         let (requests, until, payments): (&[Request], _, &[Described]) = match self {
             Self::Transfers(requests, until) => (requests, *until, &[]),
             Self::Payments(payments) => (&[], Deadline::NEVER, payments),
+            Self::UpTo(up_to) => (&[], Deadline::NEVER, std::slice::from_ref(&up_to.payment)),
             Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => (&[], Deadline::NEVER, &[]),
         };
         let payments = payments.iter().map(|payment| (&payment.request, payment.until));
@@ -82,6 +87,7 @@ impl Home {
                 self.submit_until((0..).zip(requests).map(|(index, request)| (ticket(index), request, until)))
             }
             Order::Payments(ref payments) => self.submit_described((0..).map(ticket).zip(payments)),
+            Order::UpTo(ref up_to) => self.pay_up_to(ticket(0), up_to),
             Order::Open(opening) => self.open(ticket(0), opening),
             Order::Set { id, account, state, wait } => self.set(ticket(0), (id, account, state), wait),
             Order::Cancel { id, account } => self.cancel(ticket(0), account, id),

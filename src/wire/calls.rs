@@ -81,6 +81,10 @@ impl Ask {
             Self::Pay { transfers, details, .. } => {
                 ("transfer", version_of_pay(details), Right::Debit(transfers, details), Name, Transfers(transfers))
             }
+            Self::PayUpTo { transfer, .. } => {
+                let transfers = std::slice::from_ref(transfer);
+                ("transfer", 6, Right::Debit(transfers, &[]), Name, Transfers(transfers))
+            }
             Self::Cancel { id, account } => ("cancel", 3, Right::Cancel(*account), About(account), Order(*id)),
             Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),
             Self::Set { id, account, .. } => ("set", 5, Right::Freeze(*account), About(account), Order(*id)),

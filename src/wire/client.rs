@@ -160,6 +160,19 @@ pub enum Ask {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         details: Vec<(u32, Details)>,
     },
+    /// Pays as much as the debit account has, up to the amount of the transfer. Answered by [`Told::Outcomes`] with one
+    /// outcome, whose index is 0, without waiting for a settlement. Version 6.
+    PayUpTo {
+        /// Waiting time in milliseconds, as for transfers.
+        within_ms: u64,
+        /// Deadline, as for [`Ask::Pay`].
+        until_ms: u64,
+        /// The transfer, with the price as its amount.
+        transfer: Transfer,
+        /// Reference and note.
+        #[serde(default, skip_serializing_if = "Details::is_empty")]
+        details: Details,
+    },
     /// Refuses the request with this id for good, unless it is approved. Answered by [`Told::Outcomes`] with one
     /// outcome, whose index is 0. Version 3.
     Cancel {

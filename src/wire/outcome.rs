@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::{Answer, Approval, Cause, Grounds, Wait};
-use crate::types::{Height, NodeId, Seq, TransferId};
+use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
-/// Outcome of one transfer of a call. An array: index, kind, seq, height, and the grounds of a refusal or the id of
-/// an earlier payment. Most outcomes leave the last element empty.
+/// Outcome of one transfer of a call. An array: index, kind, seq, height, and the grounds of a refusal, the id of an
+/// earlier payment, or the paid part of a price. Most outcomes leave the last element empty.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome(u32, OutcomeKind, Option<Seq>, Option<Height>, Option<Box<More>>);
 
@@ -16,6 +16,13 @@ enum More {
     Refused(Grounds),
     /// Id under which the payment was made.
     PaidBefore(TransferId),
+    /// The amount of a payment up to a price, which is less than the price.
+    InPart {
+        paid: Amount,
+        /// Id of the earlier payment with the same reference.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        id: Option<TransferId>,
+    },
 }
 
 /// The kind of an [`Outcome`], a number on the wire.
@@ -78,6 +85,21 @@ impl Outcome {
         }
     }
 
+    /// Adds the paid amount to the approval of a payment up to a price. Changes no other outcome.
+    pub fn set_paid(&mut self, paid: Amount) {
+        let id = match (self.1, self.4.as_deref()) {
+            (OutcomeKind::Approved, _) => None,
+            (OutcomeKind::PaidBefore, Some(More::PaidBefore(id))) => Some(*id),
+            _ => return,
+        };
+        self.4 = Some(More::InPart { paid, id }.into());
+    }
+
+    /// Returns the amount of an approved payment up to a price, if that is less than the price.
+    pub fn paid(&self) -> Option<Amount> {
+        if let More::InPart { paid, .. } = self.4.as_deref()? { Some(*paid) } else { None }
+    }
+
     /// Returns the index of the transfer in its call.
     pub fn index(&self) -> u32 {
         self.0
@@ -93,6 +115,7 @@ impl Outcome {
         match self.4.as_deref_mut()? {
             More::Refused(grounds) => grounds.cause.take(),
             More::PaidBefore(id) => Some(Cause::PaidBefore(*id)),
+            More::InPart { id, .. } => id.map(Cause::PaidBefore),
         }
     }
 
@@ -105,7 +128,7 @@ impl Outcome {
             }
             OutcomeKind::Refused => match *more? {
                 More::Refused(grounds) => Answer::Refused(grounds.reason),
-                More::PaidBefore(_) => return None,
+                More::PaidBefore(_) | More::InPart { .. } => return None,
             },
             OutcomeKind::Conflict => Answer::Conflict,
             OutcomeKind::Expired => Answer::Expired,

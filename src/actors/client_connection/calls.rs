@@ -75,6 +75,7 @@ impl ClientConnection {
             Some(count) => {
                 let payments_wait = match ask {
                     Ask::Transfers { wait, .. } | Ask::Pay { wait, .. } => Some(wait),
+                    Ask::PayUpTo { .. } => Some(Wait::Local),
                     _ => None,
                 };
                 let (order, within) = read_order(ask);
@@ -139,6 +140,7 @@ impl ClientConnection {
             counted: None,
             until,
             group: None,
+            gathering: None,
             _room: room,
         };
         self.calls.insert(slot, call);

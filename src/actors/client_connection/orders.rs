@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::questions::await_reply;
+use super::up_to::read_up_to;
 use super::{ClientConnection, Service, WITHIN_MAX, failure, request_number, stopped, within};
 use crate::actors::index::{ReadPast, Statements};
 use crate::actors::message::{Collected, SubmitOrder};
@@ -44,6 +45,9 @@ pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
         }
         Ask::Pay { wait, within_ms, until_ms, transfers, details } => {
             (read_payments(transfers, details, wait, Deadline(until_ms)), within(within_ms))
+        }
+        Ask::PayUpTo { within_ms, until_ms, transfer, details } => {
+            (read_up_to(transfer, details, Deadline(until_ms)), within(within_ms))
         }
         Ask::Open { id, account, wait, within_ms } => {
             (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
@@ -107,7 +111,7 @@ fn check_group(details: &[(u32, Details)], count: usize) -> Result<(), Failure> 
     }
 }
 
-fn bad_call(message: impl Into<String>) -> Failure {
+pub(super) fn bad_call(message: impl Into<String>) -> Failure {
     failure(FailureCode::BadCall, message)
 }
 
@@ -126,6 +130,7 @@ impl ClientConnection {
                 let prepared = async move { service.prepare(&index, order).await };
                 ctx.spawn(prepared.into_actor(self).map(move |order, actor, ctx| {
                     actor.keep_group(slot, &order);
+                    actor.keep_up_to(slot, &order);
                     actor.submit_late(slot, order, ctx);
                 }));
             }
@@ -155,7 +160,7 @@ impl ClientConnection {
     }
 
     /// Sends an order that had to wait. The waiting time of its client may have ended meanwhile.
-    fn submit_late(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
+    pub(super) fn submit_late(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
         let Some(until) = self.calls.get(&slot).map(|call| call.until) else { return };
         let is_over = order.is_ok() && (self.closing || until <= Instant::now());
         self.submit(slot, order, ctx);
@@ -198,6 +203,8 @@ impl Service {
     async fn prepare(&self, index: &Statements, mut order: Order) -> Result<Order, Failure> {
         match &mut order {
             Order::Payments(payments) => self.look_up(index, payments).await?,
+            Order::UpTo(up_to) if up_to.payment.details.is_empty() => {}
+            Order::UpTo(up_to) => self.look_up(index, std::slice::from_mut(&mut up_to.payment)).await?,
             Order::Set { state, .. } => {
                 self.ensure_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
                 // Payments from other homes must arrive before the account is closed.

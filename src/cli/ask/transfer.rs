@@ -9,7 +9,7 @@ use crate::cli::{Failure, Finished, Report};
 use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Unknown, Why};
 use crate::json;
 use crate::ledger::{Action, Details, Reason, Wait};
-use crate::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text};
+use crate::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
 use crate::types::{AccountId, NodeId, TransferId};
@@ -21,6 +21,7 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer A B 20 --wait settled --deadline 30s
   paxbank transfer A B 20 --reference R-1042       pays invoice R-1042 once, however often it is repeated
   paxbank transfer B A 5 --for ID      gives back 5 of the payment with this id
+  paxbank transfer card@A shop@B --up-to 50      pays what the card has, 50 at most, and prints the rest
   paxbank transfer alice@A shop@B 5 --at B      site B pays, even if A is unreachable
   paxbank transfer A B 20 --id ID      retry with the printed id: it is executed once";
 
@@ -31,6 +32,9 @@ shows the outcome.
 An account uses a reference once. A transfer that repeats a reference pays nothing: it returns the outcome of the
 first one, or a conflict if payee or amount differ. Refunds go from the payee to the payer, and together never exceed
 the payment.
+
+With --up-to, an account that has less than the amount pays all that it has, and only an empty one is refused. Held
+money does not count. Money at other sites counts if it arrives within 1.5 seconds. A retry prints the first amount.
 
 With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
 sites. The same id at another site is another payment.
@@ -53,6 +57,9 @@ pub(in crate::cli) struct MakeTransfer {
     /// The amount: 12.50 if the bank counts in EUR:2, a whole number if it has no unit.
     #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
     amount: TypedAmount,
+    /// Pay as much as the account has, up to the amount, and print what is left to pay.
+    #[arg(long, conflicts_with_all = ["refund_of", "from_hold"])]
+    up_to: bool,
     /// The site that pays, out of what it can spend of the account [default: the account's own node].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
@@ -112,14 +119,28 @@ impl MakeTransfer {
         }
         let triplet = at.map_or(Ok(typed), |site| typed.paid_at(site, &details)).map_err(Failure::usage)?;
         let transfer = (self.id, (triplet, details), wait.into());
-        ask(&client, transfer, self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        pay(&client, (transfer, self.up_to), self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 }
+
+/// A transfer or a hold as the user gave it: its id if there is one, its content, and the event to wait for.
+type TypedTransfer = (Option<TransferId>, (Triplet, Details), Wait);
 
 /// Sends a transfer or a hold to its home, and stops waiting after `stop`. Generates an id if none is given.
 pub(super) async fn ask<T>(
     client: &Client,
-    (given, (transfer, details), wait): (Option<TransferId>, (Triplet, Details), Wait),
+    transfer: TypedTransfer,
+    within: Duration,
+    stop: impl Future<Output = T>,
+    typed: Typed,
+) -> Result<Finished, Failure> {
+    pay(client, (transfer, false), within, stop, typed).await
+}
+
+/// Like [`ask`]. With `is_up_to`, the amount is a price, of which the payer pays as much as it has.
+async fn pay<T>(
+    client: &Client,
+    ((given, (transfer, details), wait), is_up_to): (TypedTransfer, bool),
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
@@ -129,11 +150,17 @@ pub(super) async fn ask<T>(
         true => Action::Hold { from, to, amount },
         false => Action::Transfer { from, to, amount },
     };
-    let what = action_text_of(&action) + &details_text(Some(&details));
+    // The first blank comes before the amount.
+    let what = action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(&details));
     let sending = Sending { client, what: &what, action, id: given, within, typed };
     let details = &details;
     let send = |id, within| async move {
-        client.send(&Payment::new(id, from, to, amount).with(details.clone()), wait, within).await
+        let payment = Payment::new(id, from, to, amount).with(details.clone());
+        if is_up_to {
+            client.pay_up_to(&payment, wait, within).await
+        } else {
+            client.send(&payment, wait, within).await
+        }
     };
     let (id, result) = sending.run(send, stop).await?;
     let missing = match result.as_ref().map(|receipt| &receipt.outcome) {
@@ -161,18 +188,22 @@ pub(super) async fn ask<T>(
         report.human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {payer}"));
     }
     // Users cannot open a share: only its site can.
-    if let (Some(report), Some(account)) = (&mut finished.report, missing.filter(|account| !account.is_share()))
-        && let Ok(nodes) = client.nodes(within).await
-    {
-        let names: Vec<_> = nodes.keys().map(NodeId::as_str).collect();
-        let has_home = nodes.contains_key(&account.home()) || client.heirs().contains_key(&account.home());
-        report.human.push_str(&match (has_home, typed) {
-            (false, _) => format!("\nNo node has the name {}; this bank has {}.", account.home(), names.join(", ")),
-            (true, Typed::CommandLine) => format!("\nTo open that account: paxbank open {account}"),
-            (true, Typed::Script | Typed::Prompt) => format!("\nTo open that account: open {account}"),
-        });
+    if let (Some(report), Some(account)) = (&mut finished.report, missing.filter(|account| !account.is_share())) {
+        report.human.extend(advice_on_missing(client, account, within, typed).await);
     }
     Ok(finished)
+}
+
+/// Returns a line of advice for an account that does not exist.
+async fn advice_on_missing(client: &Client, account: AccountId, within: Duration, typed: Typed) -> Option<String> {
+    let nodes = client.nodes(within).await.ok()?;
+    let names: Vec<_> = nodes.keys().map(NodeId::as_str).collect();
+    let has_home = nodes.contains_key(&account.home()) || client.heirs().contains_key(&account.home());
+    Some(match (has_home, typed) {
+        (false, _) => format!("\nNo node has the name {}; this bank has {}.", account.home(), names.join(", ")),
+        (true, Typed::CommandLine) => format!("\nTo open that account: paxbank open {account}"),
+        (true, Typed::Script | Typed::Prompt) => format!("\nTo open that account: open {account}"),
+    })
 }
 
 /// Returns the report on a request for people and programs, with its exit status.
@@ -222,5 +253,5 @@ pub(super) fn finished(
 
 /// Formats the outcome of a request for people.
 pub(super) fn sentence(outcome: &json::OutcomeJson) -> String {
-    outcome_text(outcome) + &refunded_text(outcome)
+    outcome_text(outcome) + &rest_text(outcome) + &refunded_text(outcome)
 }

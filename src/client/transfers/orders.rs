@@ -130,6 +130,29 @@ impl ClientOrder for Together<'_> {
     }
 }
 
+/// A payment of as much as the payer has, up to the amount of the transfer.
+#[derive(Clone, Copy)]
+pub(in crate::client) struct UpToPrice<'a>(pub(in crate::client) DescribedTransfer<'a>);
+
+impl ClientOrder for UpToPrice<'_> {
+    const PER_CALL_MAX: usize = 1;
+    const VERSION: u32 = 6;
+    const TOO_OLD: &'static str = "it cannot pay up to a price; run a later version of paxbank there";
+
+    fn id(&self) -> TransferId {
+        self.0.id()
+    }
+
+    fn home(&self) -> NodeId {
+        self.0.home()
+    }
+
+    fn ask(orders: &[Self], Terms { within_ms, until_ms, .. }: Terms) -> Ask {
+        let Self(DescribedTransfer(transfer, details)) = orders[0];
+        Ask::PayUpTo { within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfer, details: details.clone() }
+    }
+}
+
 /// A change of an account's state: frozen, closed, or open.
 #[derive(Clone, Copy)]
 pub(in crate::client) struct NewState(

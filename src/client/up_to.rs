@@ -1,0 +1,61 @@
+//! Payments of as much as the payer has, up to a price.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::cancelling::has_expired;
+use super::payments::interrupted;
+use super::transfers::{DescribedTransfer, UpToPrice};
+use super::{Client, ClientError, Outcome, Payment, Receipt, Transfer, moment_after};
+use crate::ledger::{Action, Verdict, Wait};
+
+impl Client {
+    /// Pays as much as the payer has, up to the amount of `payment`, its *price*. [`Receipt::paid`] is the amount of an
+    /// approved payment, and [`Receipt::rest`] what is left of the price. An account without money is refused.
+    ///
+    /// Held money does not count. Money at other sites counts if it arrives within 1.5 seconds. A repetition with the
+    /// same id or reference returns the first payment and its amount, even if the payer has more money by then.
+    /// Otherwise like [`Client::pay`].
+    ///
+    /// # Errors
+    /// As [`Client::transfer`]. [`ClientError::Failed`] if the payment has other details than a reference and a note,
+    /// and [`ClientError::WrongPlace`] if the home runs 0.3.0 or older.
+    pub async fn pay_up_to(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let left = || until.saturating_duration_since(Instant::now());
+        let Payment { id, from, to, amount: price, .. } = *payment;
+        let order = UpToPrice(DescribedTransfer(Transfer(id, from, to, price), &payment.details));
+        let mut receipts = self.orders(&[order], Wait::Local, (deadline, true)).await;
+        self.add_refunds(std::slice::from_ref(payment), &mut receipts).await;
+        let mut receipt = receipts.pop().unwrap_or_else(|| Ok(interrupted(id)))?;
+        if has_expired(&receipt) {
+            receipt = self.find_part_paid(payment, left()).await.unwrap_or(receipt);
+        }
+        let Outcome::Approved(approval) = &mut receipt.outcome else { return Ok(receipt) };
+        let paid = receipt.paid.unwrap_or(price);
+        if wait == Wait::Settled && approval.height.is_none() {
+            // With its amount, the payment is an ordinary one, whose repetition waits for the block.
+            let repeated = self.pay(&Payment { amount: paid, ..payment.clone() }, wait, left()).await;
+            if let Ok(Receipt { outcome: Outcome::Approved(settled), .. }) = repeated {
+                *approval = settled;
+            }
+        }
+        Ok(Receipt { paid: Some(paid), rest: price.checked_sub(paid), ..receipt })
+    }
+
+    /// Searches the chain for a payment up to a price, whose id its home has forgotten.
+    async fn find_part_paid(&self, payment: &Payment, within: Duration) -> Option<Receipt> {
+        let findings = self.find_forgotten(payment.id, payment.from, within).await.ok()?;
+        let found = findings.of(payment.from)?;
+        match (found.action(), &found.verdict) {
+            (Action::Transfer { to, amount, .. }, Verdict::Approved(approval))
+                if to == payment.to && amount <= payment.amount =>
+            {
+                let receipt = Receipt::from(Outcome::Approved(*approval)).for_request(payment.id);
+                Some(Receipt { paid: Some(amount), refunded: found.refunded, ..receipt })
+            }
+            _ => None,
+        }
+    }
+}

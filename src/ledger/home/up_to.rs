@@ -1,0 +1,121 @@
+//! Payments of as much as the payer has, up to a price (L14).
+//!
+//! The home chooses the amount and approves it in one step. The entry is an ordinary transfer, so logs and blocks do not
+//! have the price.
+//!
+//! A *site* is a node at which an account or one of its shares can be spent. A *collection* gets the unsettled logs of
+//! all nodes for the next block.
+
+use super::decide::IncomingRequest;
+use super::rules::{missing_accounts, opens_share};
+use super::{Described, Home, HomeAction, Step};
+use crate::effect::Effect;
+use crate::ledger::{Action, Answer, Details, Request, Ticket, Wait};
+use crate::types::Amount;
+
+/// A payment whose amount is a price, of which the payer pays as much as it has.
+///
+/// It is never pending. If more money may arrive, the answer is [`Answer::Pending`], and the sender tries again after a
+/// collection, whose result it adds to the `past` of the payment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UpTo {
+    /// The payment. Its details are a reference and a note at most. The answer does not wait for a settlement.
+    pub payment: Described,
+    /// True if the sender waits no longer for money from other nodes.
+    pub is_last_try: bool,
+}
+
+impl Home {
+    /// Decides a payment up to a price. The answers have the paid amount if that is less than the price.
+    pub fn pay_up_to(&mut self, ticket: Ticket, up_to: &UpTo) -> Vec<Effect<HomeAction>> {
+        let mut step = Step::default();
+        if !self.is_halted() {
+            self.end_holds(&mut step);
+            let mut payment = up_to.payment.clone();
+            // With the amount that was paid, a repetition is recognized like that of any other payment.
+            payment.request.amount = self.paid_in_part(&up_to.payment).unwrap_or(payment.request.amount);
+            payment.request.wait = Wait::Local;
+            let Described { request, until: deadline, details, .. } = &payment;
+            let accounts = self.find_accounts(request.from, request.to);
+            // Without details, the payment needs no format level.
+            let described = Some(&payment).filter(|_| !details.is_empty());
+            let (deadline, price) = (*deadline, Some(up_to));
+            self.decide(&mut step, &IncomingRequest { ticket, deadline, request, accounts, described, up_to: price });
+            if let Some(paid) = self.paid_in_part(&up_to.payment) {
+                step.actions.report_paid(ticket, paid);
+            }
+            self.refuse_late(&mut step);
+        }
+        self.finish(step)
+    }
+
+    /// Returns the amount that the payee got under the id of this payment, or under its reference if the id is unknown.
+    /// `None` unless that amount is less than the price.
+    fn paid_in_part(&self, payment: &Described) -> Option<Amount> {
+        let Request { id, from, to, amount: price, .. } = payment.request;
+        let (payee, paid) = match self.memory.find_own(self.bank.balances(), (id, from)) {
+            Some((content, outcome)) => match (content.action(from), outcome.seq()) {
+                (Action::Transfer { to, amount, .. }, Some(_)) => (to, amount),
+                _ => return None,
+            },
+            None => self.earlier_use(payment).map(|used| (used.to, used.amount))?,
+        };
+        (payee == to && paid < price).then_some(paid)
+    }
+
+    /// Decides a new payment up to a price that this site cannot pay in full.
+    pub(super) fn pay_part(
+        &mut self,
+        step: &mut Step,
+        incoming: &IncomingRequest<'_>,
+        details: Option<&Details>,
+        up_to: &UpTo,
+    ) {
+        let IncomingRequest { ticket, request, accounts, .. } = *incoming;
+        let has_sites = opens_share(request, accounts) || self.is_shared(request.from);
+        if has_sites && self.is_draining() {
+            // The other sites have the money, and this one must not take it back.
+            return step.actions.reply(ticket, Answer::NotReady);
+        }
+        let has = self.spendable(request.from).unwrap_or_default();
+        // Only a collection that began after the request arrived shows that there is no more money (R9).
+        let not_heard = up_to.payment.past.not_heard.as_ref().filter(|not_heard| match accounts.from {
+            Some(_) => accounts.to.is_none() || !has_sites || self.purse_spendable(request.from, not_heard) <= has,
+            None => self.bank.share_of(request.from).is_none(),
+        });
+        let can_pay = has > Amount::ZERO && accounts.to.is_some();
+        if can_pay && (not_heard.is_some() || up_to.is_last_try) {
+            self.pending.end_claim(request.from);
+            let part = Request { amount: has, ..*request };
+            return self.approve(step, (&part, details), accounts, &[(ticket, request.wait)]);
+        }
+        let Some(not_heard) = not_heard else {
+            self.gather_funds(step, request, up_to.payment.past.not_heard.is_none());
+            return step.actions.reply(ticket, Answer::Pending);
+        };
+        let reason = match missing_accounts(request, accounts).next() {
+            Some(account) => self.unknown_account(request, account),
+            None => self.insufficient_funds(request, not_heard),
+        };
+        self.refuse_transfer(step, (request, details), [ticket], reason.into());
+    }
+
+    /// Asks the other sites for what the payer lacks of the price, or opens its share at this site.
+    fn gather_funds(&mut self, step: &mut Step, request: &Request, is_first_try: bool) {
+        let Request { id, from, amount: price, .. } = *request;
+        let Some(has) = self.spendable(from) else {
+            self.open_share(step, id, from);
+            return;
+        };
+        let wanted = price.min(self.purse_spendable(from, &[].into()));
+        if let Some(lacks) = wanted.checked_sub(has).filter(|lacks| *lacks > Amount::ZERO && self.is_shared(from)) {
+            // The claim keeps this site from giving its money to a later payment at another site.
+            self.pending.claim(from, id, wanted, self.clock.now());
+            self.request_from_parts(step, (from, has), (id, lacks), is_first_try);
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "up_to_tests.rs"]
+mod tests;

@@ -1,0 +1,255 @@
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::super::tests::{answer, approved, node, start, ticket};
+use super::*;
+use crate::ledger::home::{HomeLimits, HomeStart, Lack, Past, Used};
+use crate::ledger::{
+    AccountState, Bank, Block, Candidate, Cause, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs, Memory,
+    Operation, Reason, Value,
+};
+use crate::types::{AccountId, Height, Seq};
+
+fn account(text: &str) -> AccountId {
+    text.parse().unwrap()
+}
+
+/// Home A and its chain. A card has 30, and alice has 40 here and 50 at B.
+struct Till {
+    home: Home,
+    chain: Vec<Arc<Block>>,
+}
+
+fn genesis_bank() -> Bank {
+    let opening = [("B", 100), ("card@A", 30), ("alice@A", 40), ("alice..A@B", 50), ("bob@B", 9), ("shop@A", 0)];
+    let opening = opening.map(|(name, amount)| (account(name), Amount::new(amount)));
+    Bank::new(&Genesis::new(["A", "B", "C"].map(node), opening).unwrap())
+}
+
+fn ready(start: HomeStart) -> Home {
+    let limits = HomeLimits { settle_at_entries: None, ..HomeLimits::default() };
+    let (mut home, _) = Home::new(node("A"), 2, limits, start).unwrap();
+    home.set_ready();
+    home
+}
+
+impl Till {
+    fn new() -> Self {
+        Self { home: ready(HomeStart { bank: genesis_bank(), ..start() }), chain: Vec::new() }
+    }
+
+    /// Returns a till whose chain has room for references, holds and frozen accounts.
+    fn with_terms() -> Self {
+        let mut till = Self::new();
+        let bank = till.home.bank();
+        till.apply(
+            Block::of_change(Height(1), bank.tip(), bank.state(), Change::Level(LEVEL_WITH_UNIT)).unwrap().into(),
+        );
+        till
+    }
+
+    fn apply(&mut self, block: Arc<Block>) {
+        drop(self.home.apply(&block));
+        self.chain.push(block);
+    }
+
+    /// Settles the log of A, with these transfers of B.
+    fn settle(&mut self, of_b: &[(&str, &str, u64)]) {
+        let first = self.home.bank().watermark(node("B")).next();
+        let operation = |(from, to, amount): &(&str, &str, u64)| Operation {
+            id: u128::from(900 + first.0).into(),
+            action: Action::Transfer { from: account(from), to: account(to), amount: Amount::new(*amount) },
+        };
+        let of_b = LogOffer { first, operations: of_b.iter().map(operation).collect(), ..LogOffer::default() };
+        let candidate = |log| Arc::new(Candidate { accepted: None, log });
+        let logs = [(node("A"), candidate(self.home.offer())), (node("B"), candidate(of_b))];
+        let Value::Built(block) = self.home.compose(&Logs::Collected(logs.into())).value else { panic!("no block") };
+        self.apply(block);
+    }
+
+    /// Starts the home again from its chain and its log.
+    fn restart(&mut self) {
+        let (mut bank, mut memory) = (genesis_bank(), Memory::new(1_000));
+        for block in &self.chain {
+            bank.advance(bank.check(block).unwrap());
+            for (entry, _, details) in block.entries().filter(|(entry, ..)| entry.origin == node("A")) {
+                memory.settled(bank.balances(), (&entry.operation, details), entry.seq);
+            }
+        }
+        let (log, extras) = (self.home.log().copied().collect(), self.home.extras_from(Seq(0), usize::MAX));
+        self.home = ready(HomeStart { bank, log, memory, ..start() }).with_extras(extras);
+    }
+
+    /// Returns the answer, and the paid amount if the home reports one.
+    fn pay(&mut self, up_to: &UpTo) -> (Answer, Option<u64>) {
+        let effects = self.home.pay_up_to(ticket(0), up_to);
+        let paid = effects.iter().find_map(|effect| match effect {
+            Effect::Act(HomeAction::Reply(_, answers)) => answers.paid(),
+            _ => None,
+        });
+        (answer(&effects).unwrap(), paid.map(Amount::units))
+    }
+
+    fn has(&self, name: &str) -> u64 {
+        self.home.spendable(account(name)).unwrap().units()
+    }
+}
+
+/// Returns the first try of a payment to the shop.
+fn up_to(id: u128, from: &str, price: u64) -> UpTo {
+    let (from, to, amount) = (account(from), account("shop@A"), Amount::new(price));
+    let request = Request { id: id.into(), from, to, amount, wait: Wait::Local };
+    let payment = Described { request, until: Deadline::NEVER, details: Details::default(), past: Past::default() };
+    UpTo { payment, is_last_try: false }
+}
+
+impl UpTo {
+    /// Returns the try after a collection that did not reach these nodes.
+    fn collected(mut self, not_heard: &[&str]) -> Self {
+        self.payment.past.not_heard = Some(not_heard.iter().map(|name| node(name)).collect());
+        self
+    }
+
+    fn last(self) -> Self {
+        Self { is_last_try: true, ..self }
+    }
+
+    /// Adds a reference, which an index at this height does not know.
+    fn for_order(mut self, reached: u64) -> Self {
+        (self.payment.details, self.payment.past.reached) = (Details::new("R-1", "", None).unwrap(), Height(reached));
+        self
+    }
+}
+
+fn is_approved(answer: &Answer) -> bool {
+    matches!(answer, Answer::Approved(_))
+}
+
+#[test]
+fn l14_a_price_that_the_payer_has_is_paid_at_once_and_in_full() {
+    let mut till = Till::new();
+    assert_eq!(till.pay(&up_to(1, "card@A", 30)), (approved(1, None), None));
+    assert_eq!((till.has("card@A"), till.has("shop@A")), (0, 30));
+}
+
+#[test]
+fn l14_a_part_is_paid_after_a_collection_with_the_money_that_it_brought() {
+    let mut till = Till::new();
+    assert_eq!(till.pay(&up_to(1, "card@A", 50)), (Answer::Pending, None));
+    assert_eq!((till.home.log().len(), till.home.parked_len()), (0, 0));
+    till.settle(&[("B", "card@A", 5)]);
+    assert_eq!(till.pay(&up_to(1, "card@A", 50).collected(&[])), (approved(1, None), Some(35)));
+    assert_eq!((till.has("card@A"), till.has("shop@A")), (0, 35));
+}
+
+#[test]
+fn l14_a_repeated_id_gets_the_first_amount_although_the_card_has_more_by_then() {
+    let mut till = Till::new();
+    assert_eq!(till.pay(&up_to(1, "card@A", 50).last()), (approved(1, None), Some(30)));
+    for step in ["at once", "restart", "settle", "restart"] {
+        match step {
+            "restart" => till.restart(),
+            "settle" => till.settle(&[("B", "card@A", 100)]),
+            _ => {}
+        }
+        let (answer, paid) = till.pay(&up_to(1, "card@A", 50));
+        assert!(is_approved(&answer) && paid == Some(30), "{step}: {answer:?}, {paid:?}");
+        assert_eq!(till.home.last_seq(), Seq(1), "{step}");
+    }
+    assert_eq!(till.pay(&up_to(1, "card@A", 29)), (Answer::Conflict, None), "more than this price was paid");
+    let mut other_payee = up_to(1, "card@A", 50);
+    other_payee.payment.request.to = account("B");
+    assert_eq!(till.pay(&other_payee), (Answer::Conflict, None));
+    let in_full = till.home.submit([(ticket(0), up_to(1, "card@A", 50).payment.request)]);
+    assert_eq!(answer(&in_full), Some(Answer::Conflict), "nobody is told that 50 are paid");
+}
+
+#[test]
+fn l14_a_repeated_reference_gets_the_first_amount_from_the_memory_or_the_index() {
+    let mut till = Till::with_terms();
+    assert_eq!(till.pay(&up_to(1, "card@A", 50).for_order(1).last()), (approved(1, None), Some(30)));
+    assert_eq!(till.pay(&up_to(2, "card@A", 50).for_order(1)), (approved(1, None), Some(30)));
+    till.settle(&[("B", "card@A", 100)]);
+    till.restart();
+    assert_eq!(till.pay(&up_to(3, "card@A", 50).for_order(1)), (Answer::NotReady, None), "the index is behind");
+    let repeated = |id, price| {
+        let mut repeated = up_to(id, "card@A", price).for_order(2);
+        let (to, amount) = (account("shop@A"), Amount::new(30));
+        repeated.payment.past.used = Some(Used { id: 1.into(), to, amount, seq: Seq(1), height: Some(Height(2)) });
+        repeated
+    };
+    assert_eq!(till.pay(&repeated(3, 50)), (approved(1, Some(2)), Some(30)));
+    assert_eq!(till.pay(&repeated(4, 29)), (Answer::Conflict, None));
+    assert_eq!(till.has("card@A"), 100);
+}
+
+#[test]
+fn l14_an_empty_card_is_refused_for_good_and_only_after_a_collection() {
+    let mut till = Till::new();
+    let both = [1, 2].map(|id| till.pay(&up_to(id, "card@A", 50).last()));
+    assert_eq!(both, [(approved(1, None), Some(30)), (Answer::Pending, None)]);
+    let reason = Reason::InsufficientFunds { height: Height(0), spendable: Amount::ZERO, not_heard: BTreeSet::new() };
+    let refused = (Answer::Refused(reason), None);
+    assert_eq!(till.pay(&up_to(2, "card@A", 50).collected(&[])), refused);
+    till.settle(&[("B", "card@A", 100)]);
+    assert_eq!(till.pay(&up_to(2, "card@A", 50)), refused);
+}
+
+#[test]
+fn l14_held_money_does_not_count_and_the_other_rules_hold() {
+    let mut till = Till::with_terms();
+    let hold = Described { details: Details::default().held_until(u64::MAX), ..up_to(1, "card@A", 20).payment };
+    drop(till.home.submit_described([(ticket(0), &hold)]));
+    assert_eq!(till.pay(&up_to(2, "card@A", 50).last()), (approved(2, None), Some(10)));
+
+    let mut late = up_to(3, "alice@A", 50).last();
+    late.payment.until = Deadline(0);
+    let mut to_nobody = up_to(4, "alice@A", 50).collected(&[]);
+    to_nobody.payment.request.to = account("nobody@B");
+    drop(till.home.cancel(ticket(0), account("alice@A"), 5.into()));
+    for refused in [late, to_nobody, up_to(5, "alice@A", 50).last()] {
+        assert!(matches!(till.pay(&refused), (Answer::Refused(_), None)), "{refused:?}");
+    }
+    drop(till.home.set(ticket(0), (6.into(), account("alice@A"), AccountState::Frozen), Wait::Local));
+    let effects = till.home.pay_up_to(ticket(0), &up_to(7, "alice@A", 50).last());
+    let Some(Effect::Act(HomeAction::Reply(_, answers))) = effects.last() else { panic!("{effects:?}") };
+    assert_eq!(answers.with_causes().next().unwrap().2, Some(&Cause::Frozen));
+    assert_eq!(till.has("alice@A"), 40);
+}
+
+#[test]
+fn l14_money_at_other_sites_is_requested_and_awaited() {
+    let mut till = Till::new();
+    let effects = till.home.pay_up_to(ticket(0), &up_to(1, "alice@A", 100));
+    let asked = effects.iter().find_map(|effect| match effect {
+        Effect::Act(HomeAction::Pull(site, lacks)) => Some((*site, lacks[0].lacks.units())),
+        _ => None,
+    });
+    assert_eq!((asked, answer(&effects)), (Some((node("B"), 50)), Some(Answer::Pending)));
+    let (to, from) = (account("alice..A@B"), account("alice@A"));
+    drop(till.home.pulled(node("B"), &[Lack { to, from, has: Amount::ZERO, lacks: Amount::new(9), id: 2.into() }]));
+    assert_eq!(till.has("alice@A"), 40, "a later payment at another site gets nothing");
+    assert_eq!(till.pay(&up_to(1, "alice@A", 100).collected(&[])), (Answer::Pending, None));
+    till.settle(&[("alice..A@B", "alice@A", 50)]);
+    assert_eq!(till.pay(&up_to(1, "alice@A", 100).collected(&[])), (approved(1, None), Some(90)));
+}
+
+#[test]
+fn l14_a_site_pays_its_own_part_if_the_others_are_silent() {
+    for cut_off in [up_to(1, "alice@A", 100).collected(&["B"]), up_to(1, "alice@A", 100).last()] {
+        assert_eq!(Till::new().pay(&cut_off), (approved(1, None), Some(40)));
+    }
+}
+
+#[test]
+fn l14_the_first_payment_at_a_site_opens_the_share() {
+    let mut till = Till::new();
+    assert_eq!(till.pay(&up_to(1, "bob..B@A", 20)), (Answer::Pending, None));
+    assert_eq!(till.pay(&up_to(1, "bob..B@A", 20).collected(&[])), (Answer::Pending, None));
+    till.settle(&[]);
+    assert_eq!(till.pay(&up_to(1, "bob..B@A", 20).collected(&[])), (Answer::Pending, None));
+    till.settle(&[("bob@B", "bob..B@A", 9)]);
+    assert_eq!(till.pay(&up_to(1, "bob..B@A", 20).collected(&[])), (approved(2, None), Some(9)));
+    let of_nobody = till.pay(&up_to(2, "nobody..B@A", 20).collected(&[]));
+    assert!(matches!(of_nobody, (Answer::Refused(Reason::UnknownAccount { .. }), None)), "{of_nobody:?}");
+}
