@@ -10,7 +10,7 @@ use super::clients::HttpCaller;
 use super::guard::HasAccountData;
 
 /// Name, media type and content of each file. The first one is served at `/`.
-const FILES: [(&str, &str, &str); 14] = [
+const FILES: [(&str, &str, &str); 15] = [
     ("index.html", "text/html; charset=utf-8", include_str!("page/index.html")),
     ("page.css", "text/css; charset=utf-8", include_str!("page/page.css")),
     ("page.js", SCRIPT, include_str!("page/page.js")),
@@ -25,6 +25,7 @@ const FILES: [(&str, &str, &str); 14] = [
     ("account.js", SCRIPT, include_str!("page/account.js")),
     ("holds.js", SCRIPT, include_str!("page/holds.js")),
     ("payment.js", SCRIPT, include_str!("page/payment.js")),
+    ("refund.js", SCRIPT, include_str!("page/refund.js")),
 ];
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";

@@ -78,6 +78,6 @@ export async function open(test, url, options = {}) {
 export const close = () => browser?.close();
 
 /** Keeps a picture, for people who look at each state. */
-export async function shoot(page, name) {
-    if (SHOTS) await page.screenshot({ path: join(SHOTS, `${name}.png`), fullPage: true });
+export async function shoot(page, name, fullPage = true) {
+    if (SHOTS) await page.screenshot({ path: join(SHOTS, `${name}.png`), fullPage });
 }

@@ -194,6 +194,56 @@ test('on a phone a statement shows amounts first, and a payment that came back s
     await page.getByText('10 of it came back.').waitFor();
 });
 
+test('a payment is refunded in parts, once for each click, and not beyond its amount', async (test) => {
+    const { at } = await demo(test);
+    await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30, reference: 'R-7' });
+    const page = await open(test, `${at}/#/payments/R-7`);
+    const [amount, refund] = [page.getByLabel('Amount'), page.getByRole('button', { name: 'Refund' })];
+    await page.getByRole('link', { name: 'Refund…' }).click();
+    await page.getByText('Give money back').click();
+    assert.equal(await amount.inputValue(), '30');
+    await amount.fill('10');
+    await shoot(page, 'refund');
+    // The first answer is lost, and the reader clicks again.
+    await page.route('**/v1/transfers?wait*', async (route) => {
+        await route.fetch();
+        await route.abort();
+    }, { times: 1 });
+    await refund.click();
+    await page.getByText('This node does not answer.').waitFor();
+    await refund.dblclick({ delay: 20 });
+    await page.getByText('10 of it came back.').waitFor();
+    await page.getByText('Give money back').click();
+    assert.equal(await amount.inputValue(), '20');
+    await amount.fill('21');
+    await refund.click();
+    await page.getByText(/^Refused: /).waitFor();
+    await amount.fill('20');
+    await refund.click();
+    await page.getByText('30 of it came back.').waitFor();
+    await shoot(page, 'refunded');
+    assert.equal(await page.getByText('Give money back').count(), 0, 'nothing is left to give back');
+    assert.equal((await get(at, '/v1/accounts/A')).settled, 100);
+});
+
+test('on a phone the payment form is at the top, and stays there', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at, { viewport: { width: 360, height: 740 } });
+    const form = page.locator('form.pay');
+    const first = await form.boundingBox();
+    const header = await page.locator('header').boundingBox();
+    assert.ok(Math.abs(first.y - header.y - header.height) < 1 && first.height < 160, JSON.stringify(first));
+    await pay(page, 'A', 'B', 30);
+    await page.getByText('Replay: how block 1 was made').waitFor();
+    assert.deepEqual(await form.boundingBox(), first, 'neither the outcome nor the replay moves it');
+    await shoot(page, 'phone-form', false);
+    await page.getByRole('button', { name: /^Block 1/ }).scrollIntoViewIfNeeded();
+    assert.ok(await page.evaluate(() => scrollY) > 500);
+    assert.equal((await form.boundingBox()).y, 0);
+    await shoot(page, 'phone-scrolled', false);
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360, 'nothing is wider than the phone');
+});
+
 test('the tour is taken by keyboard, and a reload or the way back leads to the same step', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, at, { colorScheme: 'dark', viewport: { width: 390, height: 800 } });

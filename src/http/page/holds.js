@@ -21,8 +21,15 @@ export function has(grants, account) {
     });
 }
 
+/** Whether the reader may pay out of an account. */
+export const mayDebit = (rights, account) => has(rights.debit, account) && !has(rights.except, account);
+
+/** A field for an amount in the unit of the bank. */
+export const amountField = (value) => el('label', {}, `Amount${unitName() && ` (${unitName()})`}`,
+    el('input', { name: 'amount', required: true, autocomplete: 'off', value, ...typed() }));
+
 /** Gives each request an id, which it keeps until it is decided: so it is done once, however often it is sent. */
-function once() {
+export function once() {
     let sent = {};
     return async (body, send) => {
         const what = JSON.stringify(body);
@@ -35,7 +42,7 @@ function once() {
 
 /** The holds of an account, and what looks at them again. */
 export function holdsOf(account, rights) {
-    const maySpend = (one) => has(rights.debit, one) && !has(rights.except, one);
+    const maySpend = (one) => mayDebit(rights, one);
     const [list, said] = [el('ul', { class: 'entries' }), el('p', { role: 'status' })];
     const title = el('h2', { hidden: true }, 'Held money');
     const rows = new Map();
@@ -59,8 +66,6 @@ export function holdsOf(account, rights) {
         await look().catch(() => {});
         return outcome;
     };
-    const amountField = (value) => el('label', {}, `Amount${unitName() && ` (${unitName()})`}`,
-        el('input', { name: 'amount', required: true, autocomplete: 'off', value, ...typed() }));
 
     const row = ({ id, from, to, amount_text: amount, until_ms: until, note }) => {
         const pay = once();

@@ -1,29 +1,32 @@
-// The page with the outcome of a payment, by its id or its reference.
+// The page with the outcome of a payment, by its id or its reference, and its refund.
 
 import { ask, timeOf } from './ask.js';
 import { accountLink, count, el, moment, put, sum } from './dom.js';
+import { refundForm } from './refund.js';
 
-export function payment(root, { rest: name }) {
+export function payment(root, { rest: name, rights }) {
     const form = el('form', { class: 'ask', role: 'search', submit: (event) => {
         event.preventDefault();
         location.hash = `#/payments/${encodeURIComponent(new FormData(form).get('payment').trim())}`;
     } },
     el('label', {}, 'Id or reference of a payment', el('input', { name: 'payment', value: name, required: true, autocomplete: 'off' })),
     el('button', {}, 'Show'));
-    const found = el('div', { role: 'status' });
-    root.append(el('h1', {}, 'Payments'), form, found);
+    const [found, said] = [el('div', { role: 'status' }), el('p', { role: 'status' })];
+    root.append(el('h1', {}, 'Payments'), form, found, said);
     if (!name) return;
     put(found, el('p', {}, 'Asking all nodes…'));
     const isId = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i.test(name);
-    const told = isId ? ask(`/v1/transfers/${name}`).then((one) => ({ payments: [one, ...(one.others ?? [])], not_heard: [] }))
-        : ask(`/v1/transfers?reference=${encodeURIComponent(name)}`);
-    told.then(({ payments, not_heard: missing }) => put(found,
-        payments.length ? payments.map(card) : el('p', {}, `No payment with the reference ${name} was found.`),
+    const search = () => (isId ? ask(`/v1/transfers/${name}`).then((one) => ({ payments: [one, ...(one.others ?? [])], not_heard: [] }))
+        : ask(`/v1/transfers?reference=${encodeURIComponent(name)}`));
+    const withRefund = (one) => card(one, refundForm(one, rights, said, look));
+    const look = () => search().then(({ payments, not_heard: missing }) => put(found,
+        payments.length ? payments.map(withRefund) : el('p', {}, `No payment with the reference ${name} was found.`),
         missing.length > 0 && el('p', { role: 'alert' }, `Not asked: ${missing.join(', ')}. What was approved there and is not settled may be missing.`)),
         (error) => put(found, el('p', { role: 'alert' }, error.message)));
+    look();
 }
 
-function card(one) {
+function card(one, refund) {
     const fact = (name, value) => value != null && [el('dt', {}, name), el('dd', {}, value)];
     return el('article', { class: 'payment' }, el('h2', {}, what(one)), el('p', {}, el('strong', {}, outcome(one))),
         el('dl', {},
@@ -31,7 +34,8 @@ function card(one) {
             fact('Time', (one.amount_text || one.hold_text || one.state) && moment(one.time_ms ?? timeOf(one.id))), fact('Held until', one.until_ms && moment(one.until_ms)),
             fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, one.from_hold)),
             fact('Made together with', one.together && count(one.together - 1, 'more payment')), fact('Reference', one.reference), fact('Note', one.note),
-            fact('Gives back', one.refund_of && el('a', { href: `#/payments/${one.refund_of}` }, one.refund_of)), fact('Id', el('code', {}, one.id))));
+            fact('Gives back', one.refund_of && el('a', { href: `#/payments/${one.refund_of}` }, one.refund_of)), fact('Id', el('code', {}, one.id))),
+        refund);
 }
 
 function what(one) {

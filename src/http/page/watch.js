@@ -102,6 +102,7 @@ export function watch(root, { rights, demo }) {
         await look();
         if (!open) return;
         scene.stage.append(el('p', { class: 'actions' }, pace.buttons(), ...(demo ? [letThemPay(bank, again)] : [])), sampled);
+        root.classList.add('first');
         root.append(
             el('h1', {}, 'This bank, now'), el('p', { class: 'intro' }, 'Each circle is a node, the computer of one site. It approves the payments of its own accounts alone. ',
                 'From time to time, or when money is short, the nodes agree on one block of all payments. ',

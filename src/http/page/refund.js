@@ -1,0 +1,31 @@
+// A form that gives back a payment, wholly or in part.
+
+import { ask, learnClock, order } from './ask.js';
+import { digitsOf, el, smallest, sum } from './dom.js';
+import { amountField, mayDebit, once } from './holds.js';
+
+/** What is left to give back of a payment; 0 for anything else, such as a hold, a refusal or a refund. */
+function refundable({ outcome = 'approved', amount_text: amount, refunded_text: back = '0', refund_of: refunds }) {
+    return outcome === 'approved' && amount && !refunds ? BigInt(amount) - BigInt(back) : 0n;
+}
+
+/** The form for a payment, if the reader may pay out of its payee's account. `said` gets the outcome, and `done` is called after a refund. */
+export function refundForm(payment, rights, said, done) {
+    const left = refundable(payment);
+    if (left <= 0n || !mayDebit(rights, payment.to)) return null;
+    // A search by reference does not report earlier refunds. The payment's own page does.
+    if (!payment.outcome) return el('p', {}, el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
+    ask('/page/now.json').then(({ nodes }) => learnClock(nodes), () => {});
+    const send = once();
+    const form = el('form', { class: 'pay', 'aria-label': 'Refund', submit: async (event) => {
+        event.preventDefault();
+        const { amount } = Object.fromEntries(new FormData(form));
+        // A second click finds no amount, and gives nothing back.
+        form.elements.amount.value = '';
+        const refund = { from: payment.to, to: payment.from, amount: smallest(amount), refund_of: payment.id };
+        const outcome = await send(refund, (one) => order(said, '/v1/transfers?wait=settled&within_ms=8000', one, `${sum(refund.amount)} is given back.`));
+        if (outcome === 'approved') done();
+        else form.elements.amount.value = amount;
+    } }, amountField(digitsOf(left)), el('button', {}, 'Refund'));
+    return el('details', {}, el('summary', {}, 'Give money back'), form);
+}
