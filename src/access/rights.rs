@@ -1,5 +1,7 @@
 //! The rights of clients at a node, as its access file grants them. A client that the file does not name has none.
 
+#[cfg(feature = "node")]
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -143,6 +145,14 @@ impl Accounts {
         has_name && self.home.is_none_or(|home| home == account.home())
     }
 
+    /// Returns whether the name of an account comes before the names that the pattern matches, is one of them, or comes
+    /// after them.
+    #[cfg(feature = "node")]
+    fn compare_name(&self, account: AccountId) -> Ordering {
+        let is_in_range = self.is_prefix && account.name().starts_with(&*self.name);
+        if is_in_range { Ordering::Equal } else { account.name().cmp(&self.name) }
+    }
+
     fn is_all(&self) -> bool {
         self.home.is_none() && self.is_prefix && self.name.is_empty() && self.except.is_empty()
     }
@@ -216,6 +226,15 @@ impl Grants {
     /// Returns true if the client may read this account, in a bank with these ordinary accounts.
     pub(crate) fn may_read_in(&self, ordinary: &OrdinaryAccounts, account: AccountId) -> bool {
         any_covers(&self.read, account, ordinary) || any_covers(&self.debit, account, ordinary)
+    }
+
+    /// Returns true if no pattern for reading begins or ends between two accounts. Then the client may read all accounts
+    /// from one to the other, or none, except for shares.
+    #[cfg(feature = "node")]
+    pub(crate) fn reads_alike(&self, one: AccountId, other: AccountId) -> bool {
+        let granted = self.read.iter().chain(&self.debit);
+        let mut patterns = granted.flat_map(|accounts| accounts.excepted().iter().chain([accounts]));
+        one.home() == other.home() && patterns.all(|pattern| pattern.compare_name(one) == pattern.compare_name(other))
     }
 
     /// Returns true if the client may read all accounts. Only such a client can read the chain, which cannot be shown

@@ -51,6 +51,7 @@ use up_to::Gathering;
 pub(crate) mod audit;
 mod caller;
 mod calls;
+mod lists;
 mod members;
 mod opening;
 mod orders;

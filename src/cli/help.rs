@@ -9,7 +9,10 @@ const GROUPS: [(&str, &[&str]); 5] = [
         &["transfer", "cancel", "run", "outcome", "hold", "holds", "release", "supply", "unit", "settle", "drain"],
     ),
     ("Accounts", &["open", "freeze", "close", "reopen"]),
-    ("Reading", &["balance", "statement", "report", "find", "log", "chain", "follow", "status"]),
+    (
+        "Reading",
+        &["balance", "accounts", "payments", "statement", "report", "find", "log", "chain", "follow", "status"],
+    ),
     ("Checking", &["verify", "doctor", "check", "export", "import", "restore", "check-history"]),
     (
         "Nodes",

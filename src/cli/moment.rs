@@ -1,10 +1,14 @@
 //! Reads and prints days and times in the time zone of a user.
 
+use std::ops::Range;
+
 use clap::Args;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::temporal::{DateTimeParser, Pieces};
 use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
+
+use super::Failure;
 
 /// A day or a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,6 +125,18 @@ impl Zone {
             When::Exactly(time) => (time.as_millisecond(), time.as_millisecond().saturating_add(moment.length_ms)),
         };
         (u64::try_from(begins).unwrap_or_default(), u64::try_from(ends).unwrap_or_default())
+    }
+
+    /// Returns the period of `--from` and `--to`, in milliseconds since 1970.
+    pub(super) fn period(&self, first: Option<&Moment>, last: Option<&Moment>) -> Result<Range<u64>, Failure> {
+        let period = first.map_or(0, |first| self.of(first).0)..last.map_or(u64::MAX, |last| self.of(last).1);
+        match first.zip(last).filter(|_| period.is_empty()) {
+            Some((first, last)) => Err(Failure::usage(format!(
+                "--from {} is after --to {}; give the earlier day first",
+                first.text, last.text
+            ))),
+            None => Ok(period),
+        }
     }
 
     /// Returns the end of a day, or the beginning of a time, in milliseconds since 1970: `--until 2026-11-30T12:00`

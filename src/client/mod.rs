@@ -4,6 +4,7 @@
 //! - [`Client::new`], [`Client::with_identity`]: a client of one bank, with its [`ClientOptions`].
 //! - [`Client::transfer`], [`Client::pay`], [`Client::hold`], [`Client::open`], [`Client::cancel`]: requests to homes.
 //! - [`Client::balance`], [`Client::statement`], [`Client::find`], [`Client::log`], [`Client::chain`]: reads.
+//! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
 //! - [`Outcome`], [`Receipt`], [`Heard`], [`ClientError`]: the results of these calls.
 //!
@@ -48,6 +49,7 @@ mod findings;
 mod greeting;
 mod hold_state;
 mod holds;
+mod lists;
 mod members;
 mod pages;
 mod payer;
@@ -98,7 +100,8 @@ pub use status::{ClockLead, STATUS_WITHIN, StatusReport};
 
 pub use crate::ledger::{Details, DetailsError};
 pub use crate::wire::client::{
-    Balance, Hold, MemberStatus, PeerStatus, ReadLevel, Referred, State, StatementEntry, StatementPage, Status,
+    AccountsPage, AccountsQuery, Balance, CursorError, Hold, ListedAccount, ListedPayment, MemberStatus, PaymentCursor,
+    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry, StatementPage, Status,
     Transfer,
 };
 

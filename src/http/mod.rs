@@ -19,6 +19,7 @@ mod feed;
 mod guard;
 mod holds;
 mod key;
+mod lists;
 mod metrics;
 mod nodes;
 mod now;
@@ -179,10 +180,12 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(payments::find_transfers)
                 .service(payments::get_transfer)
                 .service(payments::cancel_transfer)
+                .service(lists::list_payments)
                 .service(holds::hold_money)
                 .service(holds::release_hold)
                 .service(holds::get_holds)
                 .service(accounts::open_account)
+                .service(lists::list_accounts)
                 .service(accounts::set_state)
                 .service(accounts::get_balance)
                 .service(accounts::get_statement)

@@ -9,11 +9,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::account::Account;
+use super::names::SortedAccounts;
 use super::references::ChainEnds;
 use super::row::{
     DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details, details_rows, encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
+use super::zones::ZoneMap;
 use crate::ledger::{Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKUP_BATCH, Operation, Supply};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
 
@@ -30,6 +32,8 @@ pub(super) struct ChainIndex {
     pub(super) accounts: Accounts<Account>,
     /// The start of a search by reference or for refunds: the newest row of each hash chain.
     pub(super) chain_ends: ChainEnds,
+    pub(super) zones: ZoneMap,
+    pub(super) sorted: SortedAccounts,
     pub(super) height: Height,
     tip: Hash,
 }
@@ -53,7 +57,8 @@ impl ChainIndex {
         let nodes = genesis.nodes().iter().copied().chain(added).collect();
         let (accounts, begin) = (Accounts::new(), Height(0));
         let rows = Rows::open(path)?;
-        let mut index = Self { rows, genesis, nodes, accounts, chain_ends: ChainEnds::default(), height: begin, tip };
+        let (chain_ends, zones, sorted) = Default::default();
+        let mut index = Self { rows, genesis, nodes, accounts, chain_ends, zones, sorted, height: begin, tip };
         // If a damaged end had changed the accounts, read the intact part again.
         while !index.load(height, &on_progress)? {}
         let matches_chain = index.height < height || index.tip == tip;
@@ -66,7 +71,7 @@ impl ChainIndex {
     /// Reads the file up to the block at `height`, and cuts off everything after the last valid seal. Returns false if
     /// removed rows were already applied to the accounts. The file must then be read again.
     fn load(&mut self, height: Height, on_progress: &impl Fn(Height)) -> io::Result<bool> {
-        (self.accounts, self.chain_ends) = (Accounts::new(), ChainEnds::default());
+        (self.accounts, self.chain_ends, self.zones, self.sorted) = Default::default();
         let (mut position, mut valid_rows, mut running_checksum) = (0, 0, RowsChecksum::default());
         // The rows of the last transfer with details, as far as they were read.
         let mut transfer_rows: Vec<Row> = Vec::new();
@@ -129,6 +134,7 @@ impl ChainIndex {
                 return self.open_account(position, *account, *time_ms, *balance);
             }
             Row::Transfer { time_ms, sides, .. } => {
+                self.zones.add(position, *time_ms);
                 for side in sides {
                     let Some(account) = self.accounts.nth_mut(side.account) else { return false };
                     account.add(position, *time_ms, side.balance);
@@ -161,7 +167,7 @@ impl ChainIndex {
     /// Empties the file, and adds the opening balances.
     pub(super) fn reset(&mut self) -> io::Result<()> {
         self.rows.truncate(0)?;
-        (self.accounts, self.chain_ends) = (Accounts::new(), ChainEnds::default());
+        (self.accounts, self.chain_ends, self.zones, self.sorted) = Default::default();
         self.push(&self.head());
         let genesis = self.genesis.clone();
         for (account, balance) in genesis.opening() {
@@ -287,6 +293,7 @@ impl ChainIndex {
         let credit = side(to, numbers[1], Amount::checked_add).ok_or_else(mismatch)?;
         let position = self.rows.len();
         self.rows.push(&encode_transfer((id, time_ms), height, amount, &[debit, credit]));
+        self.zones.add(position, time_ms);
         if let Some(details) = details {
             let before = self.chain_ends.add(position, debit.account, details);
             for row in details_rows(details, seq, before) {

@@ -1,4 +1,5 @@
-//! The settled entries of each account, in a file next to the store. Statements and past balances are read from it.
+//! The settled entries of each account, in a file next to the store. Statements, past balances and lists are read
+//! from it.
 //!
 //! - [`IndexThread::spawn`] starts the thread, and [`IndexThread::open`] fits the file to the chain.
 //! - [`IndexThread::add`] adds blocks, and reports the height that the index has [`Reached`].
@@ -8,18 +9,24 @@
 //! cuts off damaged parts and those that do not fit the chain, and computes them again. So it can be deleted at any
 //! time, and a full disk affects only statements.
 //!
-//! [`row`] defines the content of the file, [`rows`] reads and writes it, and [`book`] adds blocks. [`past`] and
-//! [`references`] answer questions, [`thread`] does all of this away from the thread of the node. `actors::index` sends
-//! the blocks.
+//! [`row`] defines the content of the file, [`rows`] reads and writes it, and [`book`] adds blocks. [`past`],
+//! [`references`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away from the thread of the
+//! node. `actors::index` sends the blocks.
 
 mod account;
 mod book;
+#[cfg(test)]
+mod lists_tests;
+mod names;
 mod past;
+mod payments;
 mod references;
 mod row;
 mod rows;
 #[cfg(test)]
 pub(crate) mod tests;
 mod thread;
+mod zones;
 
+pub(crate) use names::{Names, ReadAccess};
 pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};

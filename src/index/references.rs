@@ -122,6 +122,20 @@ impl ChainIndex {
         Ok(())
     }
 
+    /// Returns the position of the newest payment in the hash chain of a canonical reference, or of the one before the
+    /// payment at `end`. That is 0 if there is none, and `None` if the row at `end` is not in this chain.
+    pub(super) fn in_chain_before(&self, reference: &str, end: Option<u64>) -> io::Result<Option<u64>> {
+        let search_key = SearchKey::Reference(reference);
+        let Some(end) = end.filter(|end| *end < self.rows.len()) else {
+            return Ok(Some(self.chain_ends.of(search_key)));
+        };
+        let is_in_chain = |details: &Details| {
+            details.reference_key().is_some_and(|other| SearchKey::Reference(&other).chain() == search_key.chain())
+        };
+        let details = decode_details(&self.rows_at(end, 1 + DETAILS_ROWS_MAX)?[1..]);
+        Ok(details.filter(|(_, details)| is_in_chain(details)).map(|(row, _)| row.before_with_reference()))
+    }
+
     /// Returns the payment for which an account used a reference. Old banks may have used several spellings of
     /// it. Then the payment with exactly this spelling is preferred.
     pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {

@@ -90,6 +90,13 @@ pub(super) struct DetailsRow {
     text: [u8; FIRST_TEXT_BYTES],
 }
 
+impl DetailsRow {
+    /// Returns the position of the previous payment in the hash chain of its reference, or 0.
+    pub(super) fn before_with_reference(&self) -> u64 {
+        self.before[1]
+    }
+}
+
 /// Returns the rows of the details of a transfer.
 pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec<Row> {
     let texts = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default().as_bytes());
@@ -129,6 +136,17 @@ const TEXT: u64 = 7;
 const SUPPLY: u64 = 8;
 
 impl Row {
+    /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
+    pub(super) fn height(&self) -> Option<Height> {
+        match *self {
+            Self::Account { height, .. }
+            | Self::Transfer { height, .. }
+            | Self::Supply { height, .. }
+            | Self::Seal { height, .. } => Some(height),
+            Self::Head { .. } | Self::Details(_) | Self::Text(_) | Self::Span(_) => None,
+        }
+    }
+
     /// Encodes the row. `nodes` are the nodes of the bank, because rows have their numbers instead of their names.
     pub(super) fn encode(&self, nodes: &[NodeId]) -> [u8; ROW_BYTES] {
         let mut to = Writer { bytes: [0; ROW_BYTES], at: 0 };

@@ -162,7 +162,7 @@ impl RandomChain {
         }
     }
 
-    fn open(&self, path: &Path) -> ChainIndex {
+    pub(super) fn open(&self, path: &Path) -> ChainIndex {
         self.open_at(path, self.tip())
     }
 
@@ -171,7 +171,7 @@ impl RandomChain {
     }
 
     /// Adds the blocks that the index lacks.
-    fn add_missing_blocks(&self, index: &mut ChainIndex) {
+    pub(super) fn add_missing_blocks(&self, index: &mut ChainIndex) {
         let from = usize::try_from(index.height.0).unwrap();
         // Add up to four blocks at once, in groups that do not depend on the first block, so that the checksum rows
         // (seals) are always at the same positions.

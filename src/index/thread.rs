@@ -10,11 +10,14 @@ use std::sync::mpsc;
 use tokio::sync::oneshot;
 
 use super::book::ChainIndex;
+use super::names::{Names, ReadAccess};
 use super::past::{BalanceScan, PAGE_READS};
 use super::rows::check_free_space;
 use crate::ledger::{Block, Details, Genesis, Past};
 use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
-use crate::wire::client::{Failure, FailureCode, Referred, StatementPage, StatementQuery};
+use crate::wire::client::{
+    AccountsQuery, Failure, FailureCode, PaymentsPage, PaymentsQuery, Referred, StatementPage, StatementQuery,
+};
 
 /// Number of entries that are read for a past balance before the next question gets its turn.
 const TURN_READS: u64 = 2_000;
@@ -40,6 +43,8 @@ pub(crate) enum Question {
     Past(Vec<PastQuery>, oneshot::Sender<Result<Vec<Past>, Failure>>),
     /// Payments with a reference, up to a number of results, of accounts that the client may read.
     Referred(Box<str>, usize, MayRead, oneshot::Sender<Result<Vec<Referred>, Failure>>),
+    Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<Names, Failure>>),
+    Payments(Box<PaymentsQuery>, Box<dyn ReadAccess>, oneshot::Sender<Result<PaymentsPage, Failure>>),
 }
 
 /// A question about the settled entries of an account.
@@ -144,6 +149,12 @@ impl Worker {
                 Ok(Job::Answer(Question::Referred(reference, count, may_read, reply_to))) => {
                     drop(reply_to.send(self.look_up(|index| index.find_by_reference(&reference, count, &may_read))));
                 }
+                Ok(Job::Answer(Question::Accounts(query, access, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| Ok(index.names(&query, &*access)))));
+                }
+                Ok(Job::Answer(Question::Payments(query, access, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| index.payments(&query, &*access, PAGE_READS))));
+                }
                 Err(mpsc::TryRecvError::Empty) => {}
                 Err(mpsc::TryRecvError::Disconnected) => return,
             }
@@ -190,9 +201,9 @@ impl Worker {
     }
 
     /// Runs a search. Any error but a timeout closes the index and marks it as unreadable, until it is opened again.
-    fn look_up<T>(&mut self, find: impl FnOnce(&ChainIndex) -> io::Result<T>) -> Result<T, Failure> {
+    fn look_up<T>(&mut self, find: impl FnOnce(&mut ChainIndex) -> io::Result<T>) -> Result<T, Failure> {
         let failure = |code, message| Failure { code, message };
-        let Some(index) = &self.index else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
+        let Some(index) = &mut self.index else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
         find(index).map_err(|error| {
             if error.kind() == io::ErrorKind::TimedOut {
                 return failure(FailureCode::TimedOut, error.to_string());
@@ -267,6 +278,8 @@ impl Question {
             Self::Statement(statement) => statement.fail(failure.code, failure.message),
             Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Accounts(.., reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Payments(.., reply_to) => drop(reply_to.send(Err(failure))),
         }
     }
 
@@ -276,6 +289,8 @@ impl Question {
             Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
             Self::Past(_, reply_to) => reply_to.is_closed(),
             Self::Referred(.., reply_to) => reply_to.is_closed(),
+            Self::Accounts(.., reply_to) => reply_to.is_closed(),
+            Self::Payments(.., reply_to) => reply_to.is_closed(),
         }
     }
 
@@ -283,6 +298,9 @@ impl Question {
     pub(crate) fn seen(&self) -> Height {
         match self {
             Self::Statement(Statement { query, .. }) => query.seen,
+            Self::Accounts(query, ..) => query.seen,
+            // The previous page may have come from a node with more blocks.
+            Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.0.max(query.seen)),
             Self::Past(..) | Self::Referred(..) => Height(0),
         }
     }

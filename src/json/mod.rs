@@ -14,6 +14,8 @@ mod chain;
 #[cfg(feature = "cli")]
 pub(crate) mod export;
 mod fields;
+#[cfg(feature = "cli")]
+mod lists;
 mod node;
 mod payment;
 mod reach;
@@ -29,6 +31,8 @@ pub(crate) use account::{BalanceJson, HoldJson, PaymentsJson, StatementEntryJson
 #[cfg(feature = "http")]
 pub(crate) use chain::UnitJson;
 pub(crate) use chain::{BlockJson, EntryJson};
+#[cfg(feature = "cli")]
+pub(crate) use lists::{ListedAccountJson, ListedPaymentJson};
 pub(crate) use node::{MemberJson, SettledJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;

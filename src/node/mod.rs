@@ -378,6 +378,7 @@ impl Node {
             orders: self.ledger.clone().recipient(),
             steady: self.steady,
             holds: self.ledger.clone().recipient(),
+            listed: self.ledger.clone().recipient(),
             stop_waiting: self.ledger.clone().recipient(),
             account: self.ledger.clone().recipient(),
             log: self.ledger.clone().recipient(),

@@ -99,6 +99,8 @@ impl Ask {
             Self::Status => ("status", FIRST, Right::Known, Never, Question),
             Self::Statement(query) => ("statement", 3, Right::Read(query.account), About(&query.account), Lookup),
             Self::Refer { reference } => ("find", 4, Right::Known, About(reference), Lookup),
+            Self::Accounts(query) => ("accounts", 6, Right::Known, About(&query.prefix), Lookup),
+            Self::Payments(_) => ("payments", 6, Right::Known, Name, Lookup),
             Self::Upgrade { .. } => ("upgrade", 4, Right::Members, Name, Question),
             Self::Unit { unit, .. } => ("unit", 5, Right::Members, About(unit), Question),
             Self::Supply { to, .. } => ("supply", 5, Right::Supply, About(to), Question),

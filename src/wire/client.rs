@@ -16,6 +16,10 @@ pub use super::account::{Balance, Hold};
 pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
 pub use super::genesis::{GENESIS_PAGE_MAX, GenesisPage};
+pub use super::lists::{
+    AccountsPage, AccountsQuery, CursorError, LIST_PAGE_MAX, ListedAccount, ListedPayment, PaymentCursor, PaymentsPage,
+    PaymentsQuery,
+};
 pub use super::members::{MemberStatus, PeerStatus, PeerStatuses};
 pub use super::outcome::Outcome;
 pub use super::sent::{SENT_MAX, SentMessage};
@@ -265,6 +269,10 @@ pub enum Ask {
         /// The reference.
         reference: Box<str>,
     },
+    /// Lists the settled accounts that the client may read. Answered by [`Told::Accounts`]. Version 6.
+    Accounts(AccountsQuery),
+    /// Lists the settled payments that the client may read. Answered by [`Told::Payments`]. Version 6.
+    Payments(Box<PaymentsQuery>),
     /// Raises the chain to the newest format level that this node reads. Answered by [`Told::Upgraded`] when that level
     /// is in force. Version 4.
     Upgrade {
@@ -432,6 +440,10 @@ pub enum Told {
     Referred(Vec<Referred>),
     /// Answer to [`Ask::Holds`]: at most [`HOLDS_TOLD_MAX`] holds.
     Holds(Vec<Hold>),
+    /// Answer to [`Ask::Accounts`]: at most [`LIST_PAGE_MAX`] accounts.
+    Accounts(AccountsPage),
+    /// Answer to [`Ask::Payments`]: at most [`LIST_PAGE_MAX`] payments.
+    Payments(PaymentsPage),
     /// Answer to [`Ask::Upgrade`].
     Upgraded {
         /// Format level in force.

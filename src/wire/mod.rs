@@ -18,6 +18,7 @@ pub mod connect;
 mod failure;
 pub mod frame;
 mod genesis;
+pub(crate) mod lists;
 pub(crate) mod members;
 mod outcome;
 mod sent;

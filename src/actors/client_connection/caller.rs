@@ -59,7 +59,7 @@ impl Reads {
         self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
     }
 
-    fn is_granted(&self, allows: impl FnOnce(&Grants, &OrdinaryAccounts) -> bool) -> bool {
+    pub(super) fn is_granted(&self, allows: impl FnOnce(&Grants, &OrdinaryAccounts) -> bool) -> bool {
         match self {
             Self::All => true,
             Self::Nothing => false,

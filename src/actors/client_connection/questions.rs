@@ -80,6 +80,8 @@ impl Answerer {
                 }
                 Ask::Statement(query) => self.statement(query).await,
                 Ask::Refer { reference } => self.referred(reference, reads.clone(), client_version).await,
+                Ask::Accounts(query) => self.accounts(query, reads.clone()).await,
+                Ask::Payments(query) => self.payments(query, reads.clone()).await,
                 Ask::Trace { id } => self.trace(id, &reads, client_version).await,
                 ask @ (Ask::Log { .. } | Ask::Chain { .. }) => {
                     match self.service.check_client_reads_chain(client_version).await {
@@ -214,7 +216,9 @@ impl Service {
             Ask::Replace { node, store, within_ms } => self.replace(node, store, within(within_ms)).await,
             Ask::Add { node, store, within_ms } => self.add(node, store, within(within_ms)).await,
             Ask::Remove { node, heir, within_ms } => self.remove(node, heir, within(within_ms)).await,
-            Ask::Statement(_) | Ask::Refer { .. } => Err(failure(FailureCode::Store, NO_INDEX)),
+            Ask::Statement(_) | Ask::Refer { .. } | Ask::Accounts(_) | Ask::Payments(_) => {
+                Err(failure(FailureCode::Store, NO_INDEX))
+            }
             // The other calls are orders, which the connection sends to the Ledger.
             _ => Err(failure(FailureCode::BadCall, "transfers and openings are not queries")),
         }

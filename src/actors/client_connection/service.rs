@@ -7,8 +7,8 @@ use actix::Recipient;
 use super::ChainSearches;
 use crate::actors::board::ReadStatus;
 use crate::actors::message::{
-    ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadLog, ReadMembers, ReadTrace, StopWaiting,
-    SubmitOrder,
+    ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadListed, ReadLog, ReadMembers, ReadTrace,
+    StopWaiting, SubmitOrder,
 };
 use crate::actors::network::ReadSent;
 use crate::actors::steady::SteadyClock;
@@ -20,6 +20,7 @@ use crate::types::{Incarnation, NodeId};
 pub struct ClientPorts {
     pub orders: Recipient<SubmitOrder>,
     pub holds: Recipient<ReadHolds>,
+    pub listed: Recipient<ReadListed>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,
     pub log: Recipient<ReadLog>,

@@ -7,13 +7,15 @@ use tokio::sync::oneshot;
 
 use super::{HeldAction, LedgerActor};
 use crate::actors::message::{
-    AccountView, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadLog, ReadMembers, ReadTrace,
+    AccountView, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadListed, ReadLog, ReadMembers, ReadTrace,
     ReadUnsettled, Wish,
 };
 use crate::actors::task::next_turn;
 use crate::effect::Effect;
 use crate::ledger::home::Tracing;
 use crate::ledger::{Action, Change, Found, Ticket};
+use crate::types::Amount;
+use crate::wire::client::{AccountsPage, ListedAccount};
 
 /// Maximum size of the answers that wait for a store that does not answer. Further readers have to ask again.
 const HELD_MAX: usize = 1_024;
@@ -89,6 +91,29 @@ impl Handler<ReadHolds> for LedgerActor {
         let holds = self.core.holds_about(account);
         let size = 1 + holds.len() / ENTRIES;
         self.reply_to_reader(reply_to, holds, size);
+    }
+}
+
+impl Handler<ReadListed> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadListed { accounts, reply_to }: ReadListed, _: &mut Context<Self>) {
+        let bank = self.core.bank();
+        let row = |account| {
+            let parts: Vec<_> = bank.parts_of(account).collect();
+            let total = parts.iter().map(|(_, at)| bank.balances().at(*at).units()).fold(0, u64::saturating_add);
+            let held = parts.iter().map(|(part, _)| bank.marks().held_of(*part).units()).fold(0, u64::saturating_add);
+            ListedAccount {
+                account,
+                state: self.core.state_of(account),
+                total: Amount::new(total),
+                held: Amount::new(held),
+            }
+        };
+        let page =
+            AccountsPage { height: bank.height(), accounts: accounts.into_iter().map(row).collect(), next: None };
+        let size = 1 + page.accounts.len() / ENTRIES;
+        self.reply_to_reader(reply_to, page, size);
     }
 }
 

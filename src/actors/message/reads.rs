@@ -11,6 +11,7 @@ use crate::ledger::{AccountState, Block, Entry, Extras, Found, Held, HoldId, Mem
 use crate::paxos::{BlocksRequest, SentBlock};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
+use crate::wire::client::AccountsPage;
 
 // ---- At the Ledger
 
@@ -71,6 +72,16 @@ pub struct ReadHolds {
     pub account: AccountId,
     /// Receives the answer.
     pub reply_to: oneshot::Sender<Vec<(HoldId, Held)>>,
+}
+
+/// Asks the Ledger for the rows of these accounts in a list, all at one height. A busy Ledger drops the sender.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub struct ReadListed {
+    /// The accounts, which are no shares.
+    pub accounts: Vec<AccountId>,
+    /// Receives the answer, without the beginning of the next page.
+    pub reply_to: oneshot::Sender<AccountsPage>,
 }
 
 /// Asks the Ledger for unsettled entries of this node and their details, in seq order. A busy Ledger drops the sender.

@@ -1,8 +1,10 @@
 //! Prints a long result as it arrives, with no more than a page of it in memory.
 
+use clap::Args;
 use serde_json::{Value, json};
 
 use crate::cli::{Failure, Finished, Output, Printed, print};
+use crate::wire::client::LIST_PAGE_MAX;
 
 /// Output format of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +23,27 @@ impl From<Output> for Layout {
             Output::Human => Self::Text,
             Output::Json => Self::Json,
         }
+    }
+}
+
+/// Maximum length of a list.
+#[derive(Args, Clone, Copy)]
+pub(super) struct Limit {
+    /// Print this many rows at most [default: all].
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
+}
+
+impl Limit {
+    /// Returns the number of rows to ask for.
+    pub(super) fn page_len(self) -> u64 {
+        self.limit.unwrap_or(u64::MAX).min(LIST_PAGE_MAX as u64)
+    }
+
+    /// Counts printed rows. Returns true if there is room for more.
+    pub(super) fn take(&mut self, rows: usize) -> bool {
+        self.limit = self.limit.map(|left| left.saturating_sub(rows as u64));
+        self.limit != Some(0)
     }
 }
 

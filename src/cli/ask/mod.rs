@@ -2,6 +2,7 @@
 //!
 //! The client library does the communication. These modules define the arguments, and format the answers.
 
+mod accounts;
 mod again;
 mod archive;
 mod balance;
@@ -23,6 +24,7 @@ mod log;
 mod members;
 mod open;
 mod outcome;
+mod payments;
 mod report;
 mod restore;
 mod run;
@@ -70,6 +72,8 @@ pub(super) enum BankCommand {
     Outcome(outcome::ShowOutcome),
     Cancel(cancel::CancelTransfer),
     Balance(balance::ShowBalance),
+    Accounts(accounts::ListAccounts),
+    Payments(payments::ListPayments),
     Statement(statement::ShowStatement),
     Report(report::MakeReport),
     Find(find::Find),
@@ -128,6 +132,8 @@ impl BankCommand {
                 Self::Outcome(command) => command.run().await,
                 Self::Cancel(command) => command.run().await,
                 Self::Balance(command) => command.run().await,
+                Self::Accounts(command) => command.run(output).await,
+                Self::Payments(command) => command.run(output).await,
                 Self::Statement(command) => command.run(output).await,
                 Self::Report(command) => command.run(output).await,
                 Self::Find(command) => command.run().await,

@@ -1,0 +1,40 @@
+//! Answers queries for lists. The index finds the payments, and the names of the accounts. The Ledger has their
+//! balances, states and holds.
+
+use tokio::sync::oneshot;
+
+use super::caller::Reads;
+use super::questions::{Answerer, PATIENCE, SEARCH, await_reply};
+use super::stopped;
+use crate::actors::message::ReadListed;
+use crate::index::{Names, Question, ReadAccess};
+use crate::types::AccountId;
+use crate::wire::client::{AccountsPage, AccountsQuery, Failure, PaymentsQuery, Told};
+
+impl Answerer {
+    pub(super) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<Told, Failure> {
+        let (reply_to, names) = oneshot::channel();
+        self.ask_index(Question::Accounts(query, Box::new(reads), reply_to)).await?;
+        let Names { accounts, has_more } = await_reply(names, SEARCH).await??;
+        let next = accounts.last().copied().filter(|_| has_more);
+        let (reply_to, page) = oneshot::channel();
+        self.service.ports.listed.send(ReadListed { accounts, reply_to }).await.map_err(|_| stopped())?;
+        Ok(Told::Accounts(AccountsPage { next, ..await_reply(page, PATIENCE).await? }))
+    }
+
+    pub(super) async fn payments(&self, query: Box<PaymentsQuery>, reads: Reads) -> Result<Told, Failure> {
+        let (reply_to, page) = oneshot::channel();
+        self.ask_index(Question::Payments(query, Box::new(reads), reply_to)).await?;
+        await_reply(page, SEARCH).await?.map(Told::Payments)
+    }
+}
+
+impl ReadAccess for Reads {
+    fn may_read(&self, account: AccountId) -> bool {
+        Self::may_read(self, account)
+    }
+
+    fn treats_alike(&self, one: AccountId, other: AccountId) -> bool {
+        !self.is_granted(|grants, _| !grants.reads_alike(one, other))
+    }
+}

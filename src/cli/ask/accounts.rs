@@ -1,0 +1,81 @@
+//! `paxbank accounts`: lists accounts with their states and balances.
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::listing::{Layout, Limit, Listing};
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::{Failure, Finished, Output, remark};
+use crate::client::{AccountsQuery, Heard, ListedAccount};
+use crate::json;
+use crate::types::AccountId;
+use crate::types::unit::digits_in_unit;
+
+const EXAMPLES: &str = "Examples:
+  paxbank accounts
+  paxbank accounts card-                 all accounts whose name begins with card-
+  paxbank accounts card- --limit 100 --after card-1100@A";
+
+const NOTES: &str = "\
+The accounts are ordered by home, and then by name. The list has the settled state: each total is the money at all
+sites, including what is held. It has only accounts that the client may read.
+
+Exit status: 0 answered, also without any account, 2 wrong use, or no node keeps an index, 3 no node could answer.";
+
+/// Lists accounts with their states and balances.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct ListAccounts {
+    /// The beginning of the name, which is the part before the @ [default: all names].
+    #[arg(default_value = "", hide_default_value = true)]
+    prefix: String,
+    /// Begin after this account.
+    #[arg(long, value_name = "ACCOUNT")]
+    after: Option<AccountId>,
+    #[command(flatten)]
+    limit: Limit,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl ListAccounts {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let all = AccountsQuery::with_prefix(&self.prefix).map_err(|error| Failure::usage(error.to_string()))?;
+        let (client, within, mut limit) = (self.nodes.client()?, self.deadline.deadline, self.limit);
+        let mut query = AccountsQuery { after: self.after, count: limit.page_len(), ..all };
+        let Heard { node, told: mut page } = client.list_accounts(&query, within).await?;
+        let layout = Layout::from(output);
+        let mut listing = Listing::begin(layout, &[("height", json!(page.height)), ("node", json!(node))], "accounts");
+        if layout == Layout::Text && !page.accounts.is_empty() {
+            listing.item(|| row(["account", "state", "total", "held"]), || Value::Null);
+        }
+        loop {
+            for listed in &page.accounts {
+                listing.item(|| line(listed), || json::value(&json::ListedAccountJson::from(listed)));
+            }
+            if !limit.take(page.accounts.len()) || page.next.is_none() || !listing.is_read() {
+                break;
+            }
+            (query.after, query.count) = (page.next, limit.page_len());
+            page = match client.list_accounts(&query, within).await {
+                Ok(heard) => heard.told,
+                Err(error) => return listing.fail(error.into()),
+            };
+        }
+        if let Some(next) = page.next.filter(|_| layout == Layout::Text && listing.is_read()) {
+            remark(format_args!("there are more; to continue: --after {next}"));
+        }
+        Ok(listing.end_with(&[("next", json!(page.next))], "No account was found."))
+    }
+}
+
+fn line(ListedAccount { account, state, total, held }: &ListedAccount) -> String {
+    let [total, held] = [total, held].map(|amount| digits_in_unit(amount.units().into()));
+    row([&account.to_string(), state.name(), &total, &held])
+}
+
+fn row([account, state, total, held]: [&str; 4]) -> String {
+    format!("{account:<24}  {state:<6}  {total:>14}  {held:>14}")
+}

@@ -1,0 +1,72 @@
+//! Lists of accounts and of payments. Any node with an index answers.
+
+use std::time::Duration;
+
+use super::{Client, ClientError, Heard};
+use crate::wire::client::{AccountsPage, AccountsQuery, Ask, PaymentsPage, PaymentsQuery, Told};
+
+impl Client {
+    /// Returns a page of the settled accounts that this client may read, with their states and balances.
+    ///
+    /// For the next page, set `after` of the query to `next` of this one. No account is skipped or repeated, whichever
+    /// node answers. An account that is opened meanwhile is listed if it comes after the page.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if no node has an index, or if all run 0.3.0 or older.
+    pub async fn list_accounts(
+        &self,
+        query: &AccountsQuery,
+        deadline: Duration,
+    ) -> Result<Heard<AccountsPage>, ClientError> {
+        let ask = || Ask::Accounts(AccountsQuery { seen: self.seen().max(query.seen), ..query.clone() });
+        match self.ask_for_list(ask, deadline).await? {
+            Heard { node, told: Told::Accounts(page) } if page.next.is_none() || page.next > query.after => {
+                self.record_height(page.height);
+                Ok(Heard { node, told: page })
+            }
+            Heard { node, .. } => Err(self.unexpected_response(node, "the next accounts")),
+        }
+    }
+
+    /// Returns a page of the settled payments that this client may read, the newest first.
+    ///
+    /// For the next page, set `before` of the query to `next` of this one. Only the last page has no `next`; others may
+    /// be short, or empty. Together the pages have each payment of the first page's height once, whichever node answers.
+    ///
+    /// ```no_run
+    /// # use paxos_banking::client::{Client, PaymentsQuery};
+    /// # async fn list(bank: Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// let mut query = PaymentsQuery::default();
+    /// query.payee = Some("shop@B".parse()?);
+    /// loop {
+    ///     let page = bank.list_payments(&query, std::time::Duration::from_secs(10)).await?.told;
+    ///     page.payments.iter().for_each(|payment| println!("{} paid {}", payment.from, payment.amount));
+    ///     let Some(next) = page.next else { return Ok(()) };
+    ///     query.before = Some(next);
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// As [`Client::list_accounts`].
+    pub async fn list_payments(
+        &self,
+        query: &PaymentsQuery,
+        deadline: Duration,
+    ) -> Result<Heard<PaymentsPage>, ClientError> {
+        let ask = || Ask::Payments(Box::new(PaymentsQuery { seen: self.seen().max(query.seen), ..query.clone() }));
+        match self.ask_for_list(ask, deadline).await? {
+            Heard { node, told: Told::Payments(page) } if query.before.is_none() || page.next < query.before => {
+                self.record_height(page.height);
+                Ok(Heard { node, told: page })
+            }
+            Heard { node, .. } => Err(self.unexpected_response(node, "the next payments")),
+        }
+    }
+
+    /// Asks each node in turn, and begins with one whose address this client was given.
+    async fn ask_for_list(&self, ask: impl Fn() -> Ask, deadline: Duration) -> Result<Heard<Told>, ClientError> {
+        self.nodes(deadline).await?;
+        self.ask_any(self.given_nodes().first().copied(), ask, deadline).await
+    }
+}

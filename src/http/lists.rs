@@ -1,0 +1,180 @@
+//! Requests for lists of accounts and of payments.
+
+use actix_web::{get, web};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::answer::{NumberParam, Problem, Problems};
+use super::clients::HttpCaller;
+use super::waiting::Within;
+use crate::client::{AccountsQuery, CursorError, Heard, PaymentsQuery};
+use crate::json::{ListedAccountJson, ListedPaymentJson};
+use crate::types::{AccountId, Amount, Height, NodeId};
+use crate::wire::client::LIST_PAGE_MAX;
+
+/// Parameters of a list of accounts.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct AccountsParams {
+    /// Beginning of the name, which is the part before the `@` [default: all names].
+    #[param(required = false, pattern = "^[A-Za-z0-9_.-]{0,32}$")]
+    prefix: Option<String>,
+    /// Account after which the page begins: `next` of the previous page [default: the first page].
+    #[param(required = false)]
+    after: Option<AccountId>,
+    /// Maximum number of accounts.
+    #[param(value_type = u64, required = false, minimum = 1, maximum = 1000, default = 100)]
+    count: Option<u64>,
+    /// Timeout in milliseconds.
+    #[serde(default)]
+    #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
+    within_ms: Within,
+}
+
+/// A page of accounts.
+#[derive(Serialize, ToSchema)]
+pub(super) struct AccountList {
+    /// Height of the chain that the page covers.
+    height: Height,
+    /// The node that answered.
+    node: NodeId,
+    /// The accounts, ordered by home, and then by name.
+    accounts: Vec<ListedAccountJson>,
+    /// The value of `after` for the next page; `null` on the last.
+    #[schema(required)]
+    next: Option<AccountId>,
+}
+
+/// Lists the settled accounts that the caller may read, with their states and balances.
+///
+/// The pages skip and repeat no account, also while accounts are opened, and if other nodes answer later pages.
+#[utoipa::path(
+    tag = "accounts",
+    params(AccountsParams),
+    responses((status = 200, description = "A page of accounts.", body = AccountList), Problems)
+)]
+#[get("/accounts")]
+pub(super) async fn list_accounts(
+    caller: HttpCaller,
+    params: web::Query<AccountsParams>,
+) -> Result<web::Json<AccountList>, Problem> {
+    let AccountsParams { prefix, after, count, within_ms } = params.into_inner();
+    let all = AccountsQuery::with_prefix(&prefix.unwrap_or_default());
+    let all = all.map_err(|error| Problem::usage(format!("prefix: {error}")))?;
+    let query = AccountsQuery { after, count: check_count(count.unwrap_or(all.count))?, ..all };
+    let Heard { node, told: page } = caller.client().await?.list_accounts(&query, within_ms.0).await?;
+    let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
+    Ok(web::Json(AccountList { height: page.height, node, accounts, next: page.next }))
+}
+
+/// Parameters of a list of payments.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct PaymentsParams {
+    /// Beginning of the period, in milliseconds since 1970.
+    #[serde(default)]
+    #[param(value_type = u64, default = 0)]
+    from_ms: NumberParam,
+    /// End of the period, in milliseconds since 1970. Payments of this time are excluded [default: no end].
+    #[param(value_type = u64, required = false)]
+    to_ms: Option<NumberParam>,
+    /// Only payments out of this account or into it.
+    #[param(required = false)]
+    account: Option<AccountId>,
+    /// Only payments out of this account, at any site.
+    #[param(required = false)]
+    payer: Option<AccountId>,
+    /// Only payments into this account.
+    #[param(required = false)]
+    payee: Option<AccountId>,
+    /// Only payments with this reference.
+    #[param(required = false)]
+    reference: Option<String>,
+    /// Only payments whose note contains this text. Case does not matter.
+    #[param(required = false)]
+    note: Option<String>,
+    /// Only payments of this amount, in the unit's smallest part.
+    #[param(value_type = u64, required = false)]
+    amount: Option<NumberParam>,
+    /// Only payments of this amount or more.
+    #[param(value_type = u64, required = false)]
+    min_amount: Option<NumberParam>,
+    /// Only payments of this amount or less.
+    #[param(value_type = u64, required = false)]
+    max_amount: Option<NumberParam>,
+    /// Point before which the page begins: `next` of the previous page [default: the newest payment].
+    #[param(required = false, pattern = "^[0-9]{1,19}-[0-9]{1,19}$")]
+    before: Option<String>,
+    /// Maximum number of payments.
+    #[param(value_type = u64, required = false, minimum = 1, maximum = 1000, default = 100)]
+    count: Option<u64>,
+    /// Timeout in milliseconds.
+    #[serde(default)]
+    #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
+    within_ms: Within,
+}
+
+impl PaymentsParams {
+    fn query(self) -> Result<PaymentsQuery, Problem> {
+        let Self { from_ms, to_ms, account, payer, payee, reference, note, before, count, .. } = self;
+        let all = PaymentsQuery::default();
+        let amounts =
+            |bound: Option<NumberParam>| [bound, self.amount].into_iter().flatten().map(|amount| Amount::new(amount.0));
+        let before = before.map(|before| before.parse()).transpose();
+        Ok(PaymentsQuery {
+            from_ms: from_ms.0,
+            to_ms: to_ms.map_or(all.to_ms, |to_ms| to_ms.0),
+            account,
+            payer,
+            payee,
+            reference: reference.map(Into::into),
+            note: note.map(Into::into),
+            min_amount: amounts(self.min_amount).fold(all.min_amount, Ord::max),
+            max_amount: amounts(self.max_amount).fold(all.max_amount, Ord::min),
+            before: before.map_err(|error: CursorError| Problem::usage(format!("before: {error}")))?,
+            count: check_count(count.unwrap_or(all.count))?,
+            ..all
+        })
+    }
+}
+
+/// A page of payments.
+#[derive(Serialize, ToSchema)]
+pub(super) struct PaymentList {
+    /// Height of the node's chain.
+    height: Height,
+    /// The node that answered.
+    node: NodeId,
+    /// The payments in the order of the chain, the newest first. A page may be short or empty, and still have `next`.
+    payments: Vec<ListedPaymentJson>,
+    /// The value of `before` for the next page; `null` on the last.
+    #[schema(required)]
+    next: Option<String>,
+}
+
+/// Lists the settled payments that the caller may read, and that meet all conditions.
+///
+/// Request pages until `next` is `null`: a node reads a limited number of payments for each, so it may be empty. The
+/// pages skip and repeat no payment, also while payments are made, and if other nodes answer later pages.
+#[utoipa::path(
+    tag = "payments",
+    params(PaymentsParams),
+    responses((status = 200, description = "A page of payments.", body = PaymentList), Problems)
+)]
+#[get("/payments")]
+pub(super) async fn list_payments(
+    caller: HttpCaller,
+    params: web::Query<PaymentsParams>,
+) -> Result<web::Json<PaymentList>, Problem> {
+    let (within, query) = (params.within_ms.0, params.into_inner().query()?);
+    let Heard { node, told: page } = caller.client().await?.list_payments(&query, within).await?;
+    let (payments, next) = (page.payments.iter().map(ListedPaymentJson::from).collect(), page.next);
+    Ok(web::Json(PaymentList { height: page.height, node, payments, next: next.map(|next| next.to_string()) }))
+}
+
+fn check_count(count: u64) -> Result<u64, Problem> {
+    let is_valid = (1..=LIST_PAGE_MAX as u64).contains(&count);
+    if is_valid { Ok(count) } else { Err(Problem::usage(format!("count is 1 to {LIST_PAGE_MAX}"))) }
+}

@@ -1,0 +1,252 @@
+//! Lists settled payments, the newest first.
+//!
+//! A search takes its candidates from the hash chain of a reference, from the entries of an account, or from all rows
+//! of the period. It ends when the page is full, or after a fixed amount of reading.
+//!
+//! A *position* is the number of a row in the file. Positions differ between nodes, because each seals its file after
+//! other blocks. The rows of one block do not. So a cursor has the height of a block, and counts from its first row.
+
+use std::borrow::Cow;
+use std::io;
+use std::ops::ControlFlow;
+
+use super::book::ChainIndex;
+use super::names::ReadAccess;
+use super::row::{DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details};
+use super::zones::ZONE_ROWS;
+use crate::ledger::Details;
+use crate::ledger::details::canonical;
+use crate::types::{AccountId, Height};
+use crate::wire::client::{ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery};
+use crate::wire::lists::page_len;
+
+/// The reading of a zone takes about as long as that of so many single entries.
+const READS_PER_ZONE: u64 = ZONE_ROWS / 8;
+
+/// The search for one page.
+struct Search<'a> {
+    index: &'a ChainIndex,
+    query: &'a PaymentsQuery,
+    access: &'a dyn ReadAccess,
+    /// The wanted reference in its canonical form, and the wanted note in small letters.
+    reference: Option<Cow<'a, str>>,
+    note: Option<String>,
+    /// The page has only rows before this position.
+    end: u64,
+    reads_left: u64,
+    found: Vec<ListedPayment>,
+    /// The block and the position of the last entry that was examined. The next page begins before it.
+    examined: Option<(Height, u64)>,
+}
+
+/// The next entry of an account that a search has to read.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct NextEntry {
+    position: u64,
+    /// Number of the entry on its account, or 0 if none is left.
+    number: u64,
+    account: u32,
+}
+
+/// `Break` if the page has ended before the last candidate.
+type Searched = io::Result<ControlFlow<()>>;
+
+impl ChainIndex {
+    /// Returns a page of payments, for which it reads about `reads` entries at most.
+    pub(super) fn payments(
+        &self,
+        query: &PaymentsQuery,
+        access: &dyn ReadAccess,
+        reads: u64,
+    ) -> io::Result<PaymentsPage> {
+        let end = match query.before {
+            Some(PaymentCursor(height, offset)) => {
+                self.first_row_of(height)?.saturating_add(offset).min(self.rows.len())
+            }
+            None => self.rows.len(),
+        };
+        let (reference, note) =
+            (query.reference.as_deref().map(canonical), query.note.as_deref().map(str::to_lowercase));
+        let (found, examined) = Default::default();
+        let mut search =
+            Search { index: self, query, access, reference, note, end, reads_left: reads, found, examined };
+        let next = match (search.run()?, search.examined) {
+            (ControlFlow::Break(()), Some((height, position))) => {
+                Some(PaymentCursor(height, position.saturating_sub(self.first_row_of(height)?)))
+            }
+            _ => None,
+        };
+        Ok(PaymentsPage { height: self.height, payments: search.found, next })
+    }
+
+    /// Returns the position of the first row that has this height or a greater one, or the end of the file.
+    fn first_row_of(&self, height: Height) -> io::Result<u64> {
+        let (mut low, mut high, mut first) = (0, self.rows.len(), self.rows.len());
+        while low < high {
+            let middle = low.midpoint(high);
+            // Details and spans have no height. Another entry or a seal follows them.
+            let rows = (middle..).zip(self.rows_at(middle, ENTRY_ROWS_MAX)?);
+            let next = rows.into_iter().find_map(|(position, row)| Some((position, row.height()?)));
+            match next.ok_or_else(unreadable)? {
+                (position, found) if found >= height => (high, first) = (middle, position),
+                (position, _) => low = position + 1,
+            }
+        }
+        Ok(first)
+    }
+}
+
+impl Search<'_> {
+    fn run(&mut self) -> Searched {
+        if let Some(reference) = &self.reference
+            && let Some(position) = self.index.in_chain_before(reference, self.query.before.map(|_| self.end))?
+        {
+            return self.search_chain(position);
+        }
+        // The entries of an account that the client may not read are not followed: the cursor would reveal them.
+        let named = [self.query.account, self.query.payer, self.query.payee].into_iter().flatten();
+        let entries =
+            named.filter(|account| self.access.may_read(*account)).map(|account| self.newest_entries(account));
+        match entries.min_by_key(|parts| parts.iter().map(|part| part.number).sum::<u64>()) {
+            Some(parts) => self.search_entries(parts),
+            None => self.search_zones(),
+        }
+    }
+
+    /// Examines the payments in the hash chain of the reference, from this position on.
+    fn search_chain(&mut self, mut position: u64) -> Searched {
+        while position > 0 {
+            let rows = self.index.rows_at(position, 1 + DETAILS_ROWS_MAX)?;
+            let (row, details) = decode_details(&rows[1..]).ok_or_else(unreadable)?;
+            if self.count_reads(1).is_break() || self.examine(position, rows[0], || Some(details)).is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+            position = row.before_with_reference();
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Returns the newest entry of an account, and of each of its shares.
+    fn newest_entries(&self, account: AccountId) -> Vec<NextEntry> {
+        let newest = |part| {
+            let account = self.index.accounts.number(part)?;
+            let (_, entries) = self.index.accounts.nth(account as usize)?;
+            Some(NextEntry { position: entries.last(), number: entries.entries(), account })
+        };
+        self.index.purse_accounts(account).into_iter().filter_map(newest).collect()
+    }
+
+    /// Examines the entries of an account and its shares. Skips spans that an earlier page has, and those of other
+    /// periods.
+    fn search_entries(&mut self, mut parts: Vec<NextEntry>) -> Searched {
+        while let Some(next) = parts.iter_mut().filter(|part| part.number > 0).max() {
+            let NextEntry { position, number, account } = *next;
+            let ends_spans = number.is_multiple_of(SPAN);
+            let rows = self.index.read_entry(position, ends_spans)?;
+            // The way to the beginning of the page is short, because it skips spans.
+            let is_new = position < self.end;
+            if is_new
+                && (self.count_reads(1).is_break()
+                    || self.examine(position, rows.entry(), || rows.details()).is_break())
+            {
+                return Ok(ControlFlow::Break(()));
+            }
+            let can_skip = |span: &Span| {
+                let is_other_period = span.latest_ms < self.query.from_ms || span.earliest_ms >= self.query.to_ms;
+                ends_spans && span.account == account && (span.before >= self.end || is_other_period)
+            };
+            (next.position, next.number) = match rows.spans().rev().find(can_skip) {
+                Some(span) => (span.before, number.saturating_sub(span.entries())),
+                None => (previous_entry(rows.entry(), account), number - 1),
+            };
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Examines all rows of the zones that may have payments of the period.
+    fn search_zones(&mut self) -> Searched {
+        let index = self.index;
+        let mut bytes = vec![0; (ZONE_ROWS as usize + DETAILS_ROWS_MAX) * ROW_BYTES];
+        for zone in index.zones.ranges_before(self.end, self.query.from_ms..self.query.to_ms) {
+            if self.count_reads(READS_PER_ZONE).is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+            let length = index.rows.read(zone.start, &mut bytes)?;
+            let rows = bytes[..length].as_chunks::<ROW_BYTES>().0.iter().map(|row| Row::decode(row, &index.nodes));
+            let rows: Vec<Row> = rows.collect::<Option<_>>().ok_or_else(unreadable)?;
+            for (offset, position) in zone.collect::<Vec<_>>().into_iter().enumerate().rev() {
+                let Some([row, following @ ..]) = rows.get(offset..) else { return Err(unreadable()) };
+                if self.examine(position, *row, || Some(decode_details(following)?.1)).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Counts reads. Ends the page when none are left, unless the next one would begin at the same point.
+    fn count_reads(&mut self, reads: u64) -> ControlFlow<()> {
+        if self.reads_left == 0 && self.examined.is_some() {
+            return ControlFlow::Break(());
+        }
+        self.reads_left = self.reads_left.saturating_sub(reads);
+        ControlFlow::Continue(())
+    }
+
+    /// Adds a row to the page if it is a wanted payment. Ends the page if there is no room for it.
+    fn examine(&mut self, position: u64, row: Row, details: impl FnOnce() -> Option<Details>) -> ControlFlow<()> {
+        if let Some(payment) = self.wanted_payment(row, details) {
+            if self.found.len() == page_len(self.query.count) {
+                return ControlFlow::Break(());
+            }
+            self.found.push(payment);
+        }
+        if let Row::Transfer { height, .. } | Row::Supply { height, .. } = row {
+            self.examined = Some((height, position));
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Returns the payment in a row if it meets the query, and the client may see it. The cheap checks come first.
+    fn wanted_payment(&self, row: Row, details: impl FnOnce() -> Option<Details>) -> Option<ListedPayment> {
+        let (Row::Transfer { id, height, amount, sides, time_ms }, query) = (row, self.query) else { return None };
+        if !(query.from_ms..query.to_ms).contains(&time_ms) || !(query.min_amount..=query.max_amount).contains(&amount)
+        {
+            return None;
+        }
+        let details = details().unwrap_or_default();
+        let has_reference = |wanted: &str| details.reference_key().as_deref() == Some(wanted);
+        let has_note = |wanted: &str| details.note.as_deref().is_some_and(|note| note.to_lowercase().contains(wanted));
+        if !self.reference.as_deref().is_none_or(has_reference) || !self.note.as_deref().is_none_or(has_note) {
+            return None;
+        }
+        let [debited, credited] =
+            sides.map(|side| self.index.accounts.nth(side.account as usize).map(|(name, _)| name));
+        let (debited, credited) = (debited?, credited?);
+        let (from, to) = (self.index.whole_of(debited), self.index.whole_of(credited));
+        let is =
+            |wanted: Option<AccountId>, parties: &[AccountId]| wanted.is_none_or(|wanted| parties.contains(&wanted));
+        // Sites move money between the parts of an account without a payment.
+        let is_wanted = from != to
+            && is(query.account, &[from, debited, to, credited])
+            && is(query.payer, &[from, debited])
+            && is(query.payee, &[to, credited])
+            && (self.access.may_read(debited) || self.access.may_read(credited));
+        let at = (debited != from).then(|| debited.home());
+        is_wanted.then_some(ListedPayment { id, from, at, to, amount, height, time_ms, details })
+    }
+}
+
+/// Returns the position of the entry of an account before this one, or 0.
+fn previous_entry(entry: Row, account: u32) -> u64 {
+    let sides: &[Side] = match &entry {
+        Row::Transfer { sides, .. } => sides,
+        Row::Supply { side, .. } => std::slice::from_ref(side),
+        _ => &[],
+    };
+    sides.iter().find(|side| side.account == account).map_or(0, |side| side.previous)
+}
+
+fn unreadable() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "a row of the index cannot be read")
+}

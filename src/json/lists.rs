@@ -1,0 +1,69 @@
+//! Rows of the lists of accounts and of payments.
+
+use serde::Serialize;
+
+use super::fields::DetailsJson;
+use super::{Digits, time};
+use crate::client::{ListedAccount, ListedPayment};
+use crate::ledger::AccountState;
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+
+/// An account with its money at all sites, as the chain has it.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ListedAccount))]
+pub(crate) struct ListedAccountJson {
+    /// The account.
+    account: AccountId,
+    /// Its state.
+    state: AccountState,
+    /// Its money at all sites, including the held money.
+    total: Amount,
+    /// `total` as a text.
+    total_text: Digits,
+    /// The sum of its open holds.
+    held: Amount,
+    /// `held` as a text.
+    held_text: Digits,
+}
+
+impl From<&ListedAccount> for ListedAccountJson {
+    fn from(listed: &ListedAccount) -> Self {
+        let ListedAccount { account, state, total, held } = *listed;
+        Self { account, state, total, total_text: Digits(total), held, held_text: Digits(held) }
+    }
+}
+
+/// A settled payment between two accounts.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ListedPayment))]
+pub(crate) struct ListedPaymentJson {
+    /// Id of the payment.
+    id: TransferId,
+    /// The account that paid.
+    from: AccountId,
+    /// The site that paid. Absent if it is the account's own node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    at: Option<NodeId>,
+    /// The account that was paid.
+    to: AccountId,
+    /// The amount.
+    amount: Amount,
+    /// `amount` as a text.
+    amount_text: Digits,
+    /// Height of the block that contains the payment.
+    height: Height,
+    /// Time of approval, to the second, in UTC.
+    time: String,
+    /// Time of approval, in milliseconds since 1970.
+    time_ms: u64,
+    #[serde(flatten)]
+    details: DetailsJson,
+}
+
+impl From<&ListedPayment> for ListedPaymentJson {
+    fn from(listed: &ListedPayment) -> Self {
+        let ListedPayment { id, from, at, to, amount, height, time_ms, .. } = *listed;
+        let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&listed.details)));
+        Self { id, from, at, to, amount, amount_text, height, time: time(time_ms), time_ms, details }
+    }
+}

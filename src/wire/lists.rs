@@ -1,0 +1,206 @@
+//! Lists of accounts and of payments, in pages. A page names the point at which the next one begins. That point is the
+//! same at every node, and new accounts and payments do not move it.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ledger::{AccountState, Details};
+use crate::types::{AccountId, Amount, Height, NameError, NodeId, TransferId};
+
+/// Maximum number of accounts or payments in a reply.
+pub const LIST_PAGE_MAX: usize = 1_000;
+
+/// Number of accounts or payments in a page, unless the query has another.
+const LIST_PAGE_DEFAULT: u64 = 100;
+
+/// A query for accounts. The default is the first page of all accounts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct AccountsQuery {
+    /// Beginning of the name, which is the part before the `@`.
+    pub prefix: Box<str>,
+    /// Account after which the page begins: [`AccountsPage::next`] of the previous page.
+    pub after: Option<AccountId>,
+    /// Maximum number of accounts, from 1 to [`LIST_PAGE_MAX`].
+    pub count: u64,
+    /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
+    pub seen: Height,
+}
+
+impl Default for AccountsQuery {
+    fn default() -> Self {
+        Self { prefix: "".into(), after: None, count: LIST_PAGE_DEFAULT, seen: Height(0) }
+    }
+}
+
+impl AccountsQuery {
+    /// Returns a query for the accounts whose name begins with `prefix`.
+    ///
+    /// # Errors
+    /// [`NameError`] if no name can begin with it.
+    pub fn with_prefix(prefix: &str) -> Result<Self, NameError> {
+        if !prefix.is_empty() {
+            AccountId::new(prefix, AccountId::FIRST.home())?;
+        }
+        Ok(Self { prefix: prefix.into(), ..Self::default() })
+    }
+}
+
+/// Accounts, ordered by home, and then by name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AccountsPage {
+    /// Height of the chain that the page covers.
+    pub height: Height,
+    /// The accounts.
+    pub accounts: Vec<ListedAccount>,
+    /// Account after which the next page begins; `None` on the last page.
+    pub next: Option<AccountId>,
+}
+
+/// An account with its shares at all sites, as the chain has them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ListedAccount {
+    /// The account.
+    pub account: AccountId,
+    /// Its state.
+    pub state: AccountState,
+    /// Its money at all sites, including the held money.
+    pub total: Amount,
+    /// The sum of its open holds.
+    pub held: Amount,
+}
+
+impl ListedAccount {
+    /// Returns an open account without holds.
+    pub fn new(account: AccountId, total: Amount) -> Self {
+        Self { account, state: AccountState::Open, total, held: Amount::ZERO }
+    }
+}
+
+/// A query for settled payments, which must meet all of its conditions. The default is the first page of all payments.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct PaymentsQuery {
+    /// Beginning of the period, in milliseconds since 1970.
+    pub from_ms: u64,
+    /// End of the period. Payments of this time are excluded.
+    pub to_ms: u64,
+    /// Account that paid or was paid, at any site.
+    pub account: Option<AccountId>,
+    /// Account that paid, at any site.
+    pub payer: Option<AccountId>,
+    /// Account that was paid.
+    pub payee: Option<AccountId>,
+    /// The whole reference, in any spelling that looks the same.
+    pub reference: Option<Box<str>>,
+    /// A part of the note. Case does not matter.
+    pub note: Option<Box<str>>,
+    /// The smallest amount.
+    pub min_amount: Amount,
+    /// The largest amount.
+    pub max_amount: Amount,
+    /// Point before which the page begins: [`PaymentsPage::next`] of the previous page.
+    pub before: Option<PaymentCursor>,
+    /// Maximum number of payments, from 1 to [`LIST_PAGE_MAX`].
+    pub count: u64,
+    /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
+    pub seen: Height,
+}
+
+impl Default for PaymentsQuery {
+    fn default() -> Self {
+        Self {
+            from_ms: 0,
+            to_ms: u64::MAX,
+            account: None,
+            payer: None,
+            payee: None,
+            reference: None,
+            note: None,
+            min_amount: Amount::ZERO,
+            max_amount: Amount::new(u64::MAX),
+            before: None,
+            count: LIST_PAGE_DEFAULT,
+            seen: Height(0),
+        }
+    }
+}
+
+/// Settled payments in the order of the chain, the newest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PaymentsPage {
+    /// Height of the node's chain.
+    pub height: Height,
+    /// The payments. A node reads a limited number for one page, so any page may be short, or empty.
+    pub payments: Vec<ListedPayment>,
+    /// Point before which the next page begins; `None` on the last page.
+    pub next: Option<PaymentCursor>,
+}
+
+/// A settled payment between two accounts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ListedPayment {
+    /// Id of the payment.
+    pub id: TransferId,
+    /// The payer.
+    pub from: AccountId,
+    /// The site that paid out of its share of the account; `None` for the account's own node.
+    pub at: Option<NodeId>,
+    /// The payee.
+    pub to: AccountId,
+    /// The amount.
+    pub amount: Amount,
+    /// Height of its block.
+    pub height: Height,
+    /// Time of approval, in milliseconds since 1970.
+    pub time_ms: u64,
+    /// Reference, note, and the payment that this one refunds.
+    pub details: Details,
+}
+
+impl ListedPayment {
+    /// Returns a payment of the first block without details, at the time in its id.
+    pub fn new(id: TransferId, from: AccountId, to: AccountId, amount: Amount) -> Self {
+        Self { id, from, at: None, to, amount, height: Height(1), time_ms: id.unix_ms(), details: Details::default() }
+    }
+}
+
+/// A point in the chain: the height of a block, and a position in it. Its text is `HEIGHT-POSITION`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PaymentCursor(pub(crate) Height, pub(crate) u64);
+
+/// A text that is no [`PaymentCursor`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("this is no position in a list of payments; give `next` of the previous page, such as 17-204")]
+#[non_exhaustive]
+pub struct CursorError;
+
+impl fmt::Display for PaymentCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", self.0, self.1)
+    }
+}
+
+impl FromStr for PaymentCursor {
+    type Err = CursorError;
+
+    fn from_str(text: &str) -> Result<Self, CursorError> {
+        let (height, position) = text.split_once('-').ok_or(CursorError)?;
+        let number = |text: &str| text.parse().map_err(|_| CursorError);
+        Ok(Self(Height(number(height)?), number(position)?))
+    }
+}
+
+/// Returns the length of a page for which a client asked.
+#[cfg(feature = "node")]
+pub(crate) fn page_len(count: u64) -> usize {
+    usize::try_from(count).unwrap_or(usize::MAX).clamp(1, LIST_PAGE_MAX)
+}
