@@ -53,6 +53,8 @@ mod restored;
 mod rights;
 mod room;
 mod shares;
+#[cfg(feature = "http")]
+mod shops;
 mod statements;
 mod supervised;
 mod surroundings;

@@ -16,14 +16,14 @@ const PAGE: &str = include_str!("../../docs/recipes.md");
 const OPERATIONS: &str = include_str!("../../docs/operations.md");
 
 /// Returns the code blocks of a section, each with its language.
-fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
+pub fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
     let (_, from) = PAGE.split_once(&format!("\n## {heading}\n")).unwrap();
     let section = from.split("\n## ").next().unwrap();
     section.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap())
 }
 
 /// Runs a script like a user's shell, with the program of this build.
-async fn shell(script: &str, directory: &Path, environment: &[(&str, &str)]) -> Output {
+pub async fn shell(script: &str, directory: &Path, environment: &[(&str, &str)]) -> Output {
     let program = Path::new(env!("CARGO_BIN_EXE_paxbank")).parent().unwrap();
     let path = format!("{}:{}", program.display(), std::env::var("PATH").unwrap());
     let mut command = Command::new("bash");
@@ -35,12 +35,20 @@ fn is_id(word: &str) -> bool {
     word.len() == 26 && word.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase())
 }
 
-/// Splits a line into the words that are the same in every bank, and its ids. Heights, entries and answering nodes are
-/// left out.
+/// Returns true for the day and the time of a payment, such as `2026-12-22` and `09:25:51`.
+fn is_time(word: &str) -> bool {
+    let form = word.replace(|c: char| c.is_ascii_digit(), "0");
+    form == "0000-00-00" || form == "00:00:00"
+}
+
+/// Splits a line into the words that are the same in every bank, and its ids. Heights, entries, times and answering
+/// nodes are left out.
 fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
     let words: Vec<_> = line.split_whitespace().map(|word| word.trim_matches([',', ';'])).collect();
     let differs = |at: usize| {
-        is_id(words[at]) || at > 0 && ["block", "height", "entry", "node", "until", "in"].contains(&words[at - 1])
+        is_id(words[at])
+            || is_time(words[at])
+            || at > 0 && ["block", "height", "entry", "node", "until", "in"].contains(&words[at - 1])
     };
     let same = (0..words.len()).filter(|at| !differs(*at)).map(|at| words[at]).collect();
     (same, words.into_iter().filter(|word| is_id(word)).collect())
@@ -64,7 +72,14 @@ async fn prepaid_cards_and_month_end() {
     let client = Client::new(nodes.split(','), ClientOptions::default()).unwrap();
     // The ids on the page, and the matching ones of this bank.
     let mut ids = BTreeMap::new();
-    let recipes = ["Prepaid cards", "Month end", "A hotel's deposit", "An order that two cards pay"];
+    let recipes = [
+        "Prepaid cards",
+        "Month end",
+        "A hotel's deposit",
+        "An order that two cards pay",
+        "A card that has too little",
+        "Lists for the back office",
+    ];
     for (language, block) in recipes.into_iter().flat_map(blocks) {
         if language == "demo" {
             demo.send(block.trim()).await;

@@ -63,6 +63,9 @@ const COMMANDS: &[(&str, Needs, &str)] = &[
     ("cancel", Debit, "NEW A"),
     ("balance", Read, "A"),
     ("statement", Read, "A"),
+    // The lists leave out what the client may not read.
+    ("accounts", Nothing, ""),
+    ("payments", Nothing, "--account A"),
     ("report", All, "--from 2026-01-01 --to 2026-01-31"),
     ("find", Nothing, "--reference R-1"),
     ("log", All, "A"),
@@ -111,6 +114,8 @@ const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("post /v1/batches", Debit, "/v1/batches", r#"{"transfers": [{"from": "A", "to": "B", "amount": 1}]}"#),
     ("get /v1/transfers", Nothing, "/v1/transfers?reference=R-1", ""),
     ("get /v1/transfers/{id}", Nothing, "/v1/transfers/NEW", ""),
+    ("get /v1/payments", Nothing, "/v1/payments?account=A", ""),
+    ("get /v1/accounts", Nothing, "/v1/accounts", ""),
     ("post /v1/transfers/{id}/cancel", Debit, "/v1/transfers/NEW/cancel", r#"{"from": "A"}"#),
     ("post /v1/holds", Debit, "/v1/holds", r#"{"from": "A", "to": "B", "amount": 1}"#),
     ("get /v1/accounts/{account}/holds", Read, "/v1/accounts/A/holds", ""),

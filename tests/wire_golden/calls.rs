@@ -9,9 +9,10 @@ use paxos_banking::ledger::{
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
-    Ask, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, Failure, FailureCode, GenesisPage, Levels,
-    LogEntry, MemberStatus, Outcome, PeerStatus, ReadLevel, Referred, Reply, SentMessage, State, StatementEntry,
-    StatementPage, StatementQuery, Status, Told, Transfer, Welcome, newest_in,
+    AccountsPage, AccountsQuery, Ask, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, Failure,
+    FailureCode, GenesisPage, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Outcome, PaymentsPage,
+    PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, SentMessage, State, StatementEntry, StatementPage,
+    StatementQuery, Status, Told, Transfer, Welcome, newest_in,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -47,6 +48,12 @@ fn asks() -> Vec<Example> {
             transfers: vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))],
             details: vec![(0, Details::new("R-1042", "thank you", None).unwrap())],
         },
+        PayUpTo: "call.pay_up_to" => Ask::PayUpTo {
+            within_ms: 5_000,
+            until_ms: 17_000,
+            transfer: Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
+            details: Details::new("R-1042", "", None).unwrap(),
+        },
         Cancel: "call.cancel" => Ask::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => Ask::Open {
             id: id('V'), account: account("x@A"), wait: Wait::Settled, within_ms: 5_000,
@@ -63,6 +70,8 @@ fn asks() -> Vec<Example> {
         Status: "call.status" => Ask::Status,
         Statement: "call.statement" => Ask::Statement(query),
         Refer: "call.refer" => Ask::Refer { reference: "R-1042".into() },
+        Accounts: "call.accounts" => Ask::Accounts(AccountsQuery::with_prefix("card-").unwrap()),
+        Payments: "call.payments" => Ask::Payments(Box::new(payments_query())),
         Upgrade: "call.upgrade" => Ask::Upgrade { without: [node("C")].into(), within_ms: 10_000 },
         Unit: "call.unit" => Ask::Unit { unit: "EUR:2".parse().unwrap(), within_ms: 10_000 },
         Set: "call.set" => Ask::Set {
@@ -145,6 +154,26 @@ fn statement() -> StatementPage {
     page
 }
 
+fn accounts() -> AccountsPage {
+    let mut page = AccountsPage::default();
+    page.accounts.push(ListedAccount::new(account("card-1@A"), Amount::new(30)));
+    (page.height, page.next) = (Height(2), Some(account("card-1@A")));
+    page
+}
+
+fn payments_query() -> PaymentsQuery {
+    let mut query = PaymentsQuery::default();
+    (query.payee, query.before) = (Some(account("B")), "2-5".parse().ok());
+    query
+}
+
+fn payments() -> PaymentsPage {
+    let mut page = PaymentsPage::default();
+    page.payments.push(ListedPayment::new(id('V'), account("A"), account("B"), Amount::new(60)));
+    (page.height, page.next) = (Height(2), "1-0".parse().ok());
+    page
+}
+
 /// Creates the value by decoding it, because only nodes can construct it.
 fn referred() -> Referred {
     #[derive(serde::Serialize)]
@@ -215,6 +244,8 @@ fn replies() -> Vec<Example> {
         Added: "reply.added" => Told::Added { height: Height(300) },
         Referred: "reply.referred" => Told::Referred(vec![referred()]),
         Holds: "reply.holds" => Told::Holds(vec![held().into()]),
+        Accounts: "reply.accounts" => Told::Accounts(accounts()),
+        Payments: "reply.payments" => Told::Payments(payments()),
         Statement: "reply.statement" => Told::Statement(statement()),
         Failed: "reply.failed" => Told::Failed(not_ready),
     })
@@ -266,6 +297,14 @@ fn outcomes() -> Vec<Example> {
     let too_late = Outcome::with_cause(300, Answer::Refused(insufficient_funds()), Some(&Cause::TooLate));
     examples.push(Example::value("outcome.too_late", too_late));
     let again = Outcome::with_cause(300, Answer::Approved(approval(Some(1))), Some(&Cause::PaidBefore(id('Z'))));
+    let in_part = [
+        ("outcome.in_part", Outcome::new(0, Answer::Approved(approval(None)))),
+        ("outcome.in_part_before", again.clone()),
+    ];
+    for (name, mut outcome) in in_part {
+        outcome.set_paid(Amount::new(40));
+        examples.push(Example::value(name, outcome));
+    }
     examples.push(Example::value("outcome.paid_before", again));
     examples
 }
