@@ -31,7 +31,8 @@ impl Client {
     /// Returns a page of the settled payments that this client may read, the newest first.
     ///
     /// For the next page, set `before` of the query to `next` of this one. Only the last page has no `next`; others may
-    /// be short, or empty. Together the pages have each payment of the first page's height once, whichever node answers.
+    /// be short, or empty. Together the pages have each payment of the first page's height once, whichever node
+    /// answers.
     ///
     /// ```no_run
     /// # use paxos_banking::client::{Client, PaymentsQuery};

@@ -69,8 +69,8 @@ impl Answers {
         self.paid = Some(paid);
     }
 
-    /// Returns the amount of a payment up to a price, if that is less than the price. Such a payment is the only request
-    /// of its batch.
+    /// Returns the amount of a payment up to a price, if that is less than the price. Such a payment is the only
+    /// request of its batch.
     pub fn paid(&self) -> Option<Amount> {
         self.paid
     }

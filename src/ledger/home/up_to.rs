@@ -1,7 +1,7 @@
 //! Payments of as much as the payer has, up to a price (L14).
 //!
-//! The home chooses the amount and approves it in one step. The entry is an ordinary transfer, so logs and blocks do not
-//! have the price.
+//! The home chooses the amount and approves it in one step. The entry is an ordinary transfer, so logs and blocks do
+//! not have the price.
 //!
 //! A *site* is a node at which an account or one of its shares can be spent. A *collection* gets the unsettled logs of
 //! all nodes for the next block.
