@@ -221,7 +221,8 @@ impl RedisServer<'_> {
 fn steps(commands: &[String]) -> String {
     let numbered = commands.iter().zip(1..).map(|(command, number)| format!("({number}) `{command}`"));
     let steps = numbered.collect::<Vec<_>>().join(", ");
-    let restarts_server = commands.last().is_some_and(|last| last.contains("redis.conf --port "));
+    // Only the commands that start a server have this option; `redis-cli` gets `-p`.
+    let restarts_server = commands.last().is_some_and(|last| last.contains(" --port "));
     let more = if restarts_server {
         " with its other start options, such as a password (if a service manager runs the server, use that to stop and \
          start it; otherwise it would restart the server between the steps)"
@@ -258,4 +259,21 @@ fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+@%".contains(&byte);
     if text.bytes().all(is_plain) { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restart_is_explained_whatever_the_configuration_file_is_called() {
+        let address = "redis://127.0.0.1:7777".parse().unwrap();
+        let info = Info::parse("config_file:/etc/valkey/valkey.conf\nexecutable:/usr/bin/valkey-server\ntcp_port:7777");
+        let server = RedisServer { address: &address, info: &info, files: None };
+        let restart = server.make_log_permanent();
+        let expected = "`valkey-server /etc/valkey/valkey.conf --port 7777` with its other start options";
+        assert!(restart.contains(expected), "{restart}");
+        let without_restart = server.fix_settings(&[], OldLog::Replaceable);
+        assert!(!without_restart.contains("start options"), "{without_restart}");
+    }
 }
