@@ -15,6 +15,8 @@ tests/need patch patch
 tests/need prlimit util-linux
 # Debian starts a service on port 6379 along with it. No test uses that one: each starts a server of its own, elsewhere.
 tests/need redis-server redis-server
+# For the tests of replicas.
+NEWER_REDIS=$(tests/newer-redis) && export NEWER_REDIS
 # Makes the certificates of the tests of TLS.
 tests/need openssl openssl
 # Asks over HTTP, as programs in other languages do.

@@ -12,6 +12,8 @@ tests:
         values: "1 0x10"
       - series: 'paxbank_reason{reason="this node cannot write to its store", instance="d"}'
         values: "_ 1x10"
+      - series: 'paxbank_reason{reason="this node cannot write to its store (a replica is missing or hangs)", instance="e"}'
+        values: "_ 1x10"
       - series: 'paxbank_disk_free_bytes{path="/var/lib/paxbank", instance="b"}'
         values: "2000000000 900000000x10"
       - series: 'paxbank_unsettled_entries{instance="b"}'
@@ -46,6 +48,13 @@ tests:
             exp_annotations:
               summary: d runs and does not serve its customers
               advice: this node cannot write to its store.
+      - eval_time: 2m
+        alertname: PaxbankReplicaMissing
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: e }
+            exp_annotations:
+              summary: e approves nothing, because a replica of its Redis is missing
+              advice: Start the Redis on the spare machine. If the spare machine has taken over, stop this node.
       - eval_time: 5m
         alertname: PaxbankDiskFillsUp
         exp_alerts:

@@ -18,6 +18,13 @@ groups:
           advice: >-
             {{ with printf "paxbank_reason{instance='%s'}" $labels.instance | query }}{{ . | first | label "reason" }}{{
             else }}paxbank status names the reason{{ end }}.
+      - alert: PaxbankReplicaMissing
+        expr: count by (instance) (paxbank_reason{reason=~".*a replica is missing.*"})
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} approves nothing, because a replica of its Redis is missing"
+          advice: Start the Redis on the spare machine. If the spare machine has taken over, stop this node.
       - alert: PaxbankPeerDown
         expr: paxbank_peer_up == 0
         for: 5m

@@ -164,7 +164,8 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     );
     let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let disk = address.directory().cloned();
-    let store = open_store(&address, id, cluster, previous.was_running).await.map_err(|error| cannot_start(&error))?;
+    let store =
+        open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| cannot_start(&error))?;
     let has_no_address = |node: &&NodeId| **node != id && !peers.contains_key(node);
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
     let strangers = peers.keys().copied().filter(|peer| !genesis.nodes().contains(peer));
@@ -203,16 +204,18 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
 /// Opens the store of a node. Waits until the node's previous run in this process has closed it.
 async fn open_store(
     address: &StoreAddress,
-    id: NodeId,
+    flags: &NodeFlags,
     cluster: Hash,
     was_running: bool,
 ) -> Result<Box<dyn Store>, StoreError> {
+    let id = flags.id;
     // Opening an embedded store reads and checks all of it, so a separate check would read it twice.
     if !matches!(address, StoreAddress::Redb(_)) {
         patiently(STORE_WAIT, || address.check(id, cluster)).await?;
     }
     warn_of_another_store(address, id);
-    let mut store = address.open_patiently(id, &Disk::new(), STORE_WAIT).await;
+    let open = || address.open_with_replicas(id, &Disk::new(), flags.redis_replicas);
+    let mut store = patiently(STORE_WAIT, open).await;
     let mut logged = Instant::now();
     while was_running && matches!(store, Err(StoreError::Locked { .. })) {
         if logged.elapsed() >= STORE_WAIT {
@@ -220,7 +223,7 @@ async fn open_store(
             info!("waiting for the store to be closed: its disk is slow, or another process has it");
         }
         sleep(Duration::from_millis(20)).await;
-        store = address.open_patiently(id, &Disk::new(), STORE_WAIT).await;
+        store = patiently(STORE_WAIT, open).await;
     }
     store
 }

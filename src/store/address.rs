@@ -161,6 +161,24 @@ impl StoreAddress {
         }
     }
 
+    /// Like [`StoreAddress::open`]. With `replicas`, a Redis waits for them; see [`ArchivedRedis::with_replicas`].
+    ///
+    /// # Errors
+    /// Errors of the store.
+    pub fn open_with_replicas(
+        &self,
+        node: NodeId,
+        disk: &Disk,
+        replicas: Option<u8>,
+    ) -> Result<Box<dyn Store>, StoreError> {
+        match (self, replicas) {
+            (Self::Redis(address), Some(replicas)) => {
+                Ok(Box::new(ArchivedRedis::open(address.clone(), node)?.with_replicas(replicas)?))
+            }
+            _ => self.open(node, disk),
+        }
+    }
+
     /// Like [`StoreAddress::open`], but waits if the store cannot be reached yet.
     ///
     /// # Errors

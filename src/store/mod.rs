@@ -429,7 +429,8 @@ fn list_settings(settings: &[UnsafeSetting]) -> String {
 fn settings_advice(settings: &[UnsafeSetting]) -> &'static str {
     match settings.first().map(|setting| setting.name.as_str()) {
         Some("role") => {
-            "give the address of the master. Promoting a replica is like losing a disk: it may lack the latest writes"
+            "give the address of the master. Promoting a replica is like losing a disk: it may lack the latest writes, \
+             unless the node has waited for it with --redis-replicas"
         }
         Some("redis_version" | "cluster_enabled") => "give the address of another Redis",
         _ => "then start the node again",

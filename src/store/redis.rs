@@ -2,6 +2,7 @@
 //!
 //! - [`RedisStore::open`] opens the store of a node, and [`RedisStore::look`] opens it for a command that only reads.
 //! - [`RedisAddress`], [`RedisCredentials`] and [`RedisTls`] say where the server is, and how to connect.
+//! - [`RedisStore::with_replicas`] makes writes wait for the replicas of the server.
 //! - [`ArchivedRedis`] keeps old blocks in a file. [`RedisMemory`] is the server's use of memory.
 //!
 //! The names of its keys contain the node's name:
@@ -25,7 +26,7 @@ use std::collections::BTreeMap;
 use ::redis::Value;
 
 use super::check::{conflict, encode_epoch, epoch_after, other_epoch, other_head};
-use super::{Store, StoreError, Stream, Write, field};
+use super::{STORE_WAIT, Store, StoreError, Stream, Write, field};
 use crate::types::{Epoch, NodeId};
 
 mod address;
@@ -35,12 +36,14 @@ mod connection;
 mod files;
 mod info;
 mod look;
+mod replicas;
 mod safety;
 mod tls;
 
 pub use address::{RedisAddress, RedisCredentials, RedisPlace};
 pub use archived::ArchivedRedis;
 use connection::{CallKind, RedisConnection, code};
+use replicas::REPLICA_TIMEOUT;
 pub use safety::RedisMemory;
 pub use tls::{RedisTls, RedisTlsError};
 
@@ -76,6 +79,8 @@ pub struct RedisStore {
     unconfirmed_epoch: Option<(Option<Vec<u8>>, Epoch)>,
     /// True if this handle only reads.
     is_read_only: bool,
+    /// Number of replicas that must have a write on disk before it counts as durable.
+    replicas: u8,
 }
 
 impl RedisStore {
@@ -98,8 +103,8 @@ impl RedisStore {
 
     fn connect(address: RedisAddress, node: NodeId, is_read_only: bool) -> Result<Self, StoreError> {
         let keys = PREFIXES.map(|prefix| format!("{prefix}{node}"));
-        let mut store =
-            Self { address, node, keys, connection: None, warned: is_read_only, unconfirmed_epoch: None, is_read_only };
+        let (connection, warned, unconfirmed_epoch) = (None, is_read_only, None);
+        let mut store = Self { address, node, keys, connection, warned, unconfirmed_epoch, is_read_only, replicas: 0 };
         let mut connection = store.new_connection()?;
         connection.check_log_persists(&store.address, &mut store.warned)?;
         store.connection = Some(connection);
@@ -195,6 +200,10 @@ impl RedisStore {
         if !["done", "found"].contains(&reply.status.as_str()) {
             return Err(self.invalid_reply(StoreError::Unknown));
         }
+        if reply.status == "done" {
+            // This also covers the last writes of the previous process, which the node is about to load.
+            self.wait_for_replicas(STORE_WAIT)?;
+        }
         self.unconfirmed_epoch = None;
         Ok(reply.status == "done")
     }
@@ -252,10 +261,14 @@ impl Store for RedisStore {
             connection.check_again(&self.address, &mut self.warned)?;
             self.connection = Some(connection);
         }
-        let ScriptReply { status, first: found, .. } = self.run(EPOCH_SCRIPT, &[])?;
+        // Only a write shows whether the replicas follow, so the same epoch is written again.
+        let own = encode_epoch(epoch);
+        let arguments = if self.replicas > 0 { vec![encode_optional(Some(&own)), own.clone()] } else { Vec::new() };
+        let ScriptReply { status, first: found, .. } = self.run(EPOCH_SCRIPT, &arguments)?;
         match found {
+            _ if status == "done" => self.wait_for_replicas(REPLICA_TIMEOUT),
             _ if status != "found" => Err(self.invalid_reply(StoreError::Unread)),
-            Some(found) if found == encode_epoch(epoch) => Ok(()),
+            Some(found) if found == own => Ok(()),
             found => Err(self.other_epoch(found.as_deref())),
         }
     }
@@ -319,7 +332,7 @@ impl Store for RedisStore {
     fn write(&mut self, write: &Write) -> Result<(), StoreError> {
         let found = self.run(WRITE_SCRIPT, &arguments(write))?;
         match (found.status.as_str(), found.key_index()) {
-            ("applied" | "done", _) => Ok(()),
+            ("applied" | "done", _) => self.wait_for_replicas(REPLICA_TIMEOUT),
             ("epoch", _) => Err(self.other_epoch(found.first.as_deref())),
             ("head", _) => Err(other_head(found.first.as_deref(), write)),
             ("field", _) => Err(conflict(&text(&found.first.unwrap_or_default()), write)),

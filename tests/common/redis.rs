@@ -5,6 +5,7 @@
 #![allow(dead_code, reason = "each test program uses a part of it")]
 #![allow(clippy::disallowed_methods, reason = "a real server starts in real time")]
 
+use std::io::Write as _;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -13,8 +14,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 const START_MAX: Duration = Duration::from_secs(20);
+/// A configuration file in the server's directory, which replaces the project's.
+const OWN_CONFIGURATION: &str = "own.conf";
 
 pub struct RedisServer {
+    program: String,
     directory: tempfile::TempDir,
     port: u16,
     /// True if the server only accepts TLS connections on its port.
@@ -65,19 +69,44 @@ impl RedisServer {
         Self::start_as(true, &settings.iter().map(String::as_str).collect::<Vec<_>>(), &[])
     }
 
+    /// Starts an empty Redis 7.2 or Valkey with this text as its configuration file, which the server may rewrite.
+    ///
+    /// Returns `None`, and reports that the test is skipped, if `NEWER_REDIS` does not name such a program.
+    pub fn start_newer(configuration: &str) -> Option<Self> {
+        let Some(program) = std::env::var("NEWER_REDIS").ok().filter(|program| !program.is_empty()) else {
+            // The test harness would hide the output of `eprintln`.
+            let advice = "export NEWER_REDIS=$(tests/newer-redis)";
+            writeln!(std::io::stderr(), "SKIPPED: a test needs Redis 7.2 or Valkey; {advice}").unwrap();
+            return None;
+        };
+        Some(Self::start_program((&program, Some(configuration)), false, &[], &[]))
+    }
+
     fn start_as(tls: bool, overrides: &[&str], environment: &[(String, String)]) -> Self {
+        Self::start_program(("redis-server", None), tls, overrides, environment)
+    }
+
+    fn start_program(
+        (program, configuration): (&str, Option<&str>),
+        tls: bool,
+        overrides: &[&str],
+        environment: &[(String, String)],
+    ) -> Self {
         // Another program may take the port before the server listens on it.
         for _ in 0..5 {
             let port = free_port();
             let overrides = overrides.iter().map(|text| (*text).to_owned()).collect();
             let directory = tempfile::tempdir().unwrap();
-            let environment = environment.to_vec();
-            let server = Self { directory, port, tls, overrides, environment, process: Mutex::new(None) };
+            if let Some(text) = configuration {
+                std::fs::write(directory.path().join(OWN_CONFIGURATION), text).unwrap();
+            }
+            let (program, environment) = (program.to_owned(), environment.to_vec());
+            let server = Self { program, directory, port, tls, overrides, environment, process: Mutex::new(None) };
             if server.starts() {
                 return server;
             }
         }
-        panic!("redis-server does not start; is it installed?");
+        panic!("{program} does not start; is it installed?");
     }
 
     /// Returns the address `redis://127.0.0.1:PORT/0`.
@@ -125,14 +154,16 @@ impl RedisServer {
 
     /// Starts the server on its files. Returns false if it refuses to start.
     pub fn starts(&self) -> bool {
-        self.starts_with(&[concat!(env!("CARGO_MANIFEST_DIR"), "/redis.conf")])
+        let own = self.path().join(OWN_CONFIGURATION);
+        let project = concat!(env!("CARGO_MANIFEST_DIR"), "/redis.conf");
+        self.starts_with(&[if own.exists() { own.to_str().unwrap() } else { project }])
     }
 
     /// Like [`Self::starts`], with another configuration file, or with none.
     pub fn starts_with(&self, configuration: &[&str]) -> bool {
         let port = self.port.to_string();
         let ports: &[&str] = if self.tls { &["--port", "0", "--tls-port", &port] } else { &["--port", &port] };
-        let mut command = Command::new("redis-server");
+        let mut command = Command::new(&self.program);
         command
             .args(configuration)
             .args(ports)

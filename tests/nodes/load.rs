@@ -31,8 +31,15 @@ pub struct Load {
 impl Load {
     pub fn start(bank: &Bank) -> Self {
         let shared = Arc::new(Shared::default());
-        let clients = NAMES.map(|from| tokio::spawn(pay(bank.client(), from, shared.clone())));
+        let clients = NAMES.map(|from| tokio::spawn(pay(bank.client(), from, Wait::Settled, shared.clone())));
         Self { shared, clients: clients.into() }
+    }
+
+    /// Starts three clients of one home that never wait for a settlement, so that the home may be cut off.
+    pub fn start_at(bank: &Bank, home: &'static str) -> Self {
+        let shared = Arc::new(Shared::default());
+        let clients = (0..3).map(|_| tokio::spawn(pay(bank.client(), home, Wait::Local, shared.clone()))).collect();
+        Self { shared, clients }
     }
 
     /// Waits until the clients of these homes have received `count` more approvals each.
@@ -132,13 +139,14 @@ fn entry_id(block: &Block, (origin, seq, _): &(String, u64, Amount)) -> Transfer
     run.operations[usize::try_from(seq - run.first.0).unwrap()].id
 }
 
-async fn pay(client: Client, from: &'static str, shared: Arc<Shared>) {
+/// Makes transfers out of `from`. One in ten has the wait `longest`.
+async fn pay(client: Client, from: &'static str, longest: Wait, shared: Arc<Shared>) {
     let mut entropy = Entropy::from_os();
     let others: BTreeSet<&str> = NAMES.into_iter().filter(|name| *name != from).collect();
     let others: Vec<&str> = others.into_iter().collect();
     while !shared.over.load(Ordering::Relaxed) {
         let to = others[usize::try_from(entropy.below(2)).unwrap()];
-        let wait = if entropy.below(10) == 0 { Wait::Settled } else { Wait::Local };
+        let wait = if entropy.below(10) == 0 { longest } else { Wait::Local };
         let amount = Amount::new(1 + entropy.below(20));
         let request = Request { id: client.new_id(), from: account(from), to: account(to), amount, wait };
         let mut outcome = client.transfer(request, PATIENCE).await.unwrap();

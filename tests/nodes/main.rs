@@ -41,6 +41,7 @@ mod recipes;
 mod redis_archives;
 mod redis_disks;
 mod redis_logs;
+mod redis_replicas;
 mod redis_stores;
 mod redis_tls;
 mod redis_users;

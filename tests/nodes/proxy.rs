@@ -43,8 +43,8 @@ impl Way {
     }
 }
 
-/// The first byte of TLS, in both directions. The proxy cannot recognize messages on such connections.
-const ENCRYPTED: u8 = 0x16;
+/// The first bytes of TLS, and of commands and replies of Redis. The proxy recognizes no messages on such connections.
+const WITHOUT_FRAMES: [u8; 4] = [0x16, b'*', b'+', b'-'];
 
 /// A message to interrupt. Half of its frame is forwarded, and then nothing more in this direction.
 struct Trap {
@@ -140,7 +140,7 @@ async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: &State, is
     if from.peek(&mut first).await.is_err() {
         return;
     }
-    if first[0] == ENCRYPTED {
+    if WITHOUT_FRAMES.contains(&first[0]) {
         let mut bytes = vec![0; 1 << 16];
         while let Ok(count @ 1..) = from.read(&mut bytes).await {
             let passes = way.wait_for(|way| !way.holds(is_outbound)).await.is_ok();

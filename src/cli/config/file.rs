@@ -39,7 +39,7 @@ impl SettingType {
         match flag.get_action() {
             ArgAction::Append => Self::Texts,
             _ if parsed == TypeId::of::<bool>() => Self::Switch,
-            _ if parsed == TypeId::of::<Amount>() => Self::Whole,
+            _ if parsed == TypeId::of::<Amount>() || parsed == TypeId::of::<u8>() => Self::Whole,
             _ if parsed == TypeId::of::<Excused>() => Self::Names,
             _ => Self::Text,
         }

@@ -69,6 +69,10 @@ pub(in crate::cli) struct NodeFlags {
     /// missing.
     #[arg(long, value_name = "DIR", env = "PAXBANK_NODE_ARCHIVE")]
     pub archive: Option<PathBuf>,
+    /// Number of replicas of the Redis that must have each write on disk, too. The node approves nothing while one is
+    /// missing. Needs Redis 7.2 or Valkey.
+    #[arg(long, value_name = "COUNT", env = "PAXBANK_NODE_REDIS_REPLICAS")]
+    pub redis_replicas: Option<u8>,
     #[command(flatten)]
     pub redis: RedisLogin,
     /// File with the node's key and certificate, and the authorities that it trusts, as written by paxbank certs. With
@@ -166,6 +170,12 @@ impl NodeFlags {
     /// Returns the address of the node's store.
     pub(in crate::cli) fn store(&self) -> Result<StoreAddress, Failure> {
         let address = self.store.clone().unwrap_or_else(|| StoreAddress::Redb(PathBuf::from(self.id.as_str())));
+        if self.redis_replicas.is_some() && !matches!(address, StoreAddress::Redis(_)) {
+            return Err(Failure::usage(format!(
+                "--redis-replicas is given, but the store is {address}, which has no replicas; leave it out, or give a \
+                 Redis in --store"
+            )));
+        }
         let address = if self.accept_unsafe_store { address.accept_unsafe() } else { address };
         address.with_archive(self.archive.clone()).map_err(|error| Failure::usage(error.to_string()))
     }

@@ -10,6 +10,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use tracing::warn;
+
 use super::{RedisAddress, RedisStore, text};
 use crate::store::check::{encode_epoch, other_epoch};
 use crate::store::record::{self, Identity, Kind};
@@ -40,6 +42,8 @@ pub struct ArchivedRedis {
     identity: Option<Vec<u8>>,
     /// The height of the last block that may move.
     last_movable: u64,
+    /// True if no blocks move, because the replicas of the Redis would lose them too, and do not get the archive.
+    keeps_blocks: bool,
 }
 
 impl ArchivedRedis {
@@ -56,6 +60,17 @@ impl ArchivedRedis {
         Ok(Self::new(redis, archive, path.as_deref()))
     }
 
+    /// Makes writes wait for replicas, like [`RedisStore::with_replicas`].
+    ///
+    /// All further blocks stay in the Redis, so that a replica can replace it. This also holds for 0 replicas, which is
+    /// for the time until a lost replica is replaced.
+    ///
+    /// # Errors
+    /// Like [`RedisStore::with_replicas`].
+    pub fn with_replicas(self, replicas: u8) -> Result<Self, StoreError> {
+        Ok(Self { redis: self.redis.with_replicas(replicas)?, keeps_blocks: true, ..self })
+    }
+
     /// Like [`ArchivedRedis::open`], for reading only. Creates no archive, and does not warn of accepted unsafe
     /// settings.
     ///
@@ -69,7 +84,17 @@ impl ArchivedRedis {
 
     fn new(redis: RedisStore, archive: Option<Archive>, path: Option<&Path>) -> Self {
         let (archive_name, path) = (path.map(Archive::name_of), path.map(Path::to_owned));
-        Self { redis, archive, archive_name, path, first: None, epoch: None, identity: None, last_movable: 0 }
+        Self {
+            redis,
+            archive,
+            archive_name,
+            path,
+            first: None,
+            epoch: None,
+            identity: None,
+            last_movable: 0,
+            keeps_blocks: false,
+        }
     }
 
     /// Checks that the archive belongs to the store with these fields, and does not exceed its height.
@@ -173,6 +198,9 @@ impl Store for ArchivedRedis {
         // A process without the complete chain must not take the store from its owner.
         if let Some(first) = self.first_height()? {
             self.check_gap(1, first)?;
+            if let Some(archive) = self.archive_name.as_ref().filter(|_| self.keeps_blocks && first > 1) {
+                warn!("the blocks below {first} are only in {archive}: the machine of each replica needs a copy of it");
+            }
         }
         let epoch = self.redis.take_epoch(token)?;
         // The previous owner may have moved blocks until now.
@@ -225,7 +253,7 @@ impl Store for ArchivedRedis {
 
     fn tidy(&mut self) -> Result<bool, StoreError> {
         let (Some(epoch), Some(identity)) = (self.epoch, self.identity.clone()) else { return Ok(false) };
-        if self.archive.is_none() || self.last_movable == 0 {
+        if self.archive.is_none() || self.keeps_blocks || self.last_movable == 0 {
             return Ok(false);
         }
         // Only remove blocks if the next start will find the archive.

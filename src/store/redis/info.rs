@@ -9,6 +9,8 @@ use crate::store::{StoreError, UnsafeSetting};
 const VERSION_MIN: (u64, u64) = (6, 2);
 /// The first version with a log in several files, and with separate statistics for `CONFIG SET`.
 const LOG_IN_PARTS: (u64, u64) = (7, 0);
+/// The first version with `WAITAOF`. All versions of Valkey report at least this one.
+const WAITS_FOR_REPLICAS: (u64, u64) = (7, 2);
 
 /// Output of `INFO all`: values by name.
 pub(super) struct Info<'a>(BTreeMap<&'a str, &'a str>);
@@ -135,6 +137,16 @@ impl<'a> Info<'a> {
         self.has_log() && self.configuration().is_none() && switched_on
     }
 
+    /// Returns the number of replicas that have received the server's data. Fails if the server cannot wait for them.
+    pub(super) fn online_replicas(&self, address: &RedisAddress) -> Result<usize, StoreError> {
+        if self.version() < WAITS_FOR_REPLICAS {
+            let (major, minor) = WAITS_FOR_REPLICAS;
+            let needed = format!("{major}.{minor} or newer (or any Valkey) for --redis-replicas");
+            return Err(unsafe_error(address, "redis_version", self.get("redis_version"), needed));
+        }
+        Ok(self.0.iter().filter(|(name, value)| name.starts_with("slave") && value.contains("state=online")).count())
+    }
+
     /// Returns an error if the server cannot be a store at all, even if unsafe settings are accepted.
     pub(super) fn check(&self, address: &RedisAddress) -> Result<(), StoreError> {
         let refuse = |setting: &str, needed: String| unsafe_error(address, setting, self.get(setting), needed);
@@ -158,4 +170,21 @@ pub(super) fn unsafe_role(address: &RedisAddress, found: &str) -> StoreError {
 fn unsafe_error(address: &RedisAddress, name: &str, found: &str, needed: String) -> StoreError {
     let setting = UnsafeSetting { name: name.to_owned(), found: found.to_owned(), needed };
     StoreError::Unsafe { address: address.to_string(), settings: vec![setting] }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replicas_count_once_they_are_online_and_need_a_server_with_waitaof() {
+        let address = "redis://127.0.0.1".parse().unwrap();
+        let replicas = |version: &str| {
+            let lines = "slave0:ip=::1,port=1,state=online,lag=0\r\nslave1:ip=::1,port=2,state=wait_bgsave,lag=0\r\n";
+            Info::parse(&format!("redis_version:{version}\r\nconnected_slaves:2\r\n{lines}")).online_replicas(&address)
+        };
+        assert_eq!([replicas("7.2.0"), replicas("8.0.2")], [Ok(1), Ok(1)]);
+        let message = replicas("7.0.15").unwrap_err().to_string();
+        assert!(message.contains("redis_version is 7.0.15, and must be 7.2 or newer"), "{message}");
+    }
 }

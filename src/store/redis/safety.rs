@@ -148,7 +148,7 @@ impl RedisConnection {
     }
 
     /// Returns the output of `INFO`, if the server can be a store.
-    fn info(&mut self, address: &RedisAddress) -> Result<String, StoreError> {
+    pub(super) fn info(&mut self, address: &RedisAddress) -> Result<String, StoreError> {
         let mut command = ::redis::cmd("INFO");
         command.arg("all");
         let info: String = self.query(command).map_err(|error| connection_error(address, &error))?;

@@ -77,6 +77,7 @@ end
 
 -- Checks a repeated write. A server that was killed may have loaded the first copy from a log (AOF) that was never
 -- synced. So the epoch is written again: the reply then waits for a sync, which also covers all earlier writes.
+-- WAITAOF needs this too: it only waits for replicas if its connection has written something.
 local function done()
   for _, append in ipairs(appends) do
     local trimmed = false

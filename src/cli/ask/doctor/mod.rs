@@ -37,6 +37,9 @@ pub(in crate::cli) struct Doctor {
     /// An address where a node is to listen. May be repeated.
     #[arg(long = "listen", value_name = "HOST:PORT", value_parser = address)]
     listens: Vec<String>,
+    /// The number of replicas that each Redis of --store must have, as in paxbank node --redis-replicas.
+    #[arg(long, value_name = "COUNT", default_value_t = 0, requires = "stores")]
+    redis_replicas: u8,
     #[command(flatten)]
     redis: RedisLogin,
     #[command(flatten)]
@@ -134,7 +137,7 @@ impl Doctor {
         }
         for store in &self.stores {
             match self.redis.log_in(store.clone()) {
-                Ok(store) => stores::check_all(&store, &mut findings),
+                Ok(store) => stores::check_all(&store, self.redis_replicas, &mut findings),
                 Err(message) => findings.problem(&store.to_string(), message, None),
             }
         }

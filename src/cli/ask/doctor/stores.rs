@@ -16,11 +16,11 @@ use crate::types::{AccountId, Height};
 /// Maximum number of bytes of a chain to read at once.
 const READ_BYTES_MAX: usize = 4 << 20;
 
-pub(super) fn check_all(store: &StoreAddress, findings: &mut CheckResults) {
+pub(super) fn check_all(store: &StoreAddress, replicas: u8, findings: &mut CheckResults) {
     let subject = store.to_string();
     match store {
         StoreAddress::Redb(directory) => check_redb(&subject, directory, findings),
-        StoreAddress::Redis(address) => check_redis(&subject, address, findings),
+        StoreAddress::Redis(address) => check_redis(&subject, address, replicas, findings),
         StoreAddress::Memory => {
             findings.warning(
                 &subject,
@@ -77,13 +77,16 @@ fn check_redb_file(path: &Path, findings: &mut CheckResults) {
     }
 }
 
-fn check_redis(subject: &str, address: &RedisAddress, findings: &mut CheckResults) {
+fn check_redis(subject: &str, address: &RedisAddress, replicas: u8, findings: &mut CheckResults) {
     match RedisStore::fault(address) {
         Ok(None) => findings.ok(subject, "answers, and keeps what it acknowledged"),
         Ok(Some(fault)) => findings.problem(subject, fault.to_string(), None),
         Err(error) => return findings.problem(subject, store_error_text(&error), None),
     }
     check_redis_memory(subject, address, findings);
+    if replicas > 0 {
+        check_redis_replicas(subject, address, replicas, findings);
+    }
     let nodes = match RedisStore::nodes(&RedisAddress { accept_unsafe: true, ..address.clone() }) {
         Ok(nodes) => nodes,
         Err(error) => return findings.problem(subject, store_error_text(&error), None),
@@ -108,6 +111,17 @@ fn check_redis_memory(subject: &str, address: &RedisAddress, findings: &mut Chec
             findings.problem(subject, message, advice);
         }
         Ok(_) => {}
+        Err(error) => findings.problem(subject, store_error_text(&error), None),
+    }
+}
+
+fn check_redis_replicas(subject: &str, address: &RedisAddress, needed: u8, findings: &mut CheckResults) {
+    match RedisStore::replicas(address) {
+        Ok(online) if online < usize::from(needed) => {
+            let message = format!("a replica is missing: {online} of {needed} connected");
+            findings.problem(subject, message, "start it, and see its log: a node approves nothing without it");
+        }
+        Ok(online) => findings.ok(subject, format!("replicas connected: {online}")),
         Err(error) => findings.problem(subject, store_error_text(&error), None),
     }
 }
@@ -215,11 +229,11 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let missing = directory.path().join("A");
         let mut findings = CheckResults::default();
-        check_all(&StoreAddress::Redb(missing.clone()), &mut findings);
+        check_all(&StoreAddress::Redb(missing.clone()), 0, &mut findings);
         assert_eq!(levels(&findings), [Level::Problem]);
         assert!(!missing.exists());
         let mut findings = CheckResults::default();
-        check_all(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), 0, &mut findings);
         assert!(findings.0.iter().any(|finding| finding.message.contains("there is no store in")), "{findings:?}");
         assert_eq!(directory.path().read_dir().unwrap().count(), 0);
     }
@@ -229,7 +243,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join("A.redb.wal"), "").unwrap();
         let mut findings = CheckResults::default();
-        check_all(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), 0, &mut findings);
         let problem = findings.0.iter().find(|finding| finding.level == Level::Problem).unwrap();
         assert!(problem.message.contains("A.redb.wal is there without"), "{findings:?}");
     }
@@ -242,7 +256,7 @@ mod tests {
         std::fs::write(&file, "no store").unwrap();
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o666)).unwrap();
         let mut findings = CheckResults::default();
-        check_all(&StoreAddress::Redb(directory.path().to_owned()), &mut findings);
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), 0, &mut findings);
         let about: Vec<_> = findings.0.iter().filter(|finding| finding.subject.ends_with("A.redb")).collect();
         assert_eq!(about.iter().map(|finding| finding.level).collect::<Vec<_>>(), [Level::Warning, Level::Problem]);
         assert!(about[0].advice.unwrap().contains("chmod go-w"), "{about:?}");
