@@ -1,4 +1,4 @@
-//! Reads the accounts of a new bank from a table of customers and balances, as a spreadsheet saves it.
+//! Reads new accounts from a table of customers and balances, as a spreadsheet saves it.
 
 mod sums;
 
@@ -62,7 +62,18 @@ enum GenesisColumnKind {
 const COLUMNS: [Column<GenesisColumnKind>; 4] = [
     Column {
         kind: GenesisColumnKind::Account,
-        names: &["account", "name", "accountname", "customer", "customername", "client", "holder", "owner"],
+        names: &[
+            "account",
+            "name",
+            "accountname",
+            "customer",
+            "customername",
+            "client",
+            "holder",
+            "owner",
+            "card",
+            "cardnumber",
+        ],
         number: ColumnCount::One,
         // Some customers have a # in their names.
         content: CellContent::Text,
@@ -138,6 +149,11 @@ impl GenesisTable {
             }
         }
         reader.finish()
+    }
+
+    /// Returns the accounts with their balances, in the order of the table.
+    pub(crate) fn accounts(&self) -> &[(AccountId, Amount)] {
+        &self.accounts
     }
 
     /// Returns the accounts whose names differ from those in the table, in the order of the table.

@@ -29,7 +29,7 @@ refused, with its line: two rows for one account, 50 where there are decimals, a
 
 Exit status: 0 printed, 2 wrong use, or a row that cannot be read.";
 
-/// Largest number of changed names on stderr. The file has all of them.
+/// Largest number of changed names on stderr.
 const SHOWN: usize = 20;
 
 /// Creates the genesis file of a new bank from a table of accounts and balances.
@@ -67,14 +67,7 @@ impl MakeGenesis {
         let table =
             GenesisTable::read(input, &nodes, self.home).map_err(|error| Failure::usage(format!("{name}, {error}")))?;
         let genesis = table.genesis(&nodes).map_err(|error| Failure::usage(format!("--nodes: {error}")))?;
-        let renamed = table.renamed();
-        for renamed in renamed.iter().take(SHOWN) {
-            let written = printable(&renamed.written);
-            remark(format_args!("line {}: \"{written}\" becomes {}", renamed.line, renamed.account));
-        }
-        if renamed.len() > SHOWN {
-            remark(format_args!("and {} more; the file has each old name in a comment", renamed.len() - SHOWN));
-        }
+        report_renamed(&table, "the file has each old name in a comment");
         let human = format!(
             "# The bank {}, out of {}.\n# What nobody owns yet needs an account, \
              too, such as \"treasury@{}\".\n{}",
@@ -86,12 +79,25 @@ impl MakeGenesis {
         let json = json!({
             "cluster": genesis.id(), "total": genesis.total(), "total_text": Digits(genesis.total()),
             "accounts": genesis.opening().len(),
-            "renamed": renamed.iter().map(|renamed| renamed_json(renamed)).collect::<Vec<_>>(), "genesis": human,
+            "renamed": renamed_json(&table), "genesis": human,
         });
         Ok(Report { human, json }.into())
     }
 }
 
-fn renamed_json(Renamed { line, written, account, .. }: &Renamed) -> Value {
-    json!({ "line": line, "written": written, "account": account })
+/// Prints the first changed names on stderr. `hint` says where the others are.
+pub(super) fn report_renamed(table: &GenesisTable, hint: &str) {
+    let renamed = table.renamed();
+    for renamed in renamed.iter().take(SHOWN) {
+        let written = printable(&renamed.written);
+        remark(format_args!("line {}: \"{written}\" becomes {}", renamed.line, renamed.account));
+    }
+    if renamed.len() > SHOWN {
+        remark(format_args!("and {} more; {hint}", renamed.len() - SHOWN));
+    }
+}
+
+pub(super) fn renamed_json(table: &GenesisTable) -> Value {
+    let json = |Renamed { line, written, account, .. }: &Renamed| json!({ "line": line, "written": written, "account": account });
+    table.renamed().into_iter().map(json).collect()
 }

@@ -138,7 +138,7 @@ impl RunFile {
         // only be begun anew.
         remark(format_args!("run {run}; after an interruption, go on with --run-id {run}"));
         let began = Instant::now();
-        let mut results = Results::new(run, output, progress(total), book, kept);
+        let mut results = Results::new(run, output, progress(total, "transfers"), book, kept);
         let forgotten = ForgottenPayments::new(&client, ids, within, before);
         if let Some(lines) = together {
             let are_paid = together::send(&client, &lines, &forgotten, within, &mut results).await?;
@@ -180,7 +180,7 @@ async fn new_id(client: &Client) -> TransferId {
     TransferId::from_parts(wall_clock_ms().saturating_add_signed(lead), client.new_id().into())
 }
 
-fn opened(file: &Path) -> Result<Box<dyn Read>, Failure> {
+pub(super) fn opened(file: &Path) -> Result<Box<dyn Read>, Failure> {
     if file.as_os_str() == "-" {
         return Ok(Box::new(std::io::stdin().lock()));
     }
@@ -195,10 +195,10 @@ pub(super) fn shown(file: &Path) -> String {
 }
 
 /// Returns a progress bar on stderr, which is hidden if stderr is no terminal.
-fn progress(transfers: u64) -> ProgressBar {
+pub(super) fn progress(total: u64, things: &str) -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }
-    let style = ProgressStyle::with_template("{bar:40} {pos}/{len} transfers, {elapsed}");
-    ProgressBar::new(transfers).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+    let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {things}, {{elapsed}}"));
+    ProgressBar::new(total).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }

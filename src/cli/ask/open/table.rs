@@ -1,0 +1,229 @@
+//! `paxbank open FILE`: opens the accounts of a table, and loads each with its balance.
+//!
+//! The command keeps no state, and can be repeated at any time: an account is opened once by its name, and loaded once
+//! by a reference that contains its name.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use serde_json::json;
+
+use crate::cli::ask::run::{opened, progress, shown};
+use crate::cli::genesis::{renamed_json, report_renamed};
+use crate::cli::{Failure, Finished, Report};
+use crate::client::{Client, ClientError, Details, Outcome, Payment, Receipt};
+use crate::genesis_table::GenesisTable;
+use crate::json::OutcomeJson;
+use crate::ledger::{Action, Cause, Opening, Reason, Wait};
+use crate::render::{outcome_text, set_amount};
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+
+/// Number of accounts in progress. They share their blocks and syncs.
+const ACCOUNTS_IN_FLIGHT: usize = 256;
+
+/// Number of failed accounts in the output for people. JSON has all of them.
+const FAILURES_SHOWN: usize = 20;
+
+/// Settings for the accounts of a table.
+pub(super) struct TableOpener {
+    pub(super) client: Client,
+    /// The account that pays the balances.
+    pub(super) from: Option<AccountId>,
+    /// The home of accounts that name none.
+    pub(super) home: Option<NodeId>,
+    pub(super) wait: Wait,
+    /// Time limit for each request.
+    pub(super) within: Duration,
+    /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
+    pub(super) silent_homes: RefCell<BTreeSet<NodeId>>,
+}
+
+/// Result of opening or of loading an account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Done {
+    Now,
+    Before,
+}
+
+/// Result of a row of the table.
+struct RowResult {
+    account: AccountId,
+    balance: Amount,
+    opened: Option<Done>,
+    loaded: Option<Done>,
+    failure: Option<Failure>,
+}
+
+impl TableOpener {
+    /// Checks the whole table, and then opens and loads its accounts.
+    pub(super) async fn run(self, file: &Path) -> Result<Finished, Failure> {
+        let table = self.read(file).await?;
+        report_renamed(&table, "--output json lists all");
+        let bar = progress(table.accounts().len() as u64, "accounts");
+        let rows = iter(table.accounts()).map(|(account, balance)| self.open_and_load(*account, *balance));
+        let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
+        bar.finish_and_clear();
+        Ok(summary(&rows, &table))
+    }
+
+    async fn read(&self, file: &Path) -> Result<GenesisTable, Failure> {
+        let (input, shown) = (opened(file)?, shown(file));
+        // The unit of the bank determines how the balances are read.
+        self.client.unit(self.within).await?;
+        let mut nodes: BTreeSet<_> = self.client.nodes(self.within).await?.into_keys().collect();
+        // Accounts keep the name of a home that has left the bank.
+        nodes.extend(self.client.heirs().into_keys());
+        let mut given = self.home.into_iter().chain(self.from.map(|from| from.home()));
+        if let Some(stranger) = given.find(|node| !nodes.contains(node)) {
+            return Err(Failure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
+        }
+        let table = GenesisTable::read(input, &nodes, self.home);
+        let table = table.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+        if self.from.is_none() && table.accounts().iter().any(|(_, balance)| *balance > Amount::ZERO) {
+            return Err(Failure::usage(format!("{shown} has balances; name the account that pays them in --from")));
+        }
+        Ok(table)
+    }
+
+    async fn open_and_load(&self, account: AccountId, balance: Amount) -> RowResult {
+        let mut row = RowResult { account, balance, opened: None, loaded: None, failure: None };
+        let steps = async {
+            let opened = self.open(account).await?;
+            row.opened = Some(opened);
+            if let Some(from) = self.from.filter(|_| balance > Amount::ZERO) {
+                row.loaded = Some(self.load(from, (account, balance), opened).await?);
+            }
+            Ok::<_, Failure>(())
+        };
+        let failure = steps.await.err();
+        RowResult { failure, ..row }
+    }
+
+    async fn open(&self, account: AccountId) -> Result<Done, Failure> {
+        // Only a settled account can receive money.
+        let send = |id, left| self.client.open_account(Opening { id, account, wait: Wait::Settled }, left);
+        let (id, receipt) = self.send(Action::Open { account }, send).await?;
+        match receipt.outcome {
+            Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),
+            _ => check_approved(id, &receipt, Wait::Settled).map(|()| Done::Now),
+        }
+    }
+
+    async fn load(&self, from: AccountId, (to, amount): (AccountId, Amount), opened: Done) -> Result<Done, Failure> {
+        let reference = format!("load {to}");
+        // A reference only counts for one payer, and an earlier run may have had another one.
+        if opened == Done::Before {
+            let earlier = self.client.find_referred(&reference, self.within).await?.found;
+            match earlier.iter().find(|paid| paid.to == to) {
+                Some(paid) if paid.amount != amount => return Err(other_amount(paid.amount)),
+                // An unsettled payment of this payer is repeated, to wait for its block.
+                Some(paid) if paid.height.0 > 0 || paid.from != from => return Ok(Done::Before),
+                _ => {}
+            }
+        }
+        let details = Details { reference: Some(reference.into()), ..Details::default() };
+        let send = |id, left| {
+            let payment = Payment::new(id, from, to, amount).with(details.clone());
+            async move { self.client.pay(&payment, self.wait, left).await }
+        };
+        let (id, receipt) = self.send(Action::Transfer { from, to, amount }, send).await?;
+        check_approved(id, &receipt, self.wait)?;
+        Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
+    }
+
+    /// Sends a request with a new id, unless its home has failed to answer another one.
+    async fn send<F: Future<Output = Result<Receipt, ClientError>>>(
+        &self,
+        action: Action,
+        send: impl Fn(TransferId, Duration) -> F,
+    ) -> Result<(TransferId, Receipt), Failure> {
+        let home = action.account().home();
+        if self.silent_homes.borrow().contains(&home) {
+            let message = format!("not sent: node {home} has not finished an earlier request in time");
+            return Err(Failure { code: "not_sent", status: 3, message });
+        }
+        let id = Cell::new(self.client.new_id_for(action.account()));
+        let result = self.client.send_with_valid_id((&id, false), action, self.within, send, |_| {}).await;
+        let result = result.map(|receipt| (id.get(), receipt)).map_err(Failure::from);
+        let is_silent = match &result {
+            Ok((_, Receipt { outcome: Outcome::Approved(approval), .. })) => {
+                approval.height.is_none() && matches!(action, Action::Open { .. })
+            }
+            Ok((_, receipt)) => matches!(receipt.outcome, Outcome::Unknown(_)),
+            Err(failure) => failure.status == 3,
+        };
+        if is_silent {
+            self.silent_homes.borrow_mut().insert(home);
+        }
+        result
+    }
+}
+
+/// Fails unless a request is approved, and settled if `wait` asks for that.
+fn check_approved(id: TransferId, receipt: &Receipt, wait: Wait) -> Result<(), Failure> {
+    let message = || outcome_text(&OutcomeJson::of(id, receipt));
+    match &receipt.outcome {
+        Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
+        Outcome::Approved(_) => {
+            Err(Failure { code: "not_settled", status: 4, message: format!("{}, and not settled in time", message()) })
+        }
+        Outcome::Refused(_) => Err(Failure { code: "refused", status: 1, message: message() }),
+        Outcome::Unknown(_) => Err(Failure { code: "unknown", status: 4, message: message() }),
+    }
+}
+
+fn other_amount(loaded: Amount) -> Failure {
+    let loaded = Unit::spoken().show(loaded);
+    let message = format!("it was loaded before, with {loaded}; to change its balance, use paxbank transfer");
+    Failure { code: "conflict", status: 2, message }
+}
+
+impl RowResult {
+    fn json(&self) -> serde_json::Value {
+        let word = |done: Option<Done>| done.map(|done| if done == Done::Now { "now" } else { "before" });
+        let mut json = json!({ "account": self.account, "opened": word(self.opened), "loaded": word(self.loaded) });
+        set_amount(&mut json, "balance", self.balance);
+        if let Some(Failure { code, message, .. }) = &self.failure {
+            json["error"] = json!({ "code": code, "message": message });
+        }
+        json
+    }
+}
+
+/// Returns the failed rows and the totals. The exit status is the highest of all rows.
+fn summary(rows: &[RowResult], table: &GenesisTable) -> Finished {
+    let opened = |done| rows.iter().filter(|row| row.opened == Some(done)).count();
+    let loaded = |done| rows.iter().filter(move |row| row.loaded == Some(done));
+    // The reader of the table has checked that the sum of all balances fits.
+    let paid = Amount::new(loaded(Done::Now).map(|row| row.balance.units()).sum());
+    let failures: Vec<_> = rows.iter().filter_map(|row| Some((row.account, row.failure.as_ref()?))).collect();
+    let line = |(account, failure): &(AccountId, &Failure)| format!("{account}  {}", failure.message);
+    let mut lines: Vec<String> = failures.iter().take(FAILURES_SHOWN).map(line).collect();
+    if failures.len() > FAILURES_SHOWN {
+        lines.push(format!("and {} more; --output json lists all", failures.len() - FAILURES_SHOWN));
+    }
+    lines.push(format!(
+        "{} opened, {} existed; {} loaded with {} in all, {} loaded before; {} failed",
+        opened(Done::Now),
+        opened(Done::Before),
+        loaded(Done::Now).count(),
+        Unit::spoken().show(paid),
+        loaded(Done::Before).count(),
+        failures.len()
+    ));
+    if !failures.is_empty() {
+        lines.push("Correct the cause, and repeat the command: no account is loaded twice.".to_owned());
+    }
+    let mut json = json!({
+        "accounts": rows.iter().map(RowResult::json).collect::<Vec<_>>(),
+        "renamed": renamed_json(table),
+        "opened": opened(Done::Now), "loaded": loaded(Done::Now).count(), "failed": failures.len(),
+    });
+    set_amount(&mut json, "paid", paid);
+    let status = failures.iter().map(|(_, failure)| failure.status).max().unwrap_or(0);
+    Finished { report: Some(Report { human: lines.join("\n"), json }), status }
+}
