@@ -1,4 +1,9 @@
-//! `paxbank follow`: prints new blocks as they are settled.
+//! `paxbank follow`: prints new blocks as they are settled, or sends their payments to a URL.
+
+mod endpoint;
+mod position;
+mod secrets;
+mod webhook;
 
 use std::num::NonZeroU64;
 use std::time::Duration;
@@ -7,6 +12,7 @@ use clap::Args;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
+use self::webhook::{Webhook, WebhookArgs};
 use super::feed::{ChainFollower, FollowError};
 use super::{NodesArgs, parse_duration};
 use crate::cli::signals::Signals;
@@ -18,15 +24,19 @@ use crate::types::Height;
 const EXAMPLES: &str = "Examples:
   paxbank follow                       from now on, until Ctrl-C
   paxbank follow --from 1              everything
-  paxbank follow --from 1 --count 10 | jq .entries";
+  paxbank follow --from 1 --count 10 | jq .entries
+  paxbank follow --post https://shop.example/paid --secret-file secret --position shop.position";
 
 const NOTES: &str = "\
 Each block is one line of JSON, in the form that paxbank chain --output json gives it, written at once. No height is
 left out, none comes twice, and each block is checked to follow on the one before. If a node fails, others are asked.
 If all are down, the command reports that on stderr and resumes as soon as one is back.
 
-Exit status: 0 after Ctrl-C, SIGTERM or --count blocks, or when its output is closed; 2 wrong use, 3
-no node reachable at the start, 5 a block does not follow on the one before.";
+With --post, each payment is one request, in the order of the chain. It is repeated until the receiver answers 2xx, also
+after a restart of either side, so it can arrive twice: with the same header webhook-id. docs/webhooks.md has a receiver.
+
+Exit status: 0 after Ctrl-C, SIGTERM or --count blocks, or when its output is closed; 1 the receiver answered 410, 2
+wrong use, 3 no node reachable at the start, 5 a block does not follow on the one before.";
 
 /// Longest pause between two requests while no node answers.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
@@ -35,7 +45,7 @@ const EVERY_MAX: Duration = Duration::from_secs(60);
 /// How long to look for a node at the start.
 const START_WITHIN: Duration = Duration::from_secs(10);
 
-/// Prints new blocks as they are settled, each as a line of JSON.
+/// Prints new blocks as they are settled, each as a line of JSON; or sends their payments as webhooks.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Follow {
@@ -48,6 +58,8 @@ pub(in crate::cli) struct Follow {
     /// How long to wait before asking again if there was no new block: 10ms to 1m.
     #[arg(long, value_name = "TIME", default_value = "200ms", value_parser = every)]
     every: Duration,
+    #[command(flatten)]
+    webhook: WebhookArgs,
     #[command(flatten)]
     nodes: NodesArgs,
 }
@@ -75,7 +87,8 @@ impl Follow {
     }
 
     async fn follow(&self, client: Client) -> Result<(), Failure> {
-        let (mut feed, first) = self.begin(client).await?;
+        let mut webhook = self.webhook.open()?;
+        let (mut feed, first) = self.begin(client, webhook.as_mut()).await?;
         let (mut left, mut pause, mut is_disconnected) = (self.count.map(NonZeroU64::get), self.every, false);
         let mut is_wait_reported = false;
         loop {
@@ -110,7 +123,10 @@ impl Follow {
                 if block.height() < first {
                     continue;
                 }
-                say(&block_json(block).to_string());
+                match &mut webhook {
+                    Some(webhook) => webhook.deliver_block(block).await?,
+                    None => say(&block_json(block).to_string()),
+                }
                 left = left.map(|left| left - 1);
                 if left == Some(0) {
                     return Ok(());
@@ -122,8 +138,9 @@ impl Follow {
     }
 
     /// Returns a reader of the chain, and the height of the first block to print.
-    async fn begin(&self, client: Client) -> Result<(ChainFollower, Height), Failure> {
-        let (next, tip, first) = match self.from.map(NonZeroU64::get) {
+    async fn begin(&self, client: Client, webhook: Option<&mut Webhook>) -> Result<(ChainFollower, Height), Failure> {
+        let resumed = webhook.as_deref().and_then(Webhook::resumes_at).map(|height| height.0);
+        let (next, tip, first) = match resumed.or(self.from.map(NonZeroU64::get)) {
             Some(first) => {
                 client.nodes(START_WITHIN).await?;
                 // Reading begins with the parent of the first block, to check that the two belong together. The parent
@@ -141,6 +158,9 @@ impl Follow {
                 (next, Some(tip), next)
             }
         };
+        if let Some(webhook) = webhook {
+            webhook.begin(client.cluster().expect("a node has answered"), first)?;
+        }
         Ok((ChainFollower::new(client, next, tip), first))
     }
 }
