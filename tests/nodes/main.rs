@@ -59,6 +59,8 @@ mod shops;
 mod statements;
 mod supervised;
 mod surroundings;
+mod tables;
 #[cfg(feature = "http")]
 mod told;
 mod units;
+mod webhooks;

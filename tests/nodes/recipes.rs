@@ -79,6 +79,7 @@ async fn prepaid_cards_and_month_end() {
         "An order that two cards pay",
         "A card that has too little",
         "Lists for the back office",
+        "Many cards at once",
     ];
     for (language, block) in recipes.into_iter().flat_map(blocks) {
         if language == "demo" {

@@ -221,6 +221,28 @@ async fn each_command_is_denied_to_those_who_lack_its_right_and_to_nobody_else()
         });
         join_all(checks).await;
     }
+
+    // A table needs the right to open its accounts, and the right to pay their balances.
+    for (client, expected) in [("payer", "may not open card-7@A"), ("opener", "may not"), ("clerk", "1 loaded with 5")]
+    {
+        let from = if client == "clerk" { "B" } else { "A" };
+        let output = paxbank(&known, client, &format!("open - --from {from}"), "card-7@A,5\n").await;
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert!(printed.contains(expected) && output.status.success() == (client == "clerk"), "{client}: {printed}");
+    }
+    // Webhooks read blocks. No payment is of this account, so nothing is sent.
+    let (receiver, files) = (std::net::TcpListener::bind("127.0.0.1:0").unwrap(), directory.path().display());
+    std::fs::write(directory.path().join("secret"), crate::webhooks::SECRET).unwrap();
+    for (client, is_allowed) in [("payer", false), ("auditor", true)] {
+        let arguments = format!(
+            "follow --from 1 --count 1 --account nobody@A --post http://{} --secret-file {files}/secret --position \
+             {files}/{client}.position",
+            receiver.local_addr().unwrap()
+        );
+        let output = paxbank(&known, client, &arguments, "").await;
+        let errors = String::from_utf8(output.stderr).unwrap();
+        assert_eq!((output.status.success(), is_denied(&errors)), (is_allowed, !is_allowed), "{client}: {errors}");
+    }
 }
 
 #[tokio::test]

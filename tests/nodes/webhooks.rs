@@ -1,0 +1,199 @@
+//! Tests of `paxbank follow --post`, with a receiver whose responses the test chooses.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Stdio;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use paxos_banking::wire::wall_clock_ms;
+use ring::hmac;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader, Lines};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::process::{Child, ChildStderr, Command};
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+
+use crate::bank::{Bank, Stores};
+use crate::certificates::Authority;
+use crate::process::PATIENCE;
+
+pub const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYX";
+const ACCEPTED: &str = "200 OK\r\nContent-Length: 2\r\n\r\nok";
+
+/// A running `paxbank follow --post`.
+struct Sender {
+    child: Child,
+    errors: Lines<BufReader<ChildStderr>>,
+}
+
+impl Sender {
+    /// Starts a sender with its files in `directory`.
+    fn start(bank: &Bank, directory: &Path, arguments: &str, authority: Option<String>) -> Self {
+        std::fs::write(directory.join("secret"), SECRET).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        command.args(format!("follow --every 20ms --secret-file secret {arguments}").split(' '));
+        command.env("PAXBANK_NODES", bank.addresses()).envs(authority.map(|file| ("SSL_CERT_FILE", file)));
+        let mut child = command.current_dir(directory).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        Self { errors: BufReader::new(child.stderr.take().unwrap()).lines(), child }
+    }
+
+    /// Waits for a line on stderr with this text.
+    async fn reports(&mut self, text: &str) {
+        let mut skipped = Vec::new();
+        while let Ok(Ok(Some(line))) = timeout(PATIENCE, self.errors.next_line()).await {
+            if line.contains(text) {
+                return;
+            }
+            skipped.push(line);
+        }
+        panic!("{text:?} is not in {skipped:?}");
+    }
+
+    async fn exit_status(mut self) -> Option<i32> {
+        timeout(PATIENCE, self.child.wait()).await.unwrap().unwrap().code()
+    }
+}
+
+/// A connection of the receiver.
+struct Receiver<S>(BufReader<S>);
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Receiver<S> {
+    /// Reads a request, and checks its signature. Returns its `webhook-id` and its body.
+    async fn request(&mut self) -> (String, Value) {
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            assert_ne!(timeout(PATIENCE, self.0.read_line(&mut head)).await.unwrap().unwrap(), 0, "{head}");
+        }
+        assert!(head.starts_with("POST /paid?shop=1 HTTP/1.1\r\n"), "{head}");
+        let headers: BTreeMap<_, _> = head.lines().filter_map(|line| line.split_once(": ")).collect();
+        let mut body = vec![0; headers["content-length"].parse().unwrap()];
+        self.0.read_exact(&mut body).await.unwrap();
+        let (id, time) = (headers["webhook-id"], headers["webhook-timestamp"]);
+        assert!(time.parse::<u64>().unwrap().abs_diff(wall_clock_ms() / 1_000) < 300, "{head}");
+        let key = hmac::Key::new(hmac::HMAC_SHA256, &STANDARD.decode(&SECRET["whsec_".len()..]).unwrap());
+        let signature = hmac::sign(&key, &[format!("{id}.{time}.").as_bytes(), &body].concat());
+        assert_eq!(headers["webhook-signature"], format!("v1,{}", STANDARD.encode(signature)));
+        (id.to_owned(), serde_json::from_slice(&body).unwrap())
+    }
+
+    async fn respond(&mut self, response: &str) {
+        self.0.write_all(format!("HTTP/1.1 {response}").as_bytes()).await.unwrap();
+        self.0.flush().await.unwrap();
+    }
+}
+
+async fn accept(listener: &TcpListener) -> TcpStream {
+    timeout(PATIENCE, listener.accept()).await.expect("the sender connects").unwrap().0
+}
+
+async fn receiver(listener: &TcpListener) -> Receiver<TcpStream> {
+    Receiver(BufReader::new(accept(listener).await))
+}
+
+async fn listen() -> (TcpListener, SocketAddr) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    (listener, address)
+}
+
+async fn run(bank: &Bank, command: &str) {
+    let (code, output) = bank.json(&command.split(' ').collect::<Vec<_>>()).await;
+    assert_eq!(code, 0, "{command}: {output}");
+}
+
+fn payment((_, body): &(String, Value)) -> Value {
+    json!([body["data"]["from"], body["data"]["to"], body["data"]["amount"]])
+}
+
+#[tokio::test]
+async fn payments_arrive_signed_in_order_and_at_least_once_through_restarts_of_both_sides() {
+    let (bank, directory) = (Bank::start(Stores::Redb, 1_000).await, tempfile::tempdir().unwrap());
+    let ((listener, address), directory) = (listen().await, directory.path());
+    let arguments = format!("--position shop --post http://{address}/paid?shop=1");
+    run(&bank, "transfer A B 99 --wait settled").await;
+    bank.settled().await;
+    // A sender that has delivered nothing yet also continues where it was.
+    let mut sender = Sender::start(&bank, directory, &arguments, None);
+    sender.reports("sending the payments from block").await;
+    sender.child.kill().await.unwrap();
+    // These three share a block.
+    std::fs::write(directory.join("three.csv"), "from,to,amount,reference\nA,B,1,R-1\nA,B,2,R-2\nA,B,3,R-3\n").unwrap();
+    run(&bank, &format!("run {} --together", directory.join("three.csv").display())).await;
+    bank.settled().await;
+
+    let mut sender = Sender::start(&bank, directory, &arguments, None);
+    let mut shop = receiver(&listener).await;
+    let first = shop.request().await;
+    let (kind, data) = (&first.1["type"], &first.1["data"]);
+    assert_eq!((kind, &data["reference"]), (&json!("payment.settled"), &json!("R-1")));
+    shop.respond("503 Busy\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n").await;
+    sender.reports("(status 503); retrying in 1.0 s").await;
+    assert_eq!(shop.request().await, first);
+    shop.respond(ACCEPTED).await;
+    let second = shop.request().await;
+    assert_eq!((payment(&second), &second.1["data"]["height"]), (json!(["A", "B", 2]), &data["height"]));
+    assert_ne!(first.0, second.0);
+
+    // The receiver crashes with a request in progress, and again on the next connection. Then the sender does.
+    drop(shop);
+    assert_eq!(receiver(&listener).await.request().await, second);
+    sender.reports("closed without a response").await;
+    let mut shop = receiver(&listener).await;
+    assert_eq!(shop.request().await, second);
+    sender.child.kill().await.unwrap();
+    // An opening, a hold, and the money that site B gets for this account are no payments.
+    for command in ["open x@A", "hold A B 7", "transfer A C 4 --at B --wait settled", "transfer C B 5 --wait settled"] {
+        run(&bank, command).await;
+    }
+    let sender = Sender::start(&bank, directory, &format!("{arguments} --from 1"), None);
+    let mut shop = receiver(&listener).await;
+    assert_eq!(shop.request().await, second);
+    for expected in [json!(["A", "B", 3]), json!(["A", "C", 4]), json!(["C", "B", 5])] {
+        shop.respond(ACCEPTED).await;
+        assert_eq!(payment(&shop.request().await), expected);
+    }
+    shop.respond("410 Gone\r\n\r\n").await;
+    assert_eq!(sender.exit_status().await, Some(1));
+
+    a_position_of_another_bank_is_refused(&bank, directory, &arguments).await;
+    https_needs_a_trusted_certificate(&bank, directory).await;
+}
+
+async fn a_position_of_another_bank_is_refused(bank: &Bank, directory: &Path, arguments: &str) {
+    std::fs::write(directory.join("shop"), json!({ "bank": "0".repeat(64), "height": 1, "entry": 0 }).to_string())
+        .unwrap();
+    let mut sender = Sender::start(bank, directory, arguments, None);
+    sender.reports("belongs to another bank").await;
+    assert_eq!(sender.exit_status().await, Some(2));
+}
+
+async fn https_needs_a_trusted_certificate(bank: &Bank, directory: &Path) {
+    let (authority, stranger, (listener, address)) = (Authority::new(), Authority::new(), listen().await);
+    authority.sign("shop", "IP:127.0.0.1");
+    let certificate = CertificateDer::from_pem_file(authority.file("shop.pem")).unwrap();
+    let key = PrivateKeyDer::from_pem_file(authority.file("shop.key")).unwrap();
+    let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key);
+    let tls = TlsAcceptor::from(Arc::new(config.unwrap()));
+    let arguments = format!("--position tls --from 1 --account C --post https://{address}/paid?shop=1");
+
+    let mut sender = Sender::start(bank, directory, &arguments, Some(stranger.file("ca.pem")));
+    assert!(tls.accept(accept(&listener).await).await.is_err());
+    sender.reports("invalid peer certificate").await;
+    sender.child.kill().await.unwrap();
+
+    // Another port, because the first sender may have connected once more.
+    let (listener, other) = listen().await;
+    let arguments = arguments.replace(&address.to_string(), &other.to_string());
+    let _sender = Sender::start(bank, directory, &arguments, Some(authority.file("ca.pem")));
+    let mut shop = Receiver(BufReader::new(tls.accept(accept(&listener).await).await.unwrap()));
+    for expected in [json!(["A", "C", 4]), json!(["C", "B", 5])] {
+        assert_eq!(payment(&shop.request().await), expected, "only those of C");
+        shop.respond("204 No Content\r\n\r\n").await;
+    }
+}
