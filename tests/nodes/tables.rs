@@ -8,9 +8,10 @@ use serde_json::json;
 use tokio::process::Command;
 
 use crate::bank::{Bank, NAMES, Stores, account};
+use crate::proxy::Way;
 
-/// More than are in progress at a time, so that the command can be killed in the middle.
-const CARDS: u64 = 400;
+/// More than are in progress at a time.
+const CARDS: u64 = 270;
 
 /// Returns the amounts of all payments in a chain, by payee.
 fn payments(chain: &[Block]) -> BTreeMap<String, Vec<u64>> {
@@ -48,17 +49,21 @@ async fn each_card_of_a_table_is_loaded_once_whatever_ends_a_run() {
     }
     assert!(bank.chain("A").await.iter().all(|block| block.entry_count() == 0));
 
+    // The command cannot reach C, so it is still running when it is killed.
+    bank.client_way("C").set(Way::Cut);
     let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
-    command.args(["open", &cards, "--from", "A", "--nodes", &bank.addresses()]);
+    command.args(["open", &cards, "--from", "A", "--deadline", "1m", "--nodes", &bank.addresses()]);
     let mut first = command.stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap();
     while payments(&bank.chain("A").await).is_empty() {
         assert_eq!(first.try_wait().unwrap(), None, "it has ended without a payment");
     }
     first.kill().await.unwrap();
+    bank.client_way("C").set(Way::Open);
     // Another account pays the rest.
     bank.settled().await;
     let (code, output) = bank.json(&["open", &cards, "--from", "B"]).await;
-    assert!(code == 0 && (1..CARDS).contains(&output["loaded"].as_u64().unwrap()), "{output}");
+    let failed: Vec<_> = output["accounts"].as_array().unwrap().iter().filter(|row| row["loaded"].is_null()).collect();
+    assert!(code == 0 && (1..CARDS).contains(&output["loaded"].as_u64().unwrap()), "{}: {failed:?}", output["loaded"]);
     bank.settled().await;
     let expected = (1..=CARDS).map(|number| (card(number).to_string(), vec![number])).collect();
     assert_eq!(payments(&bank.chain("C").await), expected);

@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use tokio::sync::Semaphore;
 
-use self::table::TableOpener;
+use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use super::sending::{Sending, Typed};
 use super::transfer::finished;
 use super::{DeadlineArgs, NodesArgs, WaitArg};
@@ -94,7 +95,8 @@ impl OpenAccount {
             }
             AccountOrTable::Table(file) => {
                 let (client, silent_homes) = (nodes.client()?, RefCell::default());
-                TableOpener { client, from, home, wait: wait.into(), within, silent_homes }.run(&file).await
+                let searches = Semaphore::new(SEARCHES_IN_FLIGHT);
+                TableOpener { client, from, home, wait: wait.into(), within, silent_homes, searches }.run(&file).await
             }
         }
     }

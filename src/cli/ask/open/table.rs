@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 use serde_json::json;
+use tokio::sync::Semaphore;
 
 use crate::cli::ask::run::{opened, progress, shown};
 use crate::cli::genesis::{renamed_json, report_renamed};
@@ -24,6 +25,10 @@ use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 
 /// Number of accounts in progress. They share their blocks and syncs.
 const ACCOUNTS_IN_FLIGHT: usize = 256;
+
+/// Number of searches for earlier payments in progress. A node answers them one after the other, so more of them would
+/// only use up their time limits in its queue.
+pub(super) const SEARCHES_IN_FLIGHT: usize = 8;
 
 /// Number of failed accounts in the output for people. JSON has all of them.
 const FAILURES_SHOWN: usize = 20;
@@ -40,6 +45,8 @@ pub(super) struct TableOpener {
     pub(super) within: Duration,
     /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
     pub(super) silent_homes: RefCell<BTreeSet<NodeId>>,
+    /// Has [`SEARCHES_IN_FLIGHT`] permits.
+    pub(super) searches: Semaphore,
 }
 
 /// Result of opening or of loading an account.
@@ -117,6 +124,7 @@ impl TableOpener {
         let reference = format!("load {to}");
         // A reference only counts for one payer, and an earlier run may have had another one.
         if opened == Done::Before {
+            let _permit = self.searches.acquire().await;
             let earlier = self.client.find_referred(&reference, self.within).await?.found;
             match earlier.iter().find(|paid| paid.to == to) {
                 Some(paid) if paid.amount != amount => return Err(other_amount(paid.amount)),
