@@ -7,7 +7,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
 use super::waiting::Within;
-use crate::client::{AccountsQuery, CursorError, Heard, PaymentsQuery};
+use crate::client::{AccountsQuery, Client, CursorError, Heard, PaymentCursor, PaymentsQuery};
 use crate::json::{ListedAccountJson, ListedPaymentJson};
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
@@ -169,9 +169,27 @@ pub(super) async fn list_payments(
     params: web::Query<PaymentsParams>,
 ) -> Result<web::Json<PaymentList>, Problem> {
     let (within, query) = (params.within_ms.0, params.into_inner().query()?);
-    let Heard { node, told: page } = caller.client().await?.list_payments(&query, within).await?;
+    let client = caller.client().await?;
+    if let Some(before) = query.before {
+        check_in_chain(&client, before).await?;
+    }
+    let Heard { node, told: page } = client.list_payments(&query, within).await?;
     let (payments, next) = (page.payments.iter().map(ListedPaymentJson::from).collect(), page.next);
     Ok(web::Json(PaymentList { height: page.height, node, payments, next: next.map(|next| next.to_string()) }))
+}
+
+/// Rejects a cursor whose block no node has, such as one from before a restore. A retry would never succeed.
+async fn check_in_chain(client: &Client, PaymentCursor(height, _): PaymentCursor) -> Result<(), Problem> {
+    if height <= client.seen() {
+        return Ok(());
+    }
+    let report = client.status().await?;
+    match report.nodes.values().all(|status| status.as_ref().is_some_and(|status| status.height < height)) {
+        true => {
+            Err(Problem::not_found("unknown_block", format!("before: there is no block {height}; begin without it")))
+        }
+        false => Ok(()),
+    }
 }
 
 fn check_count(count: u64) -> Result<u64, Problem> {

@@ -68,6 +68,8 @@ async fn cards_pay_what_they_have_and_any_node_lists_accounts_and_payments() {
         (json!([["card-2@A", "open", 55, 7]]), &Value::Null)
     );
 
+    assert_eq!(http.get("/v1/payments?before=9999-0").await.0, 404, "no node has this block");
+
     // A home that is cut off pays its own part, and repeats the answer after a restart.
     let at_home =
         client.balance(account("card-2@A"), Default::default(), PATIENCE).await.unwrap().told.spendable.unwrap();
