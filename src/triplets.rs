@@ -131,9 +131,6 @@ impl Triplet {
                 "the hold is not at the account's own site, and each site could pay the reference once; write it as a note"
             }
             _ if self.from.purse() == self.to.purse() => "payer and payee are the same account",
-            Details { reference: Some(_), .. } => {
-                "each site could pay the same reference once; leave out the reference, or the site"
-            }
             Details { refund_of: Some(_), .. } => {
                 "a refund comes out of the account that was paid, at its own node; leave out the site"
             }
@@ -361,6 +358,9 @@ fn read_below_header(
     let details = Details::new(without_mark(reference), note_without_mark(text(TransferColumnKind::Note)), refund_of);
     match (text(TransferColumnKind::At), &details) {
         ("", _) | (_, Err(_)) => Ok(Some((triplet, details))),
+        (_, Ok(Details { reference: Some(_), .. })) => Err(form(
+            "in a file, the account's own node pays a reference; leave out the reference, or the site".to_owned(),
+        )),
         (site, Ok(parsed)) => Ok(Some((triplet.paid_at(site.parse()?, parsed).map_err(form)?, details))),
     }
 }

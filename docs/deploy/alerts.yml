@@ -60,6 +60,12 @@ groups:
         annotations:
           summary: "One payment in a hundred takes more than a second at {{ $labels.instance }}"
           advice: Look at the disk. Payments of accounts that are short of money wait for a settlement, too.
+      - alert: PaxbankPaidTwice
+        expr: increase(paxbank_paid_twice_total[30m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found an order that two sites paid"
+          advice: The log of the node names the reference. paxbank find --reference prints the command for the refund.
       - alert: PaxbankDiskFillsUp
         expr: paxbank_disk_free_bytes < 1073741824
         for: 1m

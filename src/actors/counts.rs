@@ -23,6 +23,7 @@ pub struct Counts {
     latencies: [Latencies; 2],
     rounds: AtomicU64,
     ballots_lost: AtomicU64,
+    paid_twice: AtomicU64,
 }
 
 /// A histogram of the time from a client's call to the final answer for each of its payments.
@@ -103,6 +104,15 @@ impl Counts {
 
     pub(super) fn ballot_lost(&self) {
         add(&self.ballots_lost, 1);
+    }
+
+    pub(super) fn add_paid_twice(&self, count: u64) {
+        add(&self.paid_twice, count);
+    }
+
+    /// Returns the number of settled payments whose reference another site had used for the same account (S11).
+    pub fn paid_twice(&self) -> u64 {
+        read(&self.paid_twice)
     }
 
     /// Returns the number of payments for each [`Wait`], by their outcome in [`ENDS`].

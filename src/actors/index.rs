@@ -16,6 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
+use super::counts::{CountWith, Counts};
 use super::message::{Applied, BlocksRead, BlocksReader, ReadBlocks, ReadHead};
 use crate::index::{IndexThread, Question, Reached};
 use crate::ledger::{Block, Genesis};
@@ -99,6 +100,7 @@ pub(crate) struct IndexActor {
     pause: Duration,
     /// Questions that wait for blocks that the index will have shortly.
     waiting: Vec<ReadPast>,
+    counts: Option<Arc<Counts>>,
 }
 
 impl IndexActor {
@@ -119,6 +121,7 @@ impl IndexActor {
             trouble: None,
             pause: RETRY_DELAY,
             waiting: Vec::new(),
+            counts: None,
         }
     }
 
@@ -229,8 +232,15 @@ impl IndexActor {
                 Ok(height) => (actor.indexed, actor.pause) = (Some(height), RETRY_DELAY),
                 Err(reason) => actor.record_failure(reason, ctx),
             }
+            actor.count_paid_twice();
             actor.resume_after(pause, ctx);
         }));
+    }
+
+    fn count_paid_twice(&self) {
+        if let (Some(counts), Some(thread)) = (&self.counts, &self.thread) {
+            counts.add_paid_twice(thread.take_paid_twice());
+        }
     }
 
     fn resume_after(&mut self, pause: Duration, ctx: &mut Context<Self>) {
@@ -309,6 +319,15 @@ impl Handler<Feed> for IndexActor {
     fn handle(&mut self, feed: Feed, ctx: &mut Context<Self>) {
         self.feed = Some(feed);
         self.open(ctx);
+    }
+}
+
+impl Handler<CountWith> for IndexActor {
+    type Result = ();
+
+    fn handle(&mut self, CountWith(counts): CountWith, _: &mut Context<Self>) {
+        self.counts = Some(counts);
+        self.count_paid_twice();
     }
 }
 

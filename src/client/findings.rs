@@ -13,7 +13,7 @@ use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN};
 use super::{Client, Payer, moment_after};
 use crate::ledger::{Found, Trace, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{Ask, Told};
+use crate::wire::client::{Ask, Referred, Told};
 
 /// All uses of an id, from the answers of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +52,17 @@ impl Findings {
     /// Returns the outcome of the id for this account.
     pub fn of(&self, account: AccountId) -> Option<&Found> {
         self.found.iter().find(|found| found.from == account)
+    }
+}
+
+impl Findings<Referred> {
+    /// Returns the first payment of an order that `payment` has paid again. That happens if two sites took the same
+    /// reference for one account while they were cut off from each other. The later payment should be refunded.
+    pub fn duplicate_of(&self, payment: &Referred) -> Option<&Referred> {
+        let order = |payment: &Referred| (payment.time_ms, payment.from);
+        let purse = payment.from.purse();
+        let earlier = self.found.iter().filter(|other| order(other) < order(payment) && other.from != payment.from);
+        earlier.filter(|other| other.from.purse() == purse).min_by_key(|other| order(other))
     }
 }
 

@@ -43,6 +43,7 @@ mod calls;
 mod cancelling;
 mod clocks;
 mod connection;
+mod deciding;
 mod directory;
 mod error;
 mod findings;

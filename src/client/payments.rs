@@ -64,9 +64,15 @@ impl Payment {
         Self { details: self.details.out_of(hold), ..self }
     }
 
+    /// Returns true if the payment has a reference and names a site, which need not be the one that makes it (S10).
+    pub(crate) fn is_order_at_site(&self) -> bool {
+        self.details.is_order() && self.from.is_share()
+    }
+
     /// Returns what the payment asks for: a transfer, a hold, or the release of a hold.
     pub(crate) fn action(&self) -> Action {
         let Self { from, to, amount, .. } = *self;
+        let from = if self.is_order_at_site() { from.purse() } else { from };
         match self.details.is_hold(amount) {
             true => Action::Hold { from, to, amount },
             false => Action::Transfer { from, to, amount },
@@ -88,6 +94,10 @@ impl Client {
     /// id that was sent before. [`Client::cancel`] then leads to a definite outcome. Homes that run 0.1.0 ignore the
     /// deadline. With them, this call behaves like [`Client::transfer`].
     ///
+    /// A payment with a reference out of a share ([`AccountId::at`]) is made by the home of the account, or, if that
+    /// cannot be reached, by the first site by name that can. [`Receipt::payer`] names the part that paid. Sites that
+    /// are cut off from each other may both pay the reference: see [`Findings::duplicate_of`](super::Findings).
+    ///
     /// # Errors
     /// As [`Client::transfer`].
     pub async fn pay(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
@@ -102,6 +112,9 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Vec<Result<Receipt, ClientError>> {
+        if payments.iter().any(Payment::is_order_at_site) {
+            return Box::pin(self.pay_at_deciding_sites(payments, wait, deadline)).await;
+        }
         self.payments(payments, wait, (deadline, true)).await
     }
 
@@ -125,7 +138,7 @@ impl Client {
         let together: Vec<_> =
             payments.iter().map(|payment| Together(DescribedTransfer(payment.transfer(), &payment.details))).collect();
         let mut receipts = self.orders(&together, wait, (deadline, true)).await;
-        self.add_refunds(payments, &mut receipts).await;
+        self.describe_earlier(payments, &mut receipts).await;
         Ok(receipts)
     }
 
@@ -140,7 +153,8 @@ impl Client {
         self.payments(payments, wait, (deadline, false)).await
     }
 
-    async fn payments(
+    /// Sends each payment to the home of its debit account.
+    pub(super) async fn payments(
         &self,
         payments: &[Payment],
         wait: Wait,
@@ -153,7 +167,7 @@ impl Client {
         let described: Vec<_> =
             payments.iter().map(|payment| DescribedTransfer(payment.transfer(), &payment.details)).collect();
         let mut receipts = self.orders(&described, wait, time_limit).await;
-        self.add_refunds(payments, &mut receipts).await;
+        self.describe_earlier(payments, &mut receipts).await;
         receipts
     }
 

@@ -24,20 +24,25 @@ impl Client {
     pub async fn pay_up_to(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
+        let payer = self.payer_of(payment, until).await;
+        let (named, payment) = (payment.from, &Payment { from: payer, ..payment.clone() });
         let Payment { id, from, to, amount: price, .. } = *payment;
         let order = UpToPrice(DescribedTransfer(Transfer(id, from, to, price), &payment.details));
-        let mut receipts = self.orders(&[order], Wait::Local, (deadline, true)).await;
-        self.add_refunds(std::slice::from_ref(payment), &mut receipts).await;
+        let mut receipts = self.orders(&[order], Wait::Local, (left(), true)).await;
+        self.describe_earlier(std::slice::from_ref(payment), &mut receipts).await;
         let mut receipt = receipts.pop().unwrap_or_else(|| Ok(interrupted(id)))?;
+        receipt.payer = receipt.payer.or((payer != named).then_some(payer));
         if has_expired(&receipt) {
             receipt = self.find_part_paid(payment, left()).await.unwrap_or(receipt);
         }
         let Outcome::Approved(approval) = &mut receipt.outcome else { return Ok(receipt) };
         let paid = receipt.paid.unwrap_or(price);
         if wait == Wait::Settled && approval.height.is_none() {
-            // With its amount, the payment is an ordinary one, whose repetition waits for the block.
-            let repeated = self.pay(&Payment { amount: paid, ..payment.clone() }, wait, left()).await;
-            if let Ok(Receipt { outcome: Outcome::Approved(settled), .. }) = repeated {
+            // With its amount, the payment is an ordinary one, whose repetition waits for the block. It must go to the
+            // same site.
+            let repeated =
+                self.payments(&[Payment { amount: paid, ..payment.clone() }], wait, (left(), true)).await.pop();
+            if let Some(Ok(Receipt { outcome: Outcome::Approved(settled), .. })) = repeated {
                 *approval = settled;
             }
         }

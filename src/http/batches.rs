@@ -134,8 +134,10 @@ async fn pay_together(
     let payments: Vec<_> = checked.iter().flatten().map(|(_, payment)| payment.clone()).collect();
     let home = payments.first().map(|payment| payment.from.home());
     let has_one_home = payments.iter().all(|payment| Some(payment.from.home()) == home);
-    if payments.len() < checked.len() || !has_one_home {
+    let has_order_at_site = payments.iter().any(Payment::is_order_at_site);
+    if payments.len() < checked.len() || !has_one_home || has_order_at_site {
         let why = match has_one_home {
+            true if has_order_at_site => "payments that are made together at another site take no reference",
             true => "another payment of the same group cannot be sent",
             false => "payments that are made together come out of accounts of one node",
         };

@@ -216,6 +216,8 @@ impl Numbers {
             let labels = [("wait", *wait)];
             latencies.encode_family(&labels)?.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)?;
         }
+        let help = "Settled payments whose reference another site had already paid for the same account";
+        counter(encoder, "paid_twice", help, Some(counts.paid_twice()))?;
         let [rounds, lost] = counts.rounds();
         counter(encoder, "rounds", "Rounds of Paxos that this node began", Some(rounds))?;
         counter(encoder, "ballots_lost", "Ballots of this node that lost to a higher one", Some(lost))

@@ -32,7 +32,8 @@ const UNIT_WITHIN: Duration = Duration::from_secs(5);
 pub(super) struct NewPayment {
     /// The account that pays.
     pub(super) from: AccountId,
-    /// The site that pays, out of its share of the account [default: the account's own node].
+    /// The site that pays, out of its share of the account [default: the account's own node]. With a reference, the
+    /// account's own node pays, and another site only while that node cannot be reached.
     #[serde(default)]
     pub(super) at: Option<NodeId>,
     /// The payee.
@@ -118,9 +119,9 @@ impl NewPayment {
                            both, generate a ULID or a UUID of version 7 for the header";
                 return Err(refused(id, "key", why.to_owned()));
             }
-            Some(Key::Reference(_)) if at.is_some() => {
-                let why = "with `at`, or out of a hold at another site, the header Idempotency-Key must be a ULID or a \
-                           UUID of version 7; any other key counts only at the account's own node";
+            Some(Key::Reference(_)) if at.is_some() && from_hold.is_some() => {
+                let why = "out of a hold at another site, the header Idempotency-Key must be a ULID or a UUID of \
+                           version 7; any other key counts only at the account's own node";
                 return Err(refused(id, "at", why.to_owned()));
             }
             Some(Key::Reference(key)) => reference = Some(key.clone()),

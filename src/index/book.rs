@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::account::Account;
 use super::names::SortedAccounts;
-use super::references::ChainEnds;
+use super::references::{ChainEnds, PaidTwice};
 use super::row::{
     DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details, details_rows, encode_transfer,
 };
@@ -34,6 +34,8 @@ pub(super) struct ChainIndex {
     pub(super) chain_ends: ChainEnds,
     pub(super) zones: ZoneMap,
     pub(super) sorted: SortedAccounts,
+    /// The orders that were paid twice in added blocks, until they are reported.
+    pub(super) paid_twice: Vec<PaidTwice>,
     pub(super) height: Height,
     tip: Hash,
 }
@@ -57,8 +59,9 @@ impl ChainIndex {
         let nodes = genesis.nodes().iter().copied().chain(added).collect();
         let (accounts, begin) = (Accounts::new(), Height(0));
         let rows = Rows::open(path)?;
-        let (chain_ends, zones, sorted) = Default::default();
-        let mut index = Self { rows, genesis, nodes, accounts, chain_ends, zones, sorted, height: begin, tip };
+        let (chain_ends, zones, sorted, paid_twice) = Default::default();
+        let mut index =
+            Self { rows, genesis, nodes, accounts, chain_ends, zones, sorted, paid_twice, height: begin, tip };
         // If a damaged end had changed the accounts, read the intact part again.
         while !index.load(height, &on_progress)? {}
         let matches_chain = index.height < height || index.tip == tip;
@@ -121,8 +124,9 @@ impl ChainIndex {
     fn link_details(&mut self, rows: &mut Vec<Row>, end: u64) {
         if let [Row::Transfer { sides, .. }, details_part @ ..] = &rows[..]
             && let Some((_, details)) = decode_details(details_part)
+            && let Some((payer, _)) = self.accounts.nth(sides[0].account as usize)
         {
-            self.chain_ends.add(end - rows.len() as u64, sides[0].account, &details);
+            self.chain_ends.add(end - rows.len() as u64, (sides[0].account, payer), &details);
         }
         rows.clear();
     }
@@ -295,10 +299,11 @@ impl ChainIndex {
         self.rows.push(&encode_transfer((id, time_ms), height, amount, &[debit, credit]));
         self.zones.add(position, time_ms);
         if let Some(details) = details {
-            let before = self.chain_ends.add(position, debit.account, details);
+            let before = self.chain_ends.add(position, (debit.account, from), details);
             for row in details_rows(details, seq, before) {
                 self.push(&row);
             }
+            self.check_paid_twice(id, from, details)?;
         }
         for side in [debit, credit] {
             let Some(account) = self.accounts.nth_mut(side.account) else { return Err(mismatch()) };

@@ -4,6 +4,7 @@
 //! canonical reference, by reference, and by account and refunded payment. The position (row number) of each chain's
 //! newest payment is kept in memory, by the hash of its key.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
@@ -64,16 +65,32 @@ impl SearchKey<'_> {
     }
 }
 
-/// The position of the newest payment in each chain, or 0. Empty for kinds that never occurred.
+/// The places where searches begin.
 #[derive(Default)]
-pub(super) struct ChainEnds([Vec<u64>; 3]);
+pub(super) struct ChainEnds {
+    /// The position of the newest payment in each chain, or 0. Empty for kinds that never occurred.
+    positions: [Vec<u64>; 3],
+    /// The accounts whose shares have used references. A search for any other account needs only one chain.
+    paid_by_shares: BTreeSet<AccountId>,
+}
+
+/// Two payments of different sites for which an account has used the same reference (S11).
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct PaidTwice {
+    pub(super) account: AccountId,
+    pub(super) reference: Box<str>,
+    pub(super) ids: [TransferId; 2],
+}
 
 impl ChainEnds {
     /// Adds a payment to its chains. Returns the previous end of each chain.
-    pub(super) fn add(&mut self, position: u64, account: u32, details: &Details) -> [u64; 3] {
+    pub(super) fn add(&mut self, position: u64, (account, name): (u32, AccountId), details: &Details) -> [u64; 3] {
         let (mut before, reference) = ([0; 3], details.reference_key());
+        if reference.is_some() && name.is_share() {
+            self.paid_by_shares.insert(name.purse());
+        }
         for search_key in SearchKey::all(account, reference.as_deref(), details.refund_of) {
-            let ends = &mut self.0[search_key.kind()];
+            let ends = &mut self.positions[search_key.kind()];
             if ends.is_empty() {
                 ends.resize(CHAINS, 0);
             }
@@ -83,7 +100,7 @@ impl ChainEnds {
     }
 
     fn of(&self, search_key: SearchKey<'_>) -> u64 {
-        self.0[search_key.kind()].get(search_key.chain()).copied().unwrap_or_default()
+        self.positions[search_key.kind()].get(search_key.chain()).copied().unwrap_or_default()
     }
 }
 
@@ -136,9 +153,41 @@ impl ChainIndex {
         Ok(details.filter(|(_, details)| is_in_chain(details)).map(|(row, _)| row.before_with_reference()))
     }
 
+    /// Returns the payment for which an account used a reference, or else another part of its purse (S10).
+    pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
+        match self.use_by(account, reference)? {
+            None => self.use_by_other_parts(account, reference),
+            used => Ok(used),
+        }
+    }
+
+    /// Records a new payment in `paid_twice` if another site has used its reference for the same account.
+    pub(super) fn check_paid_twice(&mut self, id: TransferId, from: AccountId, details: &Details) -> io::Result<()> {
+        if let Some(reference) = &details.reference
+            && let Some(other) = self.use_by_other_parts(from, reference)?
+        {
+            self.paid_twice.push(PaidTwice {
+                account: from.purse(),
+                reference: reference.clone(),
+                ids: [other.id, id],
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns the first settled payment for which the other parts of a purse used a reference.
+    fn use_by_other_parts(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
+        if !account.is_share() && !self.chain_ends.paid_by_shares.contains(&account) {
+            return Ok(None);
+        }
+        let others = self.purse_accounts(account).into_iter().filter(|part| *part != account);
+        let uses = others.map(|part| self.use_by(part, reference)).collect::<io::Result<Vec<_>>>()?;
+        Ok(uses.into_iter().flatten().min_by_key(|used| used.height))
+    }
+
     /// Returns the payment for which an account used a reference. Old banks may have used several spellings of
     /// it. Then the payment with exactly this spelling is preferred.
-    pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
+    fn use_by(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
         let (key, mut used) = (canonical(reference), None);
         self.follow(SearchKey::Use(number, &key), |entry| {
@@ -147,7 +196,7 @@ impl ChainIndex {
             }
             let DetailedPayment { id, height, amount, sides, row, details, .. } = entry;
             let to = self.accounts.nth(sides[1].account as usize).map(|(to, _)| to);
-            used = to.map(|to| Used { id, to, amount, seq: row.seq, height: Some(height) });
+            used = to.map(|to| Used { id, from: account, to, amount, seq: row.seq, height: Some(height) });
             details.reference.as_deref() != Some(reference)
         })?;
         Ok(used)

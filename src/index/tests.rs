@@ -315,6 +315,49 @@ fn payments_with_one_id_are_summed_for_refunds_only_across_the_payers_own_shares
     assert_eq!(paid(account("c3@A"), 9), None);
 }
 
+#[test]
+fn s11_a_reference_belongs_to_the_whole_purse_and_a_second_site_that_used_it_is_reported() {
+    let directory = tempfile::tempdir().unwrap();
+    let (chain, path) = (RandomChain::new(1, 3), directory.path().join("index"));
+    let [card, shop, other] = ["c0@A", "c1@B", "c2@C"].map(|name| name.parse::<AccountId>().unwrap());
+    let [at_b, at_c] = [shop, other].map(|site| card.at(site.home()).unwrap());
+    let pay = |from, to, amount| Action::Transfer { from, to, amount: Amount::new(amount) };
+    let (mut index, mut tip, mut reported) = (chain.open_at(&path, chain.tip()), chain.tip(), Vec::new());
+    let entries = [
+        (Action::Open { account: at_b }, ""),
+        (pay(card, at_b, 10), ""),
+        (pay(card, shop, 1), "R-1"),
+        (pay(other, shop, 1), "R-1"),
+        (pay(at_b, shop, 1), "R-2"),
+        (pay(card, shop, 1), "R-2"),
+        (pay(at_b, shop, 1), "R-1"),
+        (pay(at_b, shop, 1), "R-3"),
+    ];
+    for (id, (action, reference)) in (1_u128..).zip(entries) {
+        let mut extras = Extras::default();
+        extras.push(0, 1, 1);
+        if !reference.is_empty() {
+            extras.put(Seq(1), Details::new(reference, "", None).unwrap());
+        }
+        let run = Run {
+            origin: action.account().home(),
+            first: Seq(1),
+            operations: vec![Operation { id: id.into(), action }],
+        };
+        let block = Block::with_extras(tip.0.next(), tip.1, Hash::ZERO, vec![run], vec![extras]).unwrap();
+        tip = (block.height(), block.hash());
+        index.add(&[Arc::new(block)]).unwrap();
+        reported.append(&mut index.paid_twice);
+        drop(index);
+        index = chain.open_at(&path, tip);
+    }
+    let reported: Vec<_> = reported.iter().map(|twice| (twice.account, twice.ids.map(u128::from))).collect();
+    assert_eq!(reported, [(card, [5, 6]), (card, [3, 7])]);
+    let used = |account, reference| index.find_use(account, reference).unwrap().map(|used| u128::from(used.id));
+    assert_eq!([used(card, "R-2"), used(at_b, "R-2"), used(at_c, "R-2")], [Some(6), Some(5), Some(5)]);
+    assert_eq!([used(card, "R-3"), used(other, "R-3")], [Some(8), None]);
+}
+
 /// Releases before 0.3.0 treated each spelling as a separate reference.
 #[test]
 fn a_reference_is_found_in_any_spelling_and_the_exact_spelling_is_preferred() {

@@ -8,12 +8,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 
 use tokio::sync::oneshot;
+use tracing::warn;
 
 use super::book::ChainIndex;
 use super::names::{Names, ReadAccess};
 use super::past::{BalanceScan, PAGE_READS};
+use super::references::PaidTwice;
 use super::rows::check_free_space;
 use crate::ledger::{Block, Details, Genesis, Past};
+use crate::text::printable;
 use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
 use crate::wire::client::{
     AccountsQuery, Failure, FailureCode, PaymentsPage, PaymentsQuery, Referred, StatementPage, StatementQuery,
@@ -66,6 +69,7 @@ pub(crate) struct IndexThread {
     jobs: mpsc::Sender<Job>,
     reached: Arc<AtomicU64>,
     unreadable: Arc<AtomicBool>,
+    paid_twice: Arc<AtomicU64>,
 }
 
 impl IndexThread {
@@ -74,11 +78,24 @@ impl IndexThread {
         let (jobs, queue) = mpsc::channel();
         let reached = Arc::<AtomicU64>::default();
         let unreadable = Arc::<AtomicBool>::default();
-        let (shared, scans) = ((reached.clone(), unreadable.clone()), VecDeque::new());
-        let worker =
-            Worker { path, genesis, reached: shared.0, unreadable: shared.1, index: None, is_disk_full: false, scans };
+        let paid_twice = Arc::<AtomicU64>::default();
+        let worker = Worker {
+            path,
+            genesis,
+            reached: reached.clone(),
+            unreadable: unreadable.clone(),
+            paid_twice: paid_twice.clone(),
+            index: None,
+            is_disk_full: false,
+            scans: VecDeque::new(),
+        };
         std::thread::Builder::new().name("index".to_owned()).spawn(move || worker.run(&queue))?;
-        Ok(Self { jobs, reached, unreadable })
+        Ok(Self { jobs, reached, unreadable, paid_twice })
+    }
+
+    /// Returns the number of payments that were added since the last call, and whose order another site had paid.
+    pub(crate) fn take_paid_twice(&self) -> u64 {
+        self.paid_twice.swap(0, Ordering::Relaxed)
     }
 
     /// Returns the height up to which the file was read or written so far.
@@ -122,6 +139,7 @@ struct Worker {
     genesis: Arc<Genesis>,
     reached: Arc<AtomicU64>,
     unreadable: Arc<AtomicBool>,
+    paid_twice: Arc<AtomicU64>,
     /// `None` until the file is open, and after an error.
     index: Option<ChainIndex>,
     /// True if adding blocks failed on a full disk. The file is then opened again only when there is free space.
@@ -189,6 +207,13 @@ impl Worker {
             }
             self.is_disk_full = error.kind() == io::ErrorKind::StorageFull;
             return Err(self.describe_error(&error));
+        }
+        for PaidTwice { account, reference, ids: [first, second] } in index.paid_twice.drain(..) {
+            warn!(
+                %account, reference = printable(&reference), %first, %second,
+                "two sites have paid the same reference; paxbank find --reference prints the command for the refund"
+            );
+            self.paid_twice.fetch_add(1, Ordering::Relaxed);
         }
         let height = index.height;
         self.reached.store(height.0, Ordering::Relaxed);

@@ -214,8 +214,15 @@ pub(crate) struct PaymentsJson {
 }
 
 impl From<&Findings<Referred>> for PaymentsJson {
-    fn from(Findings { found, not_heard, .. }: &Findings<Referred>) -> Self {
-        Self { payments: found.iter().map(PaymentJson::from).collect(), not_heard: not_heard.keys().copied().collect() }
+    fn from(findings: &Findings<Referred>) -> Self {
+        let payment = |paid| PaymentJson {
+            duplicate_of: findings.duplicate_of(paid).map(|first| first.id),
+            ..PaymentJson::from(paid)
+        };
+        Self {
+            payments: findings.found.iter().map(payment).collect(),
+            not_heard: findings.not_heard.keys().copied().collect(),
+        }
     }
 }
 
@@ -241,12 +248,16 @@ pub(crate) struct PaymentJson {
     pub(crate) time_ms: u64,
     #[serde(flatten)]
     details: DetailsJson,
+    /// An earlier payment of the same account with this reference, by another site. The order is paid twice: refund
+    /// this payment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    duplicate_of: Option<TransferId>,
 }
 
 impl From<&Referred> for PaymentJson {
     fn from(referred: &Referred) -> Self {
         let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
         let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&referred.details)));
-        Self { id, from, to, amount, amount_text, height, time: time(time_ms), time_ms, details }
+        Self { id, from, to, amount, amount_text, height, time: time(time_ms), time_ms, details, duplicate_of: None }
     }
 }

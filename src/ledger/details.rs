@@ -98,6 +98,12 @@ impl Details {
         self.until_ms.is_some() || self.from_hold.is_some() && amount == Amount::ZERO
     }
 
+    /// Returns true for a payment with a reference that any site could make: it is no refund, and concerns no hold.
+    #[cfg(feature = "client")]
+    pub(crate) fn is_order(&self) -> bool {
+        self.reference.is_some() && self.refund_of.is_none() && self.until_ms.is_none() && self.from_hold.is_none()
+    }
+
     /// Removes all details that programs before format level 3 do not know.
     pub(crate) fn leave_out_terms(&mut self) {
         (self.until_ms, self.from_hold, self.together) = Default::default();

@@ -21,7 +21,8 @@ pub const LEVEL_WITH_EXTRAS: u8 = 2;
 /// Adds a unit, new money, holds, groups, and frozen and closed accounts.
 pub const LEVEL_WITH_UNIT: u8 = 3;
 
-/// Adds what release 0.4.0 writes into a chain, and what its homes must find there.
+/// Adds what release 0.4.0 writes into a chain, and what its homes must find there: references that other sites have
+/// used (S10).
 pub const LEVEL_FOURTH: u8 = 4;
 
 /// The highest level that this program can read.

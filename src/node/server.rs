@@ -75,6 +75,7 @@ pub struct Server {
     node: Node,
     board: Addr<Board>,
     listener: Addr<ListenerActor>,
+    index: Option<Addr<IndexActor>>,
     peer_address: SocketAddr,
     client_address: SocketAddr,
     service: Service,
@@ -128,10 +129,11 @@ impl Server {
         let service = Service { node: id, genesis, ports, searches: Arc::default() };
         let listener =
             ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
-        let listener = listener.with_statements(index.map(Addr::recipient)).with_access(more.access).start();
+        let listener = listener.with_statements(index.clone().map(Addr::recipient)).with_access(more.access).start();
         board.do_send(Serve(listener.clone().recipient()));
         addresses.log(id);
-        Ok(Self { node, board, listener, peer_address: addresses.peer, client_address: addresses.client, service })
+        let (index, peer_address, client_address) = (index.ok(), addresses.peer, addresses.client);
+        Ok(Self { node, board, listener, index, peer_address, client_address, service })
     }
 
     /// Returns the node.
@@ -162,6 +164,7 @@ impl Server {
         let counts = Arc::<Counts>::default();
         self.listener.do_send(CountWith(counts.clone()));
         self.node.proposer.do_send(CountWith(counts.clone()));
+        self.index.iter().for_each(|index| index.do_send(CountWith(counts.clone())));
         Monitor {
             service: self.service.clone(),
             counts,

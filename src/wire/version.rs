@@ -32,7 +32,8 @@ pub const REFERS_TO_LOGS: u32 = 5;
 /// Lowest version with which a status reports the wall clock, except on connections that make payments.
 pub const TELLS_WALL_CLOCK: u32 = 5;
 
-/// Lowest version with which a site stands in for the home of an account, and freezes it.
+/// Lowest version with which a site stands in for the home of an account: it freezes the account, and decides
+/// about its references.
 pub(crate) const STANDS_IN: u32 = 6;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.

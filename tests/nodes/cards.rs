@@ -2,9 +2,10 @@
 //!
 //! A site is a node that can spend a share of another node's account.
 
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 
-use crate::bank::Bank;
+use crate::bank::{Bank, NAMES};
 use crate::http::{self, Http};
 use crate::proxy::Way;
 use crate::shares::run_json;
@@ -92,4 +93,58 @@ async fn a_deposit_is_raised_extended_and_lowered_at_the_site_that_keeps_it() {
     assert_eq!((status, &third["origin"]), (200, &json!("C")), "{third}");
     bank.settled().await;
     assert_eq!(holds(&bank).await, [json!([third["id"], 10, until_ms + 1, "room 7"])]);
+}
+
+#[tokio::test]
+async fn an_order_is_paid_once_while_its_home_is_up_or_down_and_reported_if_two_sites_took_it() {
+    let mut bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let order = |number: u8, site: &str| format!("transfer card@A B 5 --reference order-{number} --at {site}");
+    // Returns the sites that have paid an order which all sites get at the same time.
+    let paid_by = async |bank: &Bank, number: u8| {
+        let answers = join_all(NAMES.map(async |site| ends(bank, 0, &order(number, site)).await)).await;
+        assert!(answers.iter().all(|answer| answer["id"] == answers[0]["id"]), "{answers:?}");
+        let paid = answers.iter().filter(|answer| answer["paid_before"].is_null());
+        paid.map(|answer| answer["origin"].clone()).collect::<Vec<_>>()
+    };
+    assert_eq!(paid_by(&bank, 1).await, ["A"]);
+    bank.settled().await;
+    bank.kill("A").await;
+    let again = ends(&bank, 0, &order(1, "C")).await;
+    assert_eq!((&again["paid_before"], &again["origin"]), (&again["id"], &json!("A")), "{again}");
+    let (status, paid) = http
+        .post_with(
+            "/v1/transfers?wait=settled",
+            &json!({ "from": "card@A", "at": "C", "to": "B", "amount": 5 }),
+            &["Idempotency-Key: order-2"],
+        )
+        .await;
+    assert_eq!((status, &paid["origin"]), (200, &json!("B")), "the first site by name decides: {paid}");
+    assert_eq!(ends(&bank, 0, &order(2, "B")).await["paid_before"], paid["id"]);
+
+    // B and C cannot reach each other, and each has a client that reaches no other site.
+    bank.set_between("B", "C", Way::Cut);
+    let first = ends(&bank, 0, &order(3, "B")).await;
+    bank.client_way("B").set(Way::Cut);
+    let second = ends(&bank, 0, &order(3, "C")).await;
+    assert_eq!([&first["origin"], &second["origin"]], ["B", "C"]);
+    bank.client_way("B").set(Way::Open);
+    bank.set_between("B", "C", Way::Open);
+    bank.run("A").await;
+    bank.all_ready().await;
+    bank.settled().await;
+    let again = ends(&bank, 0, "transfer card@A B 5 --reference order-2").await;
+    assert_eq!((&again["paid_before"], &again["origin"]), (&paid["id"], &json!("B")), "{again}");
+
+    let find = async || String::from_utf8(bank.paxbank(&["find", "--reference", "order-3"]).await.stdout).unwrap();
+    let found = find().await;
+    let refund = format!("transfer B card@A 5 --for {}", second["id"].as_str().unwrap());
+    assert!(found.contains(&refund) && found.matches("--for").count() == 1, "{found}");
+    let (_, found) = http.get("/v1/transfers?reference=order-3").await;
+    let marks: Vec<_> = found["payments"].as_array().unwrap().iter().map(|one| &one["duplicate_of"]).collect();
+    assert_eq!(marks, [&first["id"], &Value::Null], "{found}");
+    let (_, metrics) = http.get("/metrics").await;
+    assert!(metrics.as_str().unwrap().contains("\npaxbank_paid_twice_total 1\n"), "{metrics}");
+    ends(&bank, 0, &format!("{refund} --wait settled")).await;
+    assert!(!find().await.contains("--for"));
 }

@@ -33,7 +33,7 @@ async fn an_idempotency_key_that_differs_from_the_id_is_refused() {
 async fn a_refusal_blames_only_what_was_sent_and_no_healthy_node() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
-    let at_site = json!({ "from": "A", "to": "C", "amount": 1, "at": "B" });
+    let at_site = json!({ "from": "A", "to": "C", "amount": 1, "at": "B", "from_hold": bank.client().new_id() });
     let key = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
     let (status, reply) = http.post_with("/v1/transfers", &at_site, &[key]).await;
     let message = reply["reason"]["message"].as_str().unwrap();

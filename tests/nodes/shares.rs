@@ -151,9 +151,11 @@ async fn over_http_a_payment_at_a_site_is_asked_for_and_cancelled_there() {
         let (_, cancelled) = http.post(&format!("{path}/cancel"), &payer).await;
         assert_eq!(cancelled["outcome"], "approved", "it was too late: {cancelled}");
     }
-    let twice = json!({ "from": "A", "at": "B", "to": "C", "amount": 5, "reference": "R-1" });
-    let (status, refused) = http.post("/v1/transfers", &twice).await;
-    assert_eq!((status, &refused["reason"]["code"]), (409, &json!("at")), "{refused}");
+    let order = json!({ "from": "A", "at": "B", "to": "C", "amount": 5, "reference": "R-1" });
+    let (status, refused) = http.post("/v1/batches", &json!({ "together": true, "transfers": [order] })).await;
+    assert_eq!((status, &refused["outcomes"][0]["outcome"]), (409, &json!("not_sent")), "{refused}");
+    let (status, paid) = http.post("/v1/transfers", &order).await;
+    assert_eq!((status, &paid["origin"], &paid["from"]), (200, &json!("A"), &json!("A")), "the home pays: {paid}");
 }
 
 #[tokio::test]
@@ -209,7 +211,7 @@ async fn a_payment_that_cannot_use_a_share_is_rejected_with_a_reason() {
     let bank = bank().await;
     for (command, reason) in [
         ("transfer alice..A@B C 1 --at C", "it is already the share of one site"),
-        ("transfer alice@A B 1 --at B --reference R-1", "leave out the reference, or the site"),
+        ("transfer alice@A B 1 --at B --for 01MAEH00MP7ME4M38RDFRV3HMW", "leave out the site"),
         ("transfer a-name-of-thirty-bytes-or-more@A B 1 --at B", "longer than 30 bytes"),
     ] {
         let (status, answer) = run_json(&bank, command).await;

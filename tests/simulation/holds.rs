@@ -34,7 +34,7 @@ fn genesis() -> Genesis {
 }
 
 /// Starts a home with the content of its store.
-fn start_home(me: NodeId, bank: Bank, chain: &[Arc<Block>], log: Vec<Operation>, extras: Extras) -> Home {
+pub fn start_home(me: NodeId, bank: Bank, chain: &[Arc<Block>], log: Vec<Operation>, extras: Extras) -> Home {
     let (mut memory, mut settled_at) = (Memory::new(1_000), SettledAt::default());
     let settled = chain.iter().take(usize::try_from(bank.height().0).unwrap());
     for (run, block) in settled.filter_map(|block| Some((block.run_of(me)?, block))) {

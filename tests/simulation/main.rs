@@ -19,6 +19,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod answers;
+mod cards;
 mod chaos;
 mod clients;
 mod customers;

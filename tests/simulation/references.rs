@@ -49,7 +49,7 @@ fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past {
     let used = details.reference.as_ref().and_then(|reference| {
         let (entry, _, height) = own().find(|(_, details, _)| details.reference.as_ref() == Some(reference))?;
         let (_, to, amount) = entry.operation.parts();
-        Some(Used { id: entry.operation.id, to, amount, seq: entry.seq, height: Some(height) })
+        Some(Used { id: entry.operation.id, from: request.from, to, amount, seq: entry.seq, height: Some(height) })
     });
     let paid = details.refund_of.and_then(|payment| {
         let to_sender = |entry: &Entry| entry.operation.id == payment && entry.operation.parts().1 == request.from;

@@ -19,11 +19,11 @@ use crate::index::{PastQuery, Question};
 use crate::ledger::entry::EXPIRY_ID;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{
-    AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Opening, Order,
-    Past, Wait,
+    AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_FOURTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT,
+    Opening, Order, Past, Wait,
 };
 use crate::types::Height;
-use crate::wire::client::{Ask, DESCRIBED_MAX, Failure, FailureCode, Transfer};
+use crate::wire::client::{Ask, DESCRIBED_MAX, Failure, FailureCode, STANDS_IN, Transfer};
 use crate::wire::wall_clock_ms;
 
 /// Time limit for an answer of the index.
@@ -127,7 +127,8 @@ impl ClientConnection {
             Ok(Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. }) | Err(_) => self.submit(slot, order, ctx),
             Ok(order) => {
                 let (service, index) = (self.service.clone(), self.statements.clone());
-                let prepared = async move { service.prepare(&index, order).await };
+                let client_version = self.pulse.newest_version();
+                let prepared = async move { service.prepare(&index, order, client_version).await };
                 ctx.spawn(prepared.into_actor(self).map(move |order, actor, ctx| {
                     actor.keep_group(slot, &order);
                     actor.keep_up_to(slot, &order);
@@ -200,11 +201,21 @@ impl ClientConnection {
 
 impl Service {
     /// Raises the format level of the chain if the order needs that, and gets what the Ledger must know to decide it.
-    async fn prepare(&self, index: &Statements, mut order: Order) -> Result<Order, Failure> {
+    async fn prepare(&self, index: &Statements, mut order: Order, client_version: u32) -> Result<Order, Failure> {
         match &mut order {
-            Order::Payments(payments) => self.look_up(index, payments).await?,
+            Order::Payments(payments) => {
+                // Older clients have always been able to use references at other sites, which counted only there.
+                if client_version >= STANDS_IN {
+                    self.prepare_to_stand_in(payments).await?;
+                }
+                self.look_up(index, payments).await?;
+            }
             Order::UpTo(up_to) if up_to.payment.details.is_empty() => {}
-            Order::UpTo(up_to) => self.look_up(index, std::slice::from_mut(&mut up_to.payment)).await?,
+            Order::UpTo(up_to) => {
+                let payments = std::slice::from_mut(&mut up_to.payment);
+                self.prepare_to_stand_in(payments).await?;
+                self.look_up(index, payments).await?;
+            }
             Order::Set { state, .. } => {
                 self.ensure_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
                 // Payments from other homes must arrive before the account is closed.
@@ -215,6 +226,19 @@ impl Service {
             Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. } => {}
         }
         Ok(order)
+    }
+
+    /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
+    async fn prepare_to_stand_in(&self, payments: &[Described]) -> Result<(), Failure> {
+        let orders = payments.iter().filter(|payment| payment.details.is_order() && payment.request.from.is_share());
+        for Described { request, .. } in orders.filter(|_| payments[0].details.together == 0) {
+            // Otherwise the payer is an ordinary account with the name of a share (S1).
+            if self.account(request.from.purse()).await?.settled.is_some() {
+                let what = "references at other sites than the account's own node";
+                return self.ensure_level(LEVEL_FOURTH, what).await;
+            }
+        }
+        Ok(())
     }
 
     /// Adds what the index knows of earlier payments.
@@ -230,7 +254,14 @@ impl Service {
         let refunds = transfers.iter().any(|transfer| transfer.details.refund_of.is_some());
         // The payment to refund may be in the last block.
         let height = self.status().await?.height;
-        self.look_up_at(index, transfers, refunds.then_some(height)).await?;
+        let is_at_site =
+            |transfer: &&Described| transfer.details.reference.is_some() && transfer.request.from.is_share();
+        let durable = match transfers.iter().find(is_at_site) {
+            // The home of the account may have used the reference in the last block that the Ledger knows (S10).
+            Some(transfer) => Some(self.account(transfer.request.from).await?.height.max(height)),
+            None => refunds.then_some(height),
+        };
+        self.look_up_at(index, transfers, durable).await?;
         let is_missing = |transfer: &Described| transfer.details.refund_of.is_some() && transfer.past.paid.is_none();
         if transfers.iter().any(is_missing) {
             // The payment to refund may be unsettled.

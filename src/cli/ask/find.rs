@@ -9,7 +9,7 @@ use crate::cli::{Failure, Finished, Report};
 use crate::client::{Findings, Referred};
 use crate::json;
 use crate::render::{details_text, nodes_text, transfer_text};
-use crate::types::Height;
+use crate::types::{Amount, Height, Unit};
 
 const EXAMPLES: &str = "Examples:
   paxbank find --reference R-1042
@@ -18,6 +18,9 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Up to 1,000 payments are listed, the newest first, from all accounts. All nodes are asked, because only the approving
 node knows an unsettled payment.
+
+If two sites that were cut off have paid the same reference for one account, the later payment is marked, with the
+command that refunds it.
 
 Exit status: 0 found, 1 there is none, 2 wrong use, or no node keeps an index, 3 no node could answer, 4 none was
 found, and a node could not be asked.";
@@ -40,7 +43,7 @@ impl Find {
         let (client, reference, within) = (self.nodes.client()?, self.reference.trim(), self.deadline.deadline);
         let findings = client.find_referred(reference, within).await?;
         let Findings { found, heard, not_heard, .. } = &findings;
-        let mut human: Vec<_> = found.iter().map(line).collect();
+        let mut human: Vec<_> = found.iter().map(|paid| line(paid) + &duplicate_text(&findings, paid)).collect();
         if found.is_empty() {
             human.push("No payment with this reference was found.".to_owned());
         }
@@ -67,4 +70,18 @@ fn line(referred: &Referred) -> String {
         height => format!("settled in block {height}"),
     };
     format!("{}  {what}{}, {settled}  id {id}", Zone::UTC.text(*time_ms), details_text(Some(details)))
+}
+
+/// Returns the line that follows a payment if it has paid an order again. Empty for all other payments.
+fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
+    let Some(first) = findings.duplicate_of(paid) else { return String::new() };
+    let left = paid.amount.checked_sub(paid.refunded.unwrap_or_default()).filter(|left| *left > Amount::ZERO);
+    let advice = left.map_or_else(
+        || "this one is refunded".to_owned(),
+        |left| {
+            let (typed, account) = (Unit::spoken().digits(left), paid.from.purse());
+            format!("to refund this one: paxbank transfer {} {account} {typed} --for {}", paid.to, paid.id)
+        },
+    );
+    format!("\n  Paid twice: another site was first, with the id {}; {advice}", first.id)
 }

@@ -84,8 +84,8 @@ fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Opt
                 .can_still_pay
                 .map_or_else(|| "the money that is there".to_owned(), |sum| in_unit(sum).to_string());
             format!(
-                "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid. At a site that runs and is \
-                 cut off: paxbank freeze {account} --at {site}"
+                "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid. At a site that \
+                 runs and is cut off: paxbank freeze {account} --at {site}"
             )
         }
         (Some(_), true) => {

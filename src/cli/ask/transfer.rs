@@ -8,7 +8,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Unknown, Why};
 use crate::json;
-use crate::ledger::{Action, Details, Reason, Wait};
+use crate::ledger::{Details, Reason, Wait};
 use crate::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
@@ -37,7 +37,8 @@ With --up-to, an account that has less than the amount pays all that it has, and
 money does not count. Money at other sites counts if it arrives within 1.5 seconds. A retry prints the first amount.
 
 With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
-sites. The same id at another site is another payment.
+sites. The same id at another site is another payment. With a reference, the account's own node pays instead, and
+another site only while that node cannot be reached. Sites that are cut off may both pay: paxbank find shows it.
 
 If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
 other nodes. The command waits up to 5 seconds longer for that answer.
@@ -146,20 +147,17 @@ async fn pay<T>(
     typed: Typed,
 ) -> Result<Finished, Failure> {
     let Triplet { from, to, amount } = transfer;
-    let action = match details.is_hold(amount) {
-        true => Action::Hold { from, to, amount },
-        false => Action::Transfer { from, to, amount },
-    };
+    let payment = |id| Payment::new(id, from, to, amount).with(details.clone());
+    // Any site may make a payment with a reference, so the messages name the account.
+    let (action, is_order) = (payment(0.into()).action(), payment(0.into()).is_order_at_site());
+    let from = action.account();
     // The first blank comes before the amount.
     let what = action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(&details));
     let sending = Sending { client, what: &what, action, id: given, within, typed };
-    let details = &details;
     let send = |id, within| async move {
-        let payment = Payment::new(id, from, to, amount).with(details.clone());
-        if is_up_to {
-            client.pay_up_to(&payment, wait, within).await
-        } else {
-            client.send(&payment, wait, within).await
+        match is_up_to {
+            true => client.pay_up_to(&payment(id), wait, within).await,
+            false => client.send(&payment(id), wait, within).await,
         }
     };
     let (id, result) = sending.run(send, stop).await?;
@@ -186,6 +184,9 @@ async fn pay<T>(
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["reason"]["code"] == "deadline") {
         let payer = account_arguments(from);
         report.human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {payer}"));
+        if is_order {
+            report.human.push_str("\nWhile that site does not respond, another one would pay the reference again.");
+        }
     }
     // Users cannot open a share: only its site can.
     if let (Some(report), Some(account)) = (&mut finished.report, missing.filter(|account| !account.is_share())) {

@@ -55,7 +55,7 @@ impl Site {
             };
             let (entry, _) = payments.iter().find(is_match)?;
             let (_, to, amount) = parts(entry);
-            Some(Used { id: entry.operation.id, to, amount, seq: entry.seq, height: Some(Height(1)) })
+            Some(Used { id: entry.operation.id, from, to, amount, seq: entry.seq, height: Some(Height(1)) })
         });
         let payment = details.refund_of.and_then(|payment| {
             let is_match = |entry: &Entry| entry.operation.id == payment && parts(entry).1 == from;

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::tests::{node, start, ticket};
-use super::{Described, Home, HomeAction, HomeLimits, HomeStart, Past};
+use super::{Described, Home, HomeAction, HomeLimits, HomeStart, Past, Used};
 use crate::effect::Effect;
 use crate::ledger::{
-    Answer, Bank, Block, Candidate, Cause, Change, Deadline, Details, Extras, Genesis, LogOffer, Logs, Memory, Request,
-    Value, Wait,
+    Answer, Bank, Block, Candidate, Cause, Change, Deadline, Details, Entry, Extras, Genesis, LogOffer, Logs, Memory,
+    Request, Value, Wait,
 };
-use crate::types::{AccountId, Amount, Incarnation, NodeId};
+use crate::types::{AccountId, Amount, Height, Incarnation, NodeId};
 
 pub(super) fn account(text: &str) -> AccountId {
     text.parse().unwrap()
@@ -87,6 +87,21 @@ impl Sites {
     /// Returns the outcome of a payment at a home.
     pub(super) fn pay(&mut self, name: &str, payment: &Described) -> String {
         outcomes(&self.at(name).submit_described([(ticket(0), payment)])).concat()
+    }
+
+    /// Returns what an index with the blocks up to `reached` knows of the reference of a payment.
+    pub(super) fn past(&self, Described { request, details, .. }: &Described, reached: Height) -> Past {
+        let (bank, mut uses) = (self.homes[&request.from.home()].bank(), Vec::new());
+        for block in self.chain.iter().filter(|block| block.height() <= reached) {
+            for (Entry { seq, operation, .. }, _, paid) in block.entries() {
+                let (from, to, amount) = operation.parts();
+                let is_same = paid.is_some_and(|paid| paid.reference == details.reference);
+                if is_same && bank.purse_of(from) == bank.purse_of(request.from) {
+                    uses.push(Used { id: operation.id, from, to, amount, seq, height: Some(block.height()) });
+                }
+            }
+        }
+        Past { reached, used: uses.into_iter().min_by_key(|used| used.from != request.from), ..Past::default() }
     }
 
     /// Makes a block of the logs of these homes, and gives it to the first of them.

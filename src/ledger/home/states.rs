@@ -1,7 +1,7 @@
 //! Frozen and closed accounts (L8, L9).
 //!
-//! The *parts* of an account are the account itself and its shares at other nodes (*sites*). Each site sets the state of
-//! its own part, so the order in which entries of different sites arrive does not matter.
+//! The *parts* of an account are the account itself and its shares at other nodes (*sites*). Each site sets the state
+//! of its own part, so the order in which entries of different sites arrive does not matter.
 
 use std::collections::BTreeSet;
 

@@ -175,7 +175,14 @@ fn l14_a_repeated_reference_gets_the_first_amount_from_the_memory_or_the_index()
     let repeated = |id, price| {
         let mut repeated = up_to(id, "card@A", price).for_order(2);
         let (to, amount) = (account("shop@A"), Amount::new(30));
-        repeated.payment.past.used = Some(Used { id: 1.into(), to, amount, seq: Seq(1), height: Some(Height(2)) });
+        repeated.payment.past.used = Some(Used {
+            id: 1.into(),
+            from: repeated.payment.request.from,
+            to,
+            amount,
+            seq: Seq(1),
+            height: Some(Height(2)),
+        });
         repeated
     };
     assert_eq!(till.pay(&repeated(3, 50)), (approved(1, Some(2)), Some(30)));

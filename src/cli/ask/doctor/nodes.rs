@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{CheckResults, access};
 use crate::cli::ask::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, NodeError, State, Status, StatusReport};
-use crate::ledger::LEVEL_NEWEST;
+use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_UNIT};
 use crate::render::nodes_text;
 use crate::types::{Height, NodeId};
 
@@ -181,9 +181,17 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
     let levels = || statuses.iter().filter_map(|status| status.levels.as_ref());
     let Some(level) = levels().map(|levels| levels.chain).max() else { return };
     let message = format!("its chain has the format level {level}");
-    if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to == 0) {
-        let advice = "run paxbank upgrade once all nodes run this version and none will go back: until then, no lost card can be \
-                      frozen, and nothing can be held";
+    if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST) {
+        let advice = match level < LEVEL_WITH_UNIT {
+            true => {
+                "run paxbank upgrade once all nodes run this version and none will go back: until then, no lost \
+                 card can be frozen, and nothing can be held"
+            }
+            false => {
+                "run paxbank upgrade once all nodes run this version and none will go back: until then, payments \
+                 with a reference need the account's own node"
+            }
+        };
         return findings.warning("bank", message, advice);
     }
     findings.ok("bank", message);
