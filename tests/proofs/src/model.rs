@@ -8,11 +8,12 @@ mod observe;
 mod rules;
 mod scope;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
+use indexmap::IndexMap;
 use paxos_banking::ledger::{Genesis, Request, Wait};
 use paxos_banking::paxos::Message;
 use paxos_banking::types::{AccountId, Amount, NodeId};
@@ -125,7 +126,7 @@ pub struct State {
 type Outcome = (Arc<Shared<Local>>, Vec<Arc<Shared<Sent>>>);
 
 /// Cached outcomes by the hashes of the node and the event.
-type Known = BTreeMap<(u128, u128), Arc<Outcome>>;
+type Known = IndexMap<(u128, u128), Arc<Outcome>, foldhash::fast::FixedState>;
 
 /// The model of a scope.
 pub struct Model {
@@ -171,7 +172,7 @@ impl Model {
 
     /// Returns the outcome of an event at a node. It depends only on these two, so it is computed once.
     fn step(&self, local: &Arc<Shared<Local>>, input: &Input) -> Arc<Outcome> {
-        let key = (local.id, id_of(input));
+        let key = (local.id, if let Input::Deliver(sent) = input { sent.id } else { id_of(input) });
         let shard = &self.known[usize::try_from(key.1 % 64).unwrap()];
         if let Some(outcome) = shard.lock().unwrap().get(&key) {
             return outcome.clone();
@@ -223,15 +224,17 @@ impl Model {
     fn after(&self, state: &State, step: &Step) -> Option<State> {
         let outcome = self.step(&state.nodes[step.node], &step.input);
         let (local, sent) = &*outcome;
-        let mut next = state.clone();
-        next.nodes[step.node] = local.clone();
+        let State { mut asked, mut crashes, mut timers, .. } = *state;
+        let is_old = |message: &Arc<Shared<Sent>>| state.sent.binary_search_by_key(&message.id, |old| old.id).is_ok();
         match step.input {
-            Input::Crash => next.crashes += 1,
-            Input::Fire(timer) if is_limited(timer) => next.timers += 1,
-            Input::Ask(index) => next.asked |= 1 << index,
-            _ if local == &state.nodes[step.node] && sent.is_empty() => return None,
+            Input::Crash => crashes += 1,
+            Input::Fire(timer) if is_limited(timer) => timers += 1,
+            Input::Ask(index) => asked |= 1 << index,
+            _ if local == &state.nodes[step.node] && sent.iter().all(is_old) => return None,
             _ => {}
         }
+        let mut next = State { asked, crashes, timers, ..state.clone() };
+        next.nodes[step.node] = local.clone();
         for message in sent {
             if let Err(place) = next.sent.binary_search_by_key(&message.id, |other| other.id) {
                 Arc::make_mut(&mut next.sent).insert(place, message.clone());

@@ -312,8 +312,8 @@ fn a_disk_that_forgets_its_vote_is_found() {
 
 #[test]
 fn a_reply_before_its_write_is_found() {
-    // Fewer crashes and more lost messages only make the search shorter.
+    // Fewer crashes, fewer slow disks and more lost messages only make the search shorter.
     let loses = |message: &Message| reconciliation(message) || matches!(message, Message::Commit(_) | Message::Nack(_));
-    let scope = Scope { slow: ALL, crashing: &["B"], loses, ..two_proposers() };
+    let scope = Scope { slow: &["B"], crashing: &["B"], loses, ..two_proposers() };
     finds_two_histories(Flaw::SaysBeforeItWrites, scope);
 }

@@ -1,5 +1,4 @@
 //! Property tests of blocks: the hash covers the whole block, and each block depends on the previous one.
-#![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
 

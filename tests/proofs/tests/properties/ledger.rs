@@ -1,6 +1,5 @@
 //! Compares homes, blocks and settlements with a simple reference model. The model is a list of approved and a list of
 //! settled operations, and computes everything else from them each time.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,5 @@
 //! Property tests of all encodings. Encoded values decode to the same value. Truncated, extended or changed bytes give
 //! an error or another value, and never a panic.
-#![allow(clippy::unwrap_used)]
 
 use std::fmt::Debug;
 

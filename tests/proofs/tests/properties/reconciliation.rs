@@ -1,7 +1,6 @@
 //! Tests reconciliation, in which a node fetches the blocks that it lacks, with random chains and peers. Peers lag,
 //! claim a wrong height, and send blocks with gaps, no blocks, or blocks that were not requested. Answers are lost,
 //! delayed and repeated, and links fail.
-#![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
