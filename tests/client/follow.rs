@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use paxos_banking::ledger::Block;
@@ -85,10 +85,13 @@ async fn all_nodes_may_be_away_for_a_while_and_one_that_hangs_or_is_behind_is_le
     let mut bank = Bank::new().await;
     let blocks = chain(6);
     let (front, behind) = (Arc::new(AtomicU64::new(2)), Arc::new(AtomicU64::new(2)));
-    let away = Arc::new(Mutex::new(false));
-    let is_away = away.clone();
-    let mut respond = growing(&blocks, &behind);
-    let a = bank.start("A", move |call| if *is_away.lock().unwrap() { vec![Act::Close] } else { respond(call) });
+    // A closes the connection instead of answering this many calls.
+    let calls_to_drop = Arc::new(AtomicU64::new(0));
+    let (mut respond, to_drop) = (growing(&blocks, &behind), calls_to_drop.clone());
+    let a = bank.start("A", move |call| {
+        let drops = to_drop.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
+        if drops { vec![Act::Close] } else { respond(call) }
+    });
     let welcome = bank.welcome("B");
     let (mut respond, height) = (growing(&blocks, &front), front.clone());
     let b = bank.start_bare("B", move |call| match call.ask {
@@ -108,11 +111,10 @@ async fn all_nodes_may_be_away_for_a_while_and_one_that_hangs_or_is_behind_is_le
     front.store(4, Ordering::Relaxed);
     assert_eq!(following.heights().await, [3, 4]);
     drop(b);
-    *away.lock().unwrap() = true;
-    behind.store(6, Ordering::Relaxed);
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    *away.lock().unwrap() = false;
+    calls_to_drop.store(2, Ordering::SeqCst);
+    behind.store(6, Ordering::SeqCst);
     assert_eq!(following.heights().await, [5, 6]);
+    assert_eq!(calls_to_drop.load(Ordering::SeqCst), 0);
     let pid = following.child.id().unwrap().to_string();
     assert!(std::process::Command::new("kill").args(["-s", "TERM", &pid]).status().unwrap().success());
     assert_eq!((following.next().await, following.ended().await), (None, Some(0)));

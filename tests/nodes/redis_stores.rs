@@ -77,9 +77,9 @@ async fn a_second_signal_ends_a_node_at_once_whatever_its_redis_does() {
     let request = Request { id: client.new_id(), from, to, amount, wait: Wait::Local };
     // A client that waits for its answer prevents a clean end.
     let waiting = tokio::spawn(async move { client.transfer(request, PATIENCE).await });
+    // Wait until the write hangs. Before that, the node has nothing to wait for.
+    bank.until("A", |status| status.reason.is_some()).await;
     let node = bank.nodes.remove("A").unwrap();
-    // Wait until the write is in progress. Before that, the node has nothing to wait for.
-    tokio::time::sleep(Duration::from_millis(500)).await;
     node.signal("-TERM");
     node.logged("a second signal ends this process at once").await;
     let began = tokio::time::Instant::now();

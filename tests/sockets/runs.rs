@@ -128,6 +128,7 @@ async fn r10_a_killed_run_is_resumed_by_its_id_while_others_pay_from_the_same_ac
     let bank = Bank::with_ids_remembered(200).await;
     let file = bank.file(1_200);
     let client = bank.client();
+    let (rounds, mut rounds_of_others) = tokio::sync::watch::channel(0);
     let others = tokio::task::spawn_local(async move {
         loop {
             for (from, to) in [("A", "B"), ("B", "A")] {
@@ -137,6 +138,7 @@ async fn r10_a_killed_run_is_resumed_by_its_id_while_others_pay_from_the_same_ac
                 let result = client.transfer(request, PATIENCE).await;
                 assert!(matches!(result, Ok(_) | Err(ClientError::NotReady(_))), "{result:?}");
             }
+            rounds.send_modify(|rounds| *rounds += 1);
         }
     });
     let mut run = None;
@@ -151,7 +153,9 @@ async fn r10_a_killed_run_is_resumed_by_its_id_while_others_pay_from_the_same_ac
         let mut log = BufReader::new(child.stderr.take().unwrap()).lines();
         let first = log.next_line().await.unwrap().unwrap();
         run = Some(first.split("--run-id ").nth(1).unwrap().to_owned());
-        tokio::time::sleep(Duration::from_millis(300)).await;
+        // Wait until the others have used as many ids as a home remembers.
+        let at_the_kill = *rounds_of_others.borrow();
+        rounds_of_others.wait_for(|rounds| *rounds > at_the_kill + 200).await.unwrap();
     }
     let (status, report) = bank.run_to_end(&file, &["--window", "40", "--run-id", &run.unwrap()]).await;
     assert!(!others.is_finished(), "they pay to the end");
