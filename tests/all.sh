@@ -24,8 +24,6 @@ tests/need curl curl
 # Reads JSON in commands of the manual, and cargo's list of test programs.
 tests/need jq jq
 
-# Without incremental data and debug information, the build is much shorter.
-export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0} CARGO_PROFILE_DEV_DEBUG=${CARGO_PROFILE_DEV_DEBUG:-0}
 # Most tests wait, for disks and processes: twice as many at once as there are processors end sooner.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 # The same cases each time: a rare one fails for whoever looks for it, and not for a change that has nothing to do with it.

@@ -6,12 +6,14 @@ cd "$(dirname "$0")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Both packages at once: each alone would have the library built with other features of what it depends on.
-packages=(--locked -p paxos-banking -p paxos-banking-proofs --features paxos-banking/http)
-cargo test "${packages[@]}" --no-run --message-format=json-render-diagnostics |
-    jq -r 'select(.profile.test? and .executable) | [.target.name, (.manifest_path | rtrimstr("/Cargo.toml")), .executable] | @tsv' |
-    sort > "$work/programs"
-echo "tests: built in $SECONDS s"
+source tests/build-settings.sh
+
+# build NICENESS TARGETS...: builds test programs, and lists the name, the package and the path of each.
+build() {
+    nice -n "$1" cargo test "${packages[@]}" "${@:2}" --no-run --message-format=json-render-diagnostics |
+        jq -r 'select(.profile.test? and .executable) | [.target.name, (.manifest_path | rtrimstr("/Cargo.toml")), .executable] | @tsv' |
+        sort
+}
 
 # report NAME COMMAND...: runs a suite, and prints one line about it.
 report() {
@@ -29,10 +31,15 @@ run() {
     done
 }
 
-# Suites with real processes and sockets mostly wait. The others only compute, and get the processor time that is left.
+# Suites with real processes and sockets mostly wait, so they start first. The others only compute: they are built and run
+# in the processor time that is left.
 longest='^nodes\s'
 waiting='^(client|hostile|nemesis|sockets|store_suite|three_nodes)\s'
-grep -E "$longest" "$work/programs" | run 0 &
+build 0 --lib --test nodes > "$work/first"
+echo "tests: the library is built, $SECONDS s"
+grep -E "$longest" "$work/first" | run 0 &
+build 10 > "$work/programs" || { wait && exit 1; }
+echo "tests: all suites are built, $SECONDS s"
 grep -E "$waiting" "$work/programs" | run 0 &
 grep -vE "$longest|$waiting" "$work/programs" | run 19
 report documentation nice -n 19 cargo test "${packages[@]}" --doc
