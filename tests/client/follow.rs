@@ -1,8 +1,8 @@
 //! Tests of `paxbank follow`. It shows each block once and in order, whichever node sends it.
 
 use std::process::Stdio;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use paxos_banking::ledger::Block;

@@ -83,4 +83,9 @@ async fn each_card_of_a_table_is_loaded_once_whatever_ends_a_run() {
         ["now", "now", null],
     ]);
     assert_eq!((code, json!(rows), &output["paid"]), (3, expected, &json!(2)), "{output}");
+
+    // An account that exists is not loaded while a node is silent, because that node's log may have a payment for it.
+    let (code, output) =
+        bank.json(&["open", &write("late.csv", "empty@A;5\r\n"), "--from", "B", "--deadline", "3s"]).await;
+    assert_eq!((code, &output["accounts"][0]["error"]["code"]), (3, &json!("not_sent")), "{output}");
 }

@@ -22,6 +22,7 @@ use crate::json::OutcomeJson;
 use crate::ledger::{Action, Cause, Opening, Reason, Wait};
 use crate::render::{outcome_text, set_amount};
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+use crate::wire::client::Referred;
 
 /// Number of accounts in progress. They share their blocks and syncs.
 const ACCOUNTS_IN_FLIGHT: usize = 256;
@@ -124,12 +125,14 @@ impl TableOpener {
         let reference = format!("load {to}");
         // A reference only counts for one payer, and an earlier run may have had another one.
         if opened == Done::Before {
-            let _permit = self.searches.acquire().await;
-            let earlier = self.client.find_referred(&reference, self.within).await?.found;
-            match earlier.iter().find(|paid| paid.to == to) {
+            match self.find_load(&reference, from.home(), to).await? {
                 Some(paid) if paid.amount != amount => return Err(other_amount(paid.amount)),
+                Some(paid) if paid.height.0 > 0 || self.wait == Wait::Local => return Ok(Done::Before),
+                Some(paid) if paid.from != from => {
+                    let message = format!("{} has loaded it, and that is not settled yet", paid.from);
+                    return Err(Failure { code: "not_settled", status: 4, message });
+                }
                 // An unsettled payment of this payer is repeated, to wait for its block.
-                Some(paid) if paid.height.0 > 0 || paid.from != from => return Ok(Done::Before),
                 _ => {}
             }
         }
@@ -141,6 +144,26 @@ impl TableOpener {
         let (id, receipt) = self.send(Action::Transfer { from, to, amount }, send).await?;
         check_approved(id, &receipt, self.wait)?;
         Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
+    }
+
+    /// Returns the payment with which any payer has loaded an account. Fails if a node that may have one is silent.
+    async fn find_load(&self, reference: &str, first: NodeId, to: AccountId) -> Result<Option<Referred>, Failure> {
+        let _permit = self.searches.acquire().await;
+        let load_in = |payments: Vec<Referred>| payments.into_iter().find(|paid| paid.to == to);
+        // One node knows all settled payments, so most searches need no other.
+        if let Some(paid) = load_in(self.client.referred_at(Some(first), reference, self.within).await?.told) {
+            return Ok(Some(paid));
+        }
+        if self.silent_homes.borrow().is_empty() {
+            let findings = self.client.find_referred(reference, self.within).await?;
+            self.silent_homes.borrow_mut().extend(findings.not_heard.keys());
+            if let Some(paid) = load_in(findings.found) {
+                return Ok(Some(paid));
+            }
+        }
+        let Some(node) = self.silent_homes.borrow().first().copied() else { return Ok(None) };
+        let message = format!("not sent: node {node} does not answer, and may have loaded it in an earlier run");
+        Err(Failure { code: "not_sent", status: 3, message })
     }
 
     /// Sends a request with a new id, unless its home has failed to answer another one.
