@@ -48,6 +48,7 @@ use questions::ClientQuestion;
 use socket::Outcomes;
 use up_to::Gathering;
 
+mod accounts;
 pub(crate) mod audit;
 mod caller;
 mod calls;

@@ -28,6 +28,7 @@ pub(crate) fn default_end(id_ms: u64) -> u64 {
 
 impl Client {
     /// Lists the open holds on an account, and those of other accounts for it, as its home knows them.
+    /// [`Client::hold_page`] also has the unsettled holds of other sites.
     ///
     /// # Errors
     /// [`ClientError`].
@@ -211,7 +212,8 @@ impl Client {
     /// of this request, which may be cut off from the others.
     async fn settled_elsewhere(&self, hold: &Payment, within: Duration) -> Option<Receipt> {
         let until = moment_after(Instant::now(), within);
-        if !hold.from.is_share() && self.other_parts(hold.from, within).await.ok()?.is_empty() {
+        self.nodes(within).await.ok()?;
+        if !hold.from.is_share() && self.shares_at(hold.from.home(), hold.from, within).await.ok()?.is_empty() {
             return None;
         }
         let ask = |_| Ask::Trace { id: hold.id };

@@ -3,7 +3,7 @@
 //!
 //! - [`Client::new`], [`Client::with_identity`]: a client of one bank, with its [`ClientOptions`].
 //! - [`Client::transfer`], [`Client::pay`], [`Client::hold`], [`Client::open`], [`Client::cancel`]: requests to homes.
-//! - [`Client::balance`], [`Client::statement`], [`Client::find`], [`Client::log`], [`Client::chain`]: reads.
+//! - [`Client::whole_balance`], [`Client::whole_statement`], [`Client::find`], [`Client::chain`]: reads.
 //! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
 //! - [`Outcome`], [`Receipt`], [`Heard`], [`ClientError`]: the results of these calls.
@@ -39,6 +39,7 @@
 //! }
 //! ```
 
+mod all_sites;
 mod calls;
 mod cancelling;
 mod clocks;
@@ -52,10 +53,10 @@ mod hold_state;
 mod holds;
 mod lists;
 mod members;
+mod older_nodes;
 mod pages;
 mod payer;
 mod payments;
-mod purse;
 mod reads;
 mod receipt;
 mod recorded;
@@ -92,18 +93,17 @@ pub(crate) use payer::Payer;
 #[doc(hidden)]
 pub use payer::parts_at;
 pub use payments::Payment;
-pub use purse::WholeStatement;
 pub use reads::Heard;
 pub use receipt::Receipt;
 pub use recorded::{balance_line, outcome_line, receipt_line};
-pub use statements::{PastBalance, StatementPages};
+pub use statements::{PastBalance, StatementPages, WholeStatement};
 pub use status::{ClockLead, STATUS_WITHIN, StatusReport};
 
-pub use crate::ledger::{Details, DetailsError};
+pub use crate::ledger::{Details, DetailsError, PartBalance, WholeBalance};
 pub use crate::wire::client::{
-    AccountsPage, AccountsQuery, Balance, CursorError, Hold, ListedAccount, ListedPayment, MemberStatus, PaymentCursor,
-    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry, StatementPage, Status,
-    Transfer,
+    AccountsPage, AccountsQuery, Balance, CursorError, Hold, HoldPage, ListedAccount, ListedPayment, MemberStatus,
+    PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry, StatementPage,
+    Status, Transfer,
 };
 
 use crate::access::Identity;

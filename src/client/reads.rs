@@ -56,7 +56,7 @@ impl From<ClientError> for Missed {
 }
 
 impl Client {
-    /// Reads a balance.
+    /// Reads the balance of an account at its home. [`Client::whole_balance`] also has the money at other sites.
     ///
     /// Only the home of an account knows the amount that it can spend. Any node can return the settled balance, but the
     /// home is asked first. No answer is older than a state that this client has seen.
@@ -123,6 +123,35 @@ impl Client {
     ) -> Result<Heard<(Height, BTreeSet<NodeId>)>, ClientError> {
         let ask = |within| Ask::Settle { within_ms: millis(within) };
         let (node, response) = self.ask_with_attempt_limit(node, node.is_none(), deadline, deadline, ask).await?;
+        let Told::Settled { height, not_heard } = response else {
+            return Err(self.unexpected_response(node, "a height"));
+        };
+        self.record_height(height);
+        Ok(Heard { node, told: (height, not_heard) })
+    }
+
+    /// Makes a node give the money of shared accounts to the other sites, and accept none until it restarts.
+    ///
+    /// Returns the height of the chain that contains these transfers, and the nodes that did not respond. Their own
+    /// transfers to this node may still arrive.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the node has left the bank.
+    pub async fn drain(
+        &self,
+        node: NodeId,
+        deadline: Duration,
+    ) -> Result<Heard<(Height, BTreeSet<NodeId>)>, ClientError> {
+        self.nodes(deadline).await?;
+        if let Some(heir) = self.heirs().get(&node) {
+            // Its heir would be drained instead, and its customers could not pay.
+            let message =
+                format!("{node} has left the bank, and {heir} serves its customers: there is nothing to drain");
+            let failure = Failure { code: FailureCode::BadCall, message };
+            return Err(ClientError::of(Arc::new(NodeError::Failed { node: *heir, failure })));
+        }
+        let ask = |within| Ask::Drain { within_ms: millis(within) };
+        let (node, response) = self.ask_with_attempt_limit(Some(node), false, deadline, deadline, ask).await?;
         let Told::Settled { height, not_heard } = response else {
             return Err(self.unexpected_response(node, "a height"));
         };
@@ -258,6 +287,9 @@ impl Client {
         let (mut wanted, mut previous) = (node, None);
         loop {
             let error = match self.directory.connection(wanted, until).await {
+                Ok(connection) if connection.protocol_version() < ask(Duration::ZERO).version() => {
+                    return Err(too_old(connection.node()));
+                }
                 Ok(connection) => {
                     let soon = until.min(Instant::now() + try_within);
                     match connection.ask(soon, &ask).await {
@@ -305,4 +337,9 @@ pub(super) fn too_old(node: NodeId) -> ClientError {
     let message = "its program is too old for this query; run a later version of paxbank there".to_owned();
     let failure = Failure { code: FailureCode::Version, message };
     ClientError::Failed(Arc::new(NodeError::Failed { node, failure }))
+}
+
+/// Returns true if a node lacks a call.
+pub(super) fn is_too_old(error: &ClientError) -> bool {
+    matches!(error.node_error().as_deref(), Some(NodeError::Failed { failure, .. }) if failure.code == FailureCode::Version)
 }

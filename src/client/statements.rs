@@ -3,7 +3,7 @@
 //! A node can return them if it has an index, and all blocks that this client has seen.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use super::reads::{MoreAnswers, Retry, too_old};
 use super::{Client, Findings, Heard, moment_after};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{
-    Ask, FailureCode, REFERRED_MAX, REFERS_TO_LOGS, Referred, StatementPage, StatementQuery, Told,
+    Ask, FailureCode, KNOWS_ALL_SITES, REFERRED_MAX, REFERS_TO_LOGS, Referred, StatementEntry, StatementPage,
+    StatementQuery, Told,
 };
 
 /// The balance of an account at an earlier time.
@@ -43,9 +44,62 @@ pub struct StatementPages {
     page_within: Duration,
 }
 
+/// The settled entries of an account at all sites, the newest first. Transfers between the sites are left out.
+pub struct WholeStatement {
+    /// The node that answered first, the height of the statement, and the sums at the end of the period.
+    pub head: Heard<StatementPage>,
+    pages: StatementPages,
+    entries: VecDeque<StatementEntry>,
+}
+
 impl Client {
-    /// Returns the settled entries of an account whose time is in `period`, in milliseconds since 1970. `0..u64::MAX`
-    /// selects all entries.
+    /// Returns a statement like [`Client::statement`], for all sites together. Any node with an index answers. For a
+    /// share, the statement has the entries of its site only.
+    ///
+    /// # Errors
+    /// As [`Client::balance_at`]. Also if the account has shares, and the nodes run release 0.3.0.
+    pub async fn whole_statement(
+        &self,
+        account: AccountId,
+        period: Range<u64>,
+        page_within: Duration,
+    ) -> Result<WholeStatement, ClientError> {
+        let query = self.whole_query(account, page_within).await?;
+        let query = Some(StatementQuery { from_ms: period.start, to_ms: period.end, ..query });
+        let mut pages = StatementPages { client: self.clone(), query, height: None, page_within };
+        let mut head = pages.next().await?.ok_or_else(|| self.unexpected_response(account.home(), "a statement"))?;
+        let entries = std::mem::take(&mut head.told.entries).into();
+        Ok(WholeStatement { head, pages, entries })
+    }
+
+    /// Returns a past balance like [`Client::balance_at`], for all sites together.
+    ///
+    /// # Errors
+    /// As [`Client::whole_statement`].
+    pub async fn whole_balance_at(
+        &self,
+        account: AccountId,
+        unix_ms: u64,
+        deadline: Duration,
+    ) -> Result<Heard<PastBalance>, ClientError> {
+        self.past_balance(self.whole_query(account, deadline).await?, unix_ms, deadline).await
+    }
+
+    /// Returns the query for all entries of an account at all sites. Older nodes can answer it if there are no shares.
+    pub(crate) async fn whole_query(
+        &self,
+        account: AccountId,
+        within: Duration,
+    ) -> Result<StatementQuery, ClientError> {
+        let connection = self.directory.connection(None, moment_after(Instant::now(), within)).await;
+        let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
+        let is_whole = connection.protocol_version() >= KNOWS_ALL_SITES
+            || !self.shares_at(connection.node(), account, within).await?.is_empty();
+        Ok(StatementQuery { is_whole, ..StatementQuery::new(account) })
+    }
+
+    /// Returns the settled entries of an account at its home whose time is in `period`, in milliseconds since 1970.
+    /// `0..u64::MAX` selects all entries.
     ///
     /// Each page may take `page_within`. All pages have the height of the first one, even if more entries are settled
     /// meanwhile.
@@ -64,7 +118,16 @@ impl Client {
         unix_ms: u64,
         deadline: Duration,
     ) -> Result<Heard<PastBalance>, ClientError> {
-        let query = StatementQuery { to_ms: unix_ms, count: 0, ..StatementQuery::new(account) };
+        self.past_balance(StatementQuery::new(account), unix_ms, deadline).await
+    }
+
+    async fn past_balance(
+        &self,
+        query: StatementQuery,
+        unix_ms: u64,
+        deadline: Duration,
+    ) -> Result<Heard<PastBalance>, ClientError> {
+        let (account, query) = (query.account, StatementQuery { to_ms: unix_ms, count: 0, ..query });
         let Heard { node, told: page } = self.statement_page(&query, deadline).await?;
         let Some(settled) = page.settled else { return Err(self.unexpected_response(node, "a balance")) };
         let (uncovered, height) = (page.uncovered.unwrap_or_default(), page.height);
@@ -214,6 +277,21 @@ impl Client {
 /// Returns true if a node has no index, or too old a program for the question.
 fn is_without_index(error: &NodeError) -> bool {
     matches!(error, NodeError::Failed { failure, .. } if matches!(failure.code, FailureCode::Store | FailureCode::Version))
+}
+
+impl WholeStatement {
+    /// Returns the next entry, or `None` after the last one.
+    ///
+    /// # Errors
+    /// As [`Client::balance_at`]. The call can be repeated for the same entry.
+    pub async fn next(&mut self) -> Result<Option<StatementEntry>, ClientError> {
+        if self.entries.is_empty()
+            && let Some(page) = self.pages.next().await?
+        {
+            self.entries = page.told.entries.into();
+        }
+        Ok(self.entries.pop_front())
+    }
 }
 
 impl StatementPages {

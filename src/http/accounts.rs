@@ -1,7 +1,6 @@
 //! Requests that open, change and read accounts.
 
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
-use futures_util::future::join;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -11,7 +10,7 @@ use super::clients::{Borrowed, HttpCaller};
 use super::key::{ManyKey, id_of};
 use super::payments::{send_until_decided, status_of};
 use super::waiting::{SettleParams, TimeoutParams, Within};
-use crate::client::{ClientError, ReadLevel};
+use crate::client::{Client, ClientError, ReadLevel};
 use crate::json::{self, BalanceJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::ledger::{AccountState, Action, Opening, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
@@ -131,12 +130,12 @@ pub(super) async fn set_state(
 #[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum Read {
-    /// The amount that the home can spend now. Credits from other homes are included after the next settlement.
+    /// The amount that can be spent now. Credits from other homes are included after the next settlement.
     #[default]
     Local,
-    /// The balance in the chain. Any node answers, also while the home is down.
+    /// The balance in the chain. Nodes also answer while they are catching up.
     Settled,
-    /// Like `local`, after the home has asked all nodes for unsettled payments.
+    /// Like `local`, after asking all nodes for unsettled payments.
     Fresh,
 }
 
@@ -145,8 +144,8 @@ enum Read {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct BalanceParams {
-    /// How current the balance must be: `local` is the amount that the home can spend now, and `settled` the balance in
-    /// the chain. `fresh` is like `local`, after the home has asked all nodes for unsettled payments.
+    /// How current the balance must be: `local` is the amount that can be spent now, and `settled` the balance in the
+    /// chain. `fresh` is like `local`, after asking all nodes for unsettled payments.
     #[serde(default)]
     #[param(inline, default = "local")]
     read: Read,
@@ -156,7 +155,9 @@ pub(super) struct BalanceParams {
     within_ms: Within,
 }
 
-/// Returns the balance of an account.
+/// Returns the balance of an account at all sites.
+///
+/// Any node answers. The money at a site that does not respond is as the chain has it, and is marked with `as_of`.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), BalanceParams),
@@ -173,9 +174,8 @@ pub(super) async fn get_balance(
         Read::Settled => ReadLevel::Settled,
         Read::Fresh => ReadLevel::Fresh,
     };
-    let client = caller.client().await?;
-    let (heard, elsewhere) = join(client.balance(*account, read, params.within_ms.0), client.elsewhere(*account)).await;
-    Ok(web::Json(BalanceJson::heard(&heard?, read, elsewhere)))
+    let heard = caller.client().await?.whole_balance(*account, read, params.within_ms.0).await?;
+    Ok(web::Json(BalanceJson::whole(&heard, read)))
 }
 
 /// Parameters of a statement.
@@ -230,7 +230,28 @@ pub(super) struct AccountStatement {
     next: Option<u64>,
 }
 
-/// Lists the settled entries of an account, the newest first.
+/// Lists the settled entries of an account at all sites, the newest first.
+///
+/// Transfers between the sites of the account are left out. Any node answers, also while sites are down.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The account."), Period),
+    responses((status = 200, description = "A page of the statement.", body = AccountStatement), Problems)
+)]
+#[get("/accounts/{account}/statement")]
+pub(super) async fn get_whole_statement(
+    caller: HttpCaller,
+    account: web::Path<AccountId>,
+    period: web::Query<Period>,
+) -> Result<web::Json<AccountStatement>, Problem> {
+    let client = caller.client().await?;
+    let query = client.whole_query(*account, period.within_ms.0).await?;
+    statement_page(&client, query, period.into_inner()).await
+}
+
+/// Lists the settled entries of an account at its home, the newest first.
+///
+/// These are the entries of its events. They include transfers to and from other sites, and no payments at those.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), Period),
@@ -242,14 +263,21 @@ pub(super) async fn get_statement(
     account: web::Path<AccountId>,
     period: web::Query<Period>,
 ) -> Result<web::Json<AccountStatement>, Problem> {
-    let Period { from_ms, to_ms, before, count, within_ms } = period.into_inner();
+    let client = caller.client().await?;
+    statement_page(&client, StatementQuery::new(*account), period.into_inner()).await
+}
+
+async fn statement_page(
+    client: &Client,
+    mut query: StatementQuery,
+    Period { from_ms, to_ms, before, count, within_ms }: Period,
+) -> Result<web::Json<AccountStatement>, Problem> {
     if !(1..=STATEMENT_PAGE_MAX as u64).contains(&count) {
         return Err(Problem::usage(format!("count is 1 to {STATEMENT_PAGE_MAX}")));
     }
-    let mut query = StatementQuery::new(*account);
     (query.from_ms, query.before, query.count) = (from_ms.0, before.map(|before| before.0), count);
     query.to_ms = to_ms.map_or(u64::MAX, |to_ms| to_ms.0);
-    let heard = caller.client().await?.statement_page(&query, within_ms.0).await?;
+    let heard = client.statement_page(&query, within_ms.0).await?;
     let (node, page) = (heard.node, heard.told);
     Ok(web::Json(AccountStatement {
         account: page.account,

@@ -1,22 +1,24 @@
 //! Requests for holds: money that is reserved for a payee, who can be paid out of it later.
 
+use std::collections::BTreeSet;
 use std::iter::once;
 
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_of};
 use super::payments::{NewPayment, asked, check_unambiguous, send, send_until_decided, status_of};
-use super::waiting::{SettleParams, TimeoutParams};
-use crate::client::{Client, Details, Payment};
+use super::waiting::{SettleParams, TimeoutParams, Within};
+use crate::client::{Client, Details, Heard, Payment};
 use crate::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::Wait;
-use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::wire::client::HOLDS_TOLD_MAX;
 use crate::wire::wall_clock_ms;
 
 /// A hold to create.
@@ -177,6 +179,28 @@ pub(super) async fn release_hold(
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
+/// Parameters of a list of holds.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct HoldsParams {
+    /// The hold after which the page begins: `next` of the previous page [default: the first page].
+    after: Option<String>,
+    /// Maximum number of holds.
+    #[param(minimum = 1, maximum = 40000, default = 40000)]
+    count: Option<usize>,
+    /// Timeout in milliseconds.
+    #[serde(default)]
+    #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
+    within_ms: Within,
+}
+
+/// Reads `next` of a page of holds: the payer and the id, with a colon between them.
+fn parse_next(text: &str) -> Result<(AccountId, TransferId), Problem> {
+    let hold = text.split_once(':').and_then(|(from, id)| Some((from.parse().ok()?, id.parse().ok()?)));
+    hold.ok_or_else(|| Problem::usage("after is the value of `next` in the previous page"))
+}
+
 /// The holds of an account.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Holds)]
@@ -187,26 +211,41 @@ pub(super) struct AccountHolds {
     holds: Vec<HoldJson>,
     /// The node that answered.
     node: NodeId,
+    /// Height of its chain.
+    height: Height,
+    /// Nodes that did not respond. Their holds are as of `height`.
+    not_heard: BTreeSet<NodeId>,
+    /// The value of `after` for the next page; `null` on the last.
+    #[schema(required)]
+    next: Option<String>,
 }
 
 /// Lists the open holds on an account's money, and those for which it is the payee.
 ///
-/// Holds of other nodes for this payee are listed after a block has settled them.
+/// The list has the holds of all sites, by payer and id.
 #[utoipa::path(
     tag = "holds",
-    params(("account" = AccountId, Path, description = "The account."), TimeoutParams),
+    params(("account" = AccountId, Path, description = "The account."), HoldsParams),
     responses((status = 200, description = "The open holds.", body = AccountHolds), Problems)
 )]
 #[get("/accounts/{account}/holds")]
 pub(super) async fn get_holds(
     caller: HttpCaller,
     account: web::Path<AccountId>,
-    timeout: web::Query<TimeoutParams>,
+    params: web::Query<HoldsParams>,
 ) -> Result<web::Json<AccountHolds>, Problem> {
-    let reply = caller.client().await?.holds(*account, timeout.within_ms.0).await?;
+    let (after, count) = (params.after.as_deref().map(parse_next).transpose()?, params.count.unwrap_or(HOLDS_TOLD_MAX));
+    if !(1..=HOLDS_TOLD_MAX).contains(&count) {
+        return Err(Problem::usage(format!("count is 1 to {HOLDS_TOLD_MAX}")));
+    }
+    let Heard { node, told: page } =
+        caller.client().await?.hold_page(*account, after, count, params.within_ms.0).await?;
     Ok(web::Json(AccountHolds {
         account: *account,
-        holds: reply.told.iter().map(HoldJson::from).collect(),
-        node: reply.node,
+        holds: page.holds.iter().map(HoldJson::from).collect(),
+        node,
+        height: page.height,
+        not_heard: page.not_heard,
+        next: page.next.map(|(from, id)| format!("{from}:{id}")),
     }))
 }

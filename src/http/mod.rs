@@ -188,6 +188,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(lists::list_accounts)
                 .service(accounts::set_state)
                 .service(accounts::get_balance)
+                .service(accounts::get_whole_statement)
                 .service(accounts::get_statement)
                 .service(events::follow_account)
                 .service(chain::get_blocks)

@@ -10,8 +10,8 @@
 //! time, and a full disk affects only statements.
 //!
 //! [`row`] defines the content of the file, [`rows`] reads and writes it, and [`book`] adds blocks. [`past`],
-//! [`references`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away from the thread of the
-//! node. `actors::index` sends the blocks.
+//! [`whole`], [`references`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away from the
+//! thread of the node. `actors::index` sends the blocks.
 
 mod account;
 mod book;
@@ -26,6 +26,7 @@ mod rows;
 #[cfg(test)]
 pub(crate) mod tests;
 mod thread;
+mod whole;
 mod zones;
 
 pub(crate) use names::{Names, ReadAccess};

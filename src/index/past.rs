@@ -20,22 +20,36 @@ const USUAL_APPROVAL_MS: u64 = 600_000;
 
 /// An entry of an account: its number, and its position (row number) in the file.
 #[derive(Clone, Copy, Debug)]
-struct EntryLocation {
-    number: u64,
-    position: u64,
+pub(super) struct EntryLocation {
+    pub(super) number: u64,
+    pub(super) position: u64,
+}
+
+impl EntryLocation {
+    /// Returns the entry before a span that ends with this entry.
+    pub(super) fn before(self, span: &Span) -> Self {
+        Self { number: self.number - span.entries(), position: span.before }
+    }
+}
+
+/// An entry from which a search goes back, and the number of its account.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cursor {
+    pub(super) account: u32,
+    pub(super) at: EntryLocation,
 }
 
 /// An entry that was read.
-struct FoundEntry {
-    entry: StatementEntry,
+pub(super) struct FoundEntry {
+    pub(super) entry: StatementEntry,
     /// The previous entry of the account.
-    previous: EntryLocation,
+    pub(super) previous: EntryLocation,
     /// The spans of this account that end with the entry, the widest first.
-    spans: Vec<Span>,
+    pub(super) spans: Vec<Span>,
 }
 
 impl FoundEntry {
-    fn time_ms(&self) -> u64 {
+    pub(super) fn time_ms(&self) -> u64 {
         // Opening balances come before all entries.
         self.entry.time_ms.unwrap_or(0)
     }
@@ -43,24 +57,33 @@ impl FoundEntry {
 
 /// A balance that is being computed.
 pub(super) struct BalanceScan {
-    /// The height and the newest entry at the beginning. Later blocks do not count.
+    /// The height and the newest entries at the beginning. Later blocks do not count.
     height: Height,
-    newest: EntryLocation,
-    at: EntryLocation,
+    newest: Vec<Cursor>,
+    /// The next entry of each account that is not summed up yet.
+    left: Vec<Cursor>,
     sum: i128,
     /// The balance after the entries that were passed last, if they are before the end of the period.
     counted: Option<Amount>,
 }
 
 impl ChainIndex {
-    /// Returns the number of the account and its newest entry.
-    fn newest(&self, query: &StatementQuery) -> Option<(u32, EntryLocation)> {
-        let number = self.accounts.number(query.account)?;
-        let (_, account) = self.accounts.nth(number as usize)?;
-        Some((number, EntryLocation { number: account.entries(), position: account.last() }))
+    /// Returns the newest entry of each account that a query covers: the account, and for all sites its shares. Empty
+    /// if the account does not exist.
+    fn newest(&self, query: &StatementQuery) -> Vec<Cursor> {
+        let mut names = if query.is_whole { self.purse_accounts(query.account) } else { Vec::new() };
+        if names.first() != Some(&query.account) {
+            names = vec![query.account];
+        }
+        let cursor = |name| {
+            let account = self.accounts.number(name)?;
+            let (_, newest) = self.accounts.nth(account as usize)?;
+            Some(Cursor { account, at: EntryLocation { number: newest.entries(), position: newest.last() } })
+        };
+        names.into_iter().filter_map(cursor).collect()
     }
 
-    fn find(&self, account: u32, at: EntryLocation) -> io::Result<FoundEntry> {
+    pub(super) fn find(&self, account: u32, at: EntryLocation) -> io::Result<FoundEntry> {
         let ends_spans = at.number.is_multiple_of(SPAN);
         let rows = self.read_entry(at.position, ends_spans)?;
         let spans = rows.spans().rev().filter(|span| ends_spans && span.account == account).collect();
@@ -172,10 +195,15 @@ impl ChainIndex {
         scan: Option<&BalanceScan>,
         mut reads: u64,
     ) -> io::Result<Option<StatementPage>> {
-        let Some((account, newest)) = self.newest(query) else { return Ok(None) };
-        let (height, mut at) = scan.map_or((self.height, newest), |scan| (scan.height, scan.newest));
+        let (height, newest) =
+            scan.map_or_else(|| (self.height, self.newest(query)), |scan| (scan.height, scan.newest.clone()));
         let mut page = StatementPage::new(query.account, height);
         let count = usize::try_from(query.count).unwrap_or(usize::MAX).min(STATEMENT_PAGE_MAX);
+        let Cursor { account, mut at } = match newest[..] {
+            [] => return Ok(None),
+            [only] => only,
+            _ => return self.fill_whole_page(page, query, newest, (count, reads)).map(Some),
+        };
         let before = query.before.unwrap_or(u64::MAX);
         while at.number > 0 && count > 0 {
             if page.entries.len() == count || reads == 0 {
@@ -189,7 +217,7 @@ impl ChainIndex {
                 first >= before || span.latest_ms < query.from_ms || span.earliest_ms >= query.to_ms
             };
             if let Some(span) = found.spans.iter().find(can_skip) {
-                at = EntryLocation { number: at.number - span.entries(), position: span.before };
+                at = at.before(span);
                 continue;
             }
             at = found.previous;
@@ -202,8 +230,8 @@ impl ChainIndex {
 
     /// Begins to compute the balance at the end of the period.
     pub(super) fn begin_balance(&self, query: &StatementQuery) -> Option<BalanceScan> {
-        let (_, at) = self.newest(query)?;
-        Some(BalanceScan { height: self.height, newest: at, at, sum: 0, counted: None })
+        let newest = Some(self.newest(query)).filter(|newest| !newest.is_empty())?;
+        Some(BalanceScan { height: self.height, left: newest.clone(), newest, sum: 0, counted: None })
     }
 
     /// Reads up to `reads` more entries. Returns true when the balance is complete.
@@ -213,28 +241,32 @@ impl ChainIndex {
         scan: &mut BalanceScan,
         reads: u64,
     ) -> io::Result<bool> {
-        let Some((account, _)) = self.newest(query) else { return Ok(true) };
+        // A transfer between two sites has one time, so its debit and its credit cancel out.
         for _ in 0..reads {
-            let found = if scan.at.number > 0 { Some(self.find(account, scan.at)?) } else { None };
+            let Some(Cursor { account, at }) = scan.left.last_mut() else { return Ok(true) };
+            let found = if at.number > 0 { Some(self.find(*account, *at)?) } else { None };
             let balance = found.as_ref().map_or(Amount::ZERO, |found| found.entry.balance);
             if let Some(after) = scan.counted.take() {
                 scan.sum += i128::from(after.units()) - i128::from(balance.units());
             }
-            let Some(found) = found else { return Ok(true) };
+            let Some(found) = found else {
+                scan.left.pop();
+                continue;
+            };
             let is_on_one_side = |span: &&Span| span.latest_ms < query.to_ms || span.earliest_ms >= query.to_ms;
             let counts = match found.spans.iter().find(is_on_one_side) {
                 Some(span) => {
-                    scan.at = EntryLocation { number: scan.at.number - span.entries(), position: span.before };
+                    *at = at.before(span);
                     span.latest_ms < query.to_ms
                 }
                 None => {
-                    scan.at = found.previous;
+                    *at = found.previous;
                     found.time_ms() < query.to_ms
                 }
             };
             scan.counted = counts.then_some(balance);
         }
-        Ok(false)
+        Ok(scan.left.is_empty())
     }
 }
 

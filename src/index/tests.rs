@@ -30,13 +30,18 @@ pub(crate) struct RandomChain {
 const OPENING: u64 = 1_000;
 
 /// Range of the random times, in milliseconds.
-const TIMES: u64 = 10_000;
+pub(super) const TIMES: u64 = 10_000;
 
 impl RandomChain {
     pub(crate) fn new(seed: u64, accounts: usize) -> Self {
         let nodes = ["A", "B", "C"].map(|name| name.parse::<NodeId>().unwrap());
         let name = |number: usize| AccountId::new(&format!("c{number}"), nodes[number % 3]).unwrap();
-        let accounts: Vec<_> = (0..accounts).map(name).collect();
+        Self::of(seed, (0..accounts).map(name).collect())
+    }
+
+    /// Returns a chain without blocks. The first three accounts will have most of the entries.
+    pub(super) fn of(seed: u64, accounts: Vec<AccountId>) -> Self {
+        let nodes = ["A", "B", "C"].map(|name| name.parse::<NodeId>().unwrap());
         let opening = accounts.iter().map(|account| (*account, Amount::new(OPENING)));
         let genesis = Arc::new(Genesis::new(nodes, opening).unwrap());
         let first = |account: &AccountId| {
@@ -181,14 +186,14 @@ impl RandomChain {
     }
 
     /// Returns the balance of an account from all entries before `to_ms`.
-    fn sum(&self, account: AccountId, to_ms: u64) -> i128 {
+    pub(super) fn sum(&self, account: AccountId, to_ms: u64) -> i128 {
         let before = self.entries[&account].iter().filter(|entry| entry.time_ms.unwrap_or(0) < to_ms);
         before.map(|entry| i128::from(entry.credit.units()) - i128::from(entry.debit.units())).sum()
     }
 }
 
 /// Returns the entries of all pages, and the balance.
-fn read_statement(index: &ChainIndex, mut query: StatementQuery) -> (Vec<StatementEntry>, i128) {
+pub(super) fn read_statement(index: &ChainIndex, mut query: StatementQuery) -> (Vec<StatementEntry>, i128) {
     let mut scan = index.begin_balance(&query).unwrap();
     while !index.continue_balance(&query, &mut scan, 7).unwrap() {}
     let (settled, uncovered) = scan.sum();

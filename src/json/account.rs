@@ -6,8 +6,9 @@ use serde::Serialize;
 
 use super::fields::DetailsJson;
 use super::{Digits, time};
-use crate::client::{self, Findings, Heard, PastBalance, ReadLevel, Referred};
+use crate::client::{self, Findings, Heard, PastBalance, ReadLevel, Referred, WholeBalance};
 use crate::ledger::AccountState;
+use crate::ledger::home::sum;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 
 /// Money that is reserved for a payee.
@@ -48,13 +49,35 @@ pub(crate) struct BalanceJson {
     pub(crate) height: Height,
     /// The node that answered.
     pub(crate) node: NodeId,
-    /// The balance that can be spent now. Only the account's home knows it; `null` from other nodes.
+    /// All money of the account at all sites, including held money. Absent in a past balance.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) total: Option<Amount>,
+    /// `total` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) total_text: Option<Digits>,
+    /// The sum of all holds on the account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) held: Option<Amount>,
+    /// `held` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) held_text: Option<Digits>,
+    /// The amount that can be spent at the sites that answered; 0 if the account is frozen or closed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) can_spend: Option<Amount>,
+    /// `can_spend` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) can_spend_text: Option<Digits>,
+    /// The money at each site, beginning with the account's home. The amounts add up to `total`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    pub(crate) sites: Vec<SiteJson>,
+    /// The amount that the account's home has free for payments, whatever the `state`; `null` if it did not answer.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) spendable: Option<Amount>,
     /// `spendable` as a text.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) spendable_text: Option<Digits>,
-    /// The balance in the chain.
+    /// The balance in the chain, without the money that other sites can spend.
     pub(crate) settled: Amount,
     /// `settled` as a text.
     pub(crate) settled_text: Digits,
@@ -93,11 +116,19 @@ impl BalanceJson {
         node: NodeId,
     ) -> Self {
         let (spendable_text, settled_text) = (spendable.map(Digits), Digits(settled));
+        let (total, total_text, held, held_text, can_spend, can_spend_text, sites) = Default::default();
         let (state, not_heard, elsewhere, elsewhere_text, at, uncovered, uncovered_text) = Default::default();
         Self {
             account,
             height,
             node,
+            total,
+            total_text,
+            held,
+            held_text,
+            can_spend,
+            can_spend_text,
+            sites,
             spendable,
             spendable_text,
             settled,
@@ -112,17 +143,28 @@ impl BalanceJson {
         }
     }
 
-    /// Returns the balance that a node reported.
-    pub(crate) fn heard(
-        Heard { node, told }: &Heard<client::Balance>,
-        read: ReadLevel,
-        elsewhere: BTreeMap<NodeId, Amount>,
-    ) -> Self {
-        let balance = Self::new(told.account, told.spendable, told.settled, told.height, *node);
-        let state = Some(told.state).filter(|state| !state.is_open());
-        let not_heard = (read == ReadLevel::Fresh).then(|| told.not_heard.clone());
-        let elsewhere_text = elsewhere.iter().map(|(site, amount)| (*site, Digits(*amount))).collect();
-        Self { state, not_heard, elsewhere, elsewhere_text, ..balance }
+    /// Returns the balance of an account at all sites.
+    pub(crate) fn whole(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> Self {
+        let is_own = |part: &&client::PartBalance| part.account == told.account;
+        let spendable = told.parts.iter().find(is_own).and_then(|own| own.spendable);
+        // Money that another site holds is not in `elsewhere`, and must not vanish from the sum of the two fields.
+        let settled = sum(told.parts.iter().map(|part| if is_own(&part) { part.settled } else { part.held }));
+        let elsewhere = told.elsewhere();
+        let [total, held, can_spend] = [told.total, told.held, told.can_spend()].map(Some);
+        Self {
+            total,
+            total_text: total.map(Digits),
+            held,
+            held_text: held.map(Digits),
+            can_spend,
+            can_spend_text: can_spend.map(Digits),
+            sites: SiteJson::all(told),
+            state: Some(told.state).filter(|state| !state.is_open()),
+            not_heard: (read == ReadLevel::Fresh).then(|| told.not_heard.clone()),
+            elsewhere_text: elsewhere.iter().map(|(site, amount)| (*site, Digits(*amount))).collect(),
+            elsewhere,
+            ..Self::new(told.account, spendable, settled, told.height, *node)
+        }
     }
 
     /// Returns the balance at an earlier time.
@@ -134,6 +176,39 @@ impl BalanceJson {
             uncovered_text: Some(Digits(*uncovered)),
             ..Self::new(*account, None, *settled, *height, *node)
         }
+    }
+}
+
+/// The money of an account at one site.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = SiteBalance))]
+pub(crate) struct SiteJson {
+    /// The site.
+    pub(crate) site: NodeId,
+    /// All money of the account at this site, including held money.
+    pub(crate) amount: Amount,
+    /// `amount` as a text.
+    amount_text: Digits,
+    /// The sum of the holds at this site.
+    held: Amount,
+    /// `held` as a text.
+    held_text: Digits,
+    /// Present if the amounts may be outdated: they are those after the block with this height.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) as_of: Option<Height>,
+}
+
+impl SiteJson {
+    fn all(balance: &WholeBalance) -> Vec<Self> {
+        let site = |site| {
+            // An heir has several parts.
+            let parts = || balance.parts.iter().filter(|part| part.site == site);
+            let (amount, held) = (sum(parts().map(|part| part.amount)), sum(parts().map(|part| part.held)));
+            let as_of = parts().any(|part| part.spendable.is_none()).then_some(balance.height);
+            Self { site, amount, amount_text: Digits(amount), held, held_text: Digits(held), as_of }
+        };
+        let mut listed = BTreeSet::new();
+        balance.parts.iter().map(|part| part.site).filter(|site| listed.insert(*site)).map(site).collect()
     }
 }
 
@@ -157,6 +232,9 @@ pub(crate) struct StatementEntryJson {
     /// The other account of the payment.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) other: Option<AccountId>,
+    /// In a statement of all sites: the site that paid or got the amount, unless that is the account's home.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) at: Option<NodeId>,
     /// The amount that came in.
     pub(crate) credit: Amount,
     /// `credit` as a text.
@@ -190,6 +268,7 @@ impl From<&client::StatementEntry> for StatementEntryJson {
             time_ms: entry.time_ms,
             id: entry.id,
             other: entry.other,
+            at: entry.site,
             credit: entry.credit,
             credit_text: Digits(entry.credit),
             debit: entry.debit,

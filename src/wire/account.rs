@@ -49,3 +49,35 @@ impl From<(HoldId, Held)> for Hold {
         Self { id, from, to, amount, until_ms, note }
     }
 }
+
+/// Open holds of an account at all sites, by payer and id.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct HoldPage {
+    /// Height of the chain from which the holds of the nodes in `not_heard` were read.
+    pub height: Height,
+    /// The holds.
+    pub holds: Vec<Hold>,
+    /// Payer and id of the hold after which the next page begins; `None` on the last page.
+    pub next: Option<(AccountId, TransferId)>,
+    /// Nodes that may have made or ended holds since that height.
+    pub not_heard: BTreeSet<NodeId>,
+}
+
+impl HoldPage {
+    /// Returns a page with the first `count` of these holds.
+    pub fn new(height: Height, mut holds: Vec<Hold>, count: usize) -> Self {
+        holds.sort_by_key(Hold::key);
+        let has_more = holds.len() > count;
+        holds.truncate(count);
+        let next = holds.last().filter(|_| has_more).map(Hold::key);
+        Self { height, holds, next, not_heard: BTreeSet::new() }
+    }
+}
+
+impl Hold {
+    /// Returns payer and id, which identify the hold.
+    pub(crate) fn key(&self) -> HoldId {
+        (self.from, self.id)
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use super::client::{Ask, CLIENT_PROTOCOL_VERSION, Transfer};
+use super::client::{Ask, CLIENT_PROTOCOL_VERSION, KNOWS_ALL_SITES, Transfer};
 use crate::ledger::Details;
 use crate::types::{AccountId, TransferId};
 
@@ -89,15 +89,24 @@ impl Ask {
             Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),
             Self::Set { id, account, .. } => ("set", 5, Right::Freeze(*account), About(account), Order(*id)),
             Self::Holds { account } => ("holds", 5, Right::Read(*account), About(account), Question),
+            Self::HoldPage { account, .. } => {
+                ("holds", KNOWS_ALL_SITES, Right::Read(*account), About(account), Question)
+            }
             Self::Trace { id } => ("outcome", FIRST, Right::Known, About(id), Lookup),
             Self::Balance { account, .. } => ("balance", FIRST, Right::Read(*account), About(account), Lookup),
+            Self::WholeBalance { account, .. } => {
+                ("balance", KNOWS_ALL_SITES, Right::Read(*account), About(account), Lookup)
+            }
             Self::Log { .. } => ("log", FIRST, Right::ReadAll, Name, Lookup),
             Self::Chain { .. } => ("chain", FIRST, Right::ReadAll, Name, Lookup),
             Self::Genesis { .. } => ("genesis", FIRST, Right::ReadAll, Name, Question),
             Self::Settle { .. } => ("settle", FIRST, Right::Settle, Name, Question),
             Self::Drain { .. } => ("drain", 5, Right::Members, Name, Question),
             Self::Status => ("status", FIRST, Right::Known, Never, Question),
-            Self::Statement(query) => ("statement", 3, Right::Read(query.account), About(&query.account), Lookup),
+            Self::Statement(query) => {
+                let version = if query.is_whole { KNOWS_ALL_SITES } else { 3 };
+                ("statement", version, Right::Read(query.account), About(&query.account), Lookup)
+            }
             Self::Refer { reference } => ("find", 4, Right::Known, About(reference), Lookup),
             Self::Accounts(query) => ("accounts", 6, Right::Known, About(&query.prefix), Lookup),
             Self::Payments(_) => ("payments", 6, Right::Known, Name, Lookup),

@@ -12,7 +12,7 @@ use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
 pub use super::access::AccessStatus;
-pub use super::account::{Balance, Hold};
+pub use super::account::{Balance, Hold, HoldPage};
 pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
 pub use super::genesis::{GENESIS_PAGE_MAX, GenesisPage};
@@ -27,12 +27,12 @@ pub use super::statement::{Referred, STATEMENT_PAGE_MAX, StatementEntry, Stateme
 pub use super::status::{Levels, State, Status};
 pub(crate) use super::version::STANDS_IN;
 pub use super::version::{
-    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, REFERS_TO_LOGS, TELLS_WALL_CLOCK,
-    client_protocol_for, common_version, newest_in, token_in,
+    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
+    TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
 };
 pub use super::welcome::Welcome;
 use crate::codec::{self, DecodeError, Reader};
-use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait};
+use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance};
 use crate::types::{AccountId, Amount, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
 /// Limits for the frames of clients.
@@ -215,6 +215,17 @@ pub enum Ask {
         /// The account.
         account: AccountId,
     },
+    /// Reads a page of the holds on an account and for it. Answered by [`Told::HoldPage`]. Version 6.
+    HoldPage {
+        /// The account.
+        account: AccountId,
+        /// [`HoldPage::next`] of the previous page, or `None` for the first one.
+        after: Option<(AccountId, TransferId)>,
+        /// Maximum number of holds. No reply has more than [`HOLDS_TOLD_MAX`].
+        count: u64,
+        /// Greatest height that the client has seen. A node below it answers `not_ready`.
+        seen: Height,
+    },
     /// Looks up an id. Answered by [`Told::Traces`].
     Trace {
         /// The id.
@@ -222,6 +233,17 @@ pub enum Ask {
     },
     /// Reads a balance. Answered by [`Told::Balance`].
     Balance {
+        /// The account.
+        account: AccountId,
+        /// How current the balance must be.
+        read: ReadLevel,
+        /// Greatest height that the client has seen. A node below it answers `not_ready`.
+        seen: Height,
+        /// Time limit for a fresh read, in milliseconds.
+        within_ms: u64,
+    },
+    /// Reads the balance of an account at all sites, at any node. Answered by [`Told::WholeBalance`]. Version 6.
+    WholeBalance {
         /// The account.
         account: AccountId,
         /// How current the balance must be.
@@ -407,6 +429,13 @@ pub enum Told {
     },
     /// Answer to [`Ask::Balance`].
     Balance(Balance),
+    /// Answer to [`Ask::WholeBalance`].
+    WholeBalance {
+        /// The balance in this node's chain, with its own unsettled entries.
+        balance: WholeBalance,
+        /// Nodes to which this node has a link.
+        peers_up: BTreeSet<NodeId>,
+    },
     /// Answer to [`Ask::Log`]: at most [`LOG_PAGE_MAX`] entries in seq order.
     Log(Vec<LogEntry>),
     /// Answer to [`Ask::Log`] if some of the entries have times or details.
@@ -444,6 +473,13 @@ pub enum Told {
     Accounts(AccountsPage),
     /// Answer to [`Ask::Payments`]: at most [`LIST_PAGE_MAX`] payments.
     Payments(PaymentsPage),
+    /// Answer to [`Ask::HoldPage`].
+    HoldPage {
+        /// The holds of this node, and the settled ones of all others.
+        page: HoldPage,
+        /// Nodes to which this node has a link.
+        peers_up: BTreeSet<NodeId>,
+    },
     /// Answer to [`Ask::Upgrade`].
     Upgraded {
         /// Format level in force.

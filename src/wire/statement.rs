@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::Details;
-use crate::types::{AccountId, Amount, Height, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 
 /// Maximum number of entries in a reply.
 pub const STATEMENT_PAGE_MAX: usize = 1_000;
@@ -24,13 +24,17 @@ pub struct StatementQuery {
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
+    /// Lists the entries at all sites of the account, without the transfers between them. A share still has only its
+    /// own entries. Version 6.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_whole: bool,
 }
 
 impl StatementQuery {
     /// Returns a query for all entries of an account, the newest first.
     pub fn new(account: AccountId) -> Self {
         let (from_ms, to_ms, count) = (0, u64::MAX, STATEMENT_PAGE_MAX as u64);
-        Self { account, from_ms, to_ms, before: None, count, seen: Height(0) }
+        Self { account, from_ms, to_ms, before: None, count, seen: Height(0), is_whole: false }
     }
 }
 
@@ -64,7 +68,8 @@ impl StatementPage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StatementEntry {
-    /// Number of the entry on this account, the same at every node. The opening has the number 1.
+    /// Number of the entry on this account, the same at every node. The opening has the number 1. A statement of
+    /// all sites skips the numbers of the entries that it leaves out.
     pub number: u64,
     /// Height of its block; 0 for the opening balance of the genesis.
     pub height: Height,
@@ -83,6 +88,9 @@ pub struct StatementEntry {
     /// Details of the payment, if it has any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub details: Option<Details>,
+    /// In a statement of all sites: the site that paid or got the amount, unless that is the home of the account.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<NodeId>,
 }
 
 /// A payment with a reference.
@@ -112,7 +120,7 @@ impl StatementEntry {
     /// Returns the opening of an account with the balance 0 at genesis.
     pub fn new(number: u64) -> Self {
         let (height, nothing) = (Height(0), Amount::ZERO);
-        let (time_ms, id, other, details) = Default::default();
-        Self { number, height, time_ms, id, other, credit: nothing, debit: nothing, balance: nothing, details }
+        let (time_ms, id, other, details, site) = Default::default();
+        Self { number, height, time_ms, id, other, credit: nothing, debit: nothing, balance: nothing, details, site }
     }
 }

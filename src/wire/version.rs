@@ -20,7 +20,8 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 5: logs and blocks of format level 3; moving shared money away from a node that will be stopped; unsettled
 ///   payments in a search by reference; the wall clock as `clock_ms` of a status, except on connections that make
 ///   payments.
-/// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists; any site freezes an account.
+/// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists; any site freezes an account;
+///   balances, holds and statements of an account at all sites.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 6;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -35,6 +36,9 @@ pub const TELLS_WALL_CLOCK: u32 = 5;
 /// Lowest version with which a site stands in for the home of an account: it freezes the account, and decides
 /// about its references.
 pub(crate) const STANDS_IN: u32 = 6;
+
+/// Lowest version with which one node returns the balance, the holds and the statement of an account at all sites.
+pub const KNOWS_ALL_SITES: u32 = 6;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

@@ -16,7 +16,7 @@ const NOON_MS: u64 = 1_732_968_000_000;
 /// that was cut off. This payment is in a block of December, after 14 that were received then.
 fn november(call: &Call) -> Vec<Act> {
     let Ask::Statement(query) = &call.ask else {
-        // Other sites have no part of this account.
+        // The account has no holds.
         let (code, message) = (FailureCode::UnknownAccount, String::new());
         return vec![Act::Send(Told::Failed(Failure { code, message }))];
     };

@@ -69,13 +69,13 @@ impl Calm {
         number
     }
 
-    fn flush(&mut self, name: &str) {
+    pub fn flush(&mut self, name: &str) {
         self.at(name).flush();
         self.collect_events();
     }
 
     /// Delivers the next message of a link, if there is one.
-    fn deliver(&mut self, from: &str, to: &str) {
+    pub fn deliver(&mut self, from: &str, to: &str) {
         if let Some(message) = self.links.get_mut(&(node(from), node(to))).and_then(VecDeque::pop_front) {
             self.at(to).receive(node(from), message);
             self.collect_events();

@@ -5,7 +5,7 @@
 //! purse is an account together with its shares.
 
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{Answer, Genesis, Reason, Request, Wait};
+use paxos_banking::ledger::{Answer, Genesis, Reason, Request, Wait, WholeBalance};
 use paxos_banking::types::{AccountId, Amount, Height};
 
 use super::calm::{Calm, NAMES, node};
@@ -163,4 +163,59 @@ fn a_first_payment_opens_the_share_of_the_site_and_fills_it() {
     calm.run_until_idle();
     let Answer::Refused(Reason::UnknownAccount { account, .. }) = calm.answered[&refused] else { panic!() };
     assert_eq!(account, unknown);
+}
+
+/// Returns the answer of each node to a query for the customer's balance.
+fn balances(calm: &Calm) -> Vec<WholeBalance> {
+    calm.nodes.values().map(|node| node.home().whole_balance(alice("A"))).collect()
+}
+
+#[test]
+fn s12_every_node_has_the_same_total_while_sites_give_each_other_money() {
+    let (mut in_transit, mut of_other_heights) = (0, 0);
+    for seed in 0..number_from("CORE_SEEDS").unwrap_or(20) {
+        let mut rng = Entropy::from_seed(seed);
+        let mut below = |bound: u64| rng.number() % bound;
+        let mut calm = purse(&[Some(60), Some(30), (seed % 2 == 0).then_some(0)]);
+        let mut answers: Vec<WholeBalance> = Vec::new();
+        for id in 1..200 {
+            let [site, other] = [(); 2].map(|()| NAMES[below(3) as usize]);
+            match below(8) {
+                // A site that pays more than it has, to the account itself, asks the others for money.
+                0 if site != other => drop(calm.ask(site, id, alice(site), alice(other), 1 + below(70))),
+                1..=3 => calm.flush(site),
+                _ => calm.deliver(site, other),
+            }
+            let now = balances(&calm);
+            in_transit += now.iter().flat_map(|one| one.current_parts()).filter(|own| own.free() != own.amount).count();
+            answers.extend(now);
+            answers.dedup();
+            // A client gets the answers of the sites at different moments, in any order.
+            let [first, second, third] = [(); 3].map(|()| &answers[below(answers.len() as u64) as usize]);
+            of_other_heights += usize::from(first.height != second.height);
+            let combined = first.with_answers(&[second.clone(), third.clone()]);
+            for balance in answers.iter().rev().take(3).chain([&combined]) {
+                assert_eq!(balance.total, Amount::new(90), "seed {seed}, step {id}: {balance:?}");
+            }
+        }
+    }
+    assert!(in_transit > 100 && of_other_heights > 100, "hardly anything was tried: {in_transit}, {of_other_heights}");
+}
+
+#[test]
+fn s12_the_unsettled_payments_of_a_site_count_once_it_has_answered() {
+    let mut calm = purse(&[Some(50), Some(40), Some(30)]);
+    calm.pay_at_site("B", 1, 5);
+    calm.pay_at_site("C", 2, 1);
+    let before = balances(&calm);
+    assert_eq!(before.iter().map(|one| one.total.units()).collect::<Vec<_>>(), [120, 115, 119]);
+    let without_c = before[0].with_answers(&before[1..2]);
+    let current: Vec<_> = without_c.current_parts().map(|part| part.site).collect();
+    assert_eq!((without_c.total.units(), without_c.can_spend().units()), (115, 85));
+    assert_eq!(current, ["A", "B"].map(node));
+    // The chain of A has these payments now, so the earlier answers must not subtract them again.
+    calm.settle_all();
+    let after = balances(&calm);
+    assert_eq!(after[0].with_answers(&before[1..]), after[0]);
+    assert_eq!(before[0].with_answers(&after[1..]).total, Amount::new(114));
 }

@@ -7,6 +7,7 @@ mod disk;
 mod redis;
 
 mod access;
+mod all_sites;
 mod bank;
 mod cards;
 mod certificates;

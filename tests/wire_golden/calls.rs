@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use paxos_banking::codec;
 use paxos_banking::ledger::{
-    AccountState, Answer, Approval, Cause, Details, LEVEL_FIRST, Operation, Reason, Trace, Verdict, Wait,
+    AccountState, Answer, Approval, Cause, Details, LEVEL_FIRST, Operation, PartBalance, Reason, Trace, Verdict, Wait,
+    WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
     AccountsPage, AccountsQuery, Ask, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, Failure,
-    FailureCode, GenesisPage, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Outcome, PaymentsPage,
-    PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, SentMessage, State, StatementEntry, StatementPage,
-    StatementQuery, Status, Told, Transfer, Welcome, newest_in,
+    FailureCode, GenesisPage, HoldPage, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Outcome,
+    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, SentMessage, State, StatementEntry,
+    StatementPage, StatementQuery, Status, Told, Transfer, Welcome, newest_in,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -20,7 +21,10 @@ use crate::example::{Example, every_variant};
 use crate::values::{account, ballot, block_1, extras, genesis, held, hold, id, node, opening, transfer};
 
 pub fn examples() -> Vec<Example> {
-    [asks(), replies(), names(), outcomes(), reasons(), verdicts(), operations()].into_iter().flatten().collect()
+    [asks(), replies(), whole_statement(), names(), outcomes(), reasons(), verdicts(), operations()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn asks() -> Vec<Example> {
@@ -61,6 +65,12 @@ fn asks() -> Vec<Example> {
         Trace: "call.trace" => Ask::Trace { id: id('V') },
         Balance: "call.balance" => Ask::Balance {
             account: account("alice@A"), read: ReadLevel::Fresh, seen: Height(2), within_ms: 5_000,
+        },
+        WholeBalance: "call.whole_balance" => Ask::WholeBalance {
+            account: account("alice@A"), read: ReadLevel::Local, seen: Height(2), within_ms: 5_000,
+        },
+        HoldPage: "call.hold_page" => Ask::HoldPage {
+            account: account("A"), after: Some((account("A"), id('V'))), count: 100, seen: Height(2),
         },
         Log: "call.log" => Ask::Log { from: Seq(1) },
         Chain: "call.chain" => Ask::Chain { from: Height(1), to: Height(300) },
@@ -142,6 +152,32 @@ fn member() -> MemberStatus {
 fn sent() -> SentMessage {
     let accept = Accept { ballot: ballot(), block: Arc::new(block_1()) };
     SentMessage::new(301, 1_735_689_600_000, node("B"), &Message::Accept(accept)).unwrap()
+}
+
+/// Creates the answer of A, which has paid 5 since its last block. B holds 4.
+fn whole_balance() -> WholeBalance {
+    let part = |name, site, settled, held| {
+        PartBalance::new(account(name), node(site), Amount::new(settled), Amount::new(held), Seq(1))
+    };
+    let mut own = part("alice@A", "A", 30, 0);
+    (own.amount, own.spendable) = (Amount::new(25), Some(Amount::new(25)));
+    WholeBalance::new(own.account, Height(2), AccountState::Open, vec![own, part("alice..A@B", "B", 10, 4)])
+}
+
+fn hold_page() -> HoldPage {
+    let mut page = HoldPage::new(Height(2), vec![held().into()], 1);
+    (page.next, page.not_heard) = (Some((account("A"), id('V'))), [node("B"), node("C")].into());
+    page
+}
+
+/// Returns a query for the statement of all sites, and an entry of it.
+fn whole_statement() -> Vec<Example> {
+    let (mut query, mut page) = (StatementQuery::new(account("bob@B")), statement());
+    (query.is_whole, page.entries[0].site) = (true, Some(node("C")));
+    vec![
+        Example::frame("call.whole_statement", Call { tag: 7, ask: Ask::Statement(query) }),
+        Example::frame("reply.whole_statement", Reply { tag: 7, told: Told::Statement(page) }),
+    ]
 }
 
 fn statement() -> StatementPage {
@@ -227,6 +263,10 @@ fn replies() -> Vec<Example> {
             height: Height(1), traces: vec![trace(Verdict::Approved(approval(Some(1)))).into()],
         },
         Balance: "reply.balance" => Told::Balance(balance),
+        WholeBalance: "reply.whole_balance" => Told::WholeBalance {
+            balance: whole_balance(), peers_up: [node("B")].into(),
+        },
+        HoldPage: "reply.hold_page" => Told::HoldPage { page: hold_page(), peers_up: [node("B")].into() },
         Log: "reply.log" => Told::Log(vec![LogEntry(Seq(1), transfer('V', "A", "B", 60))]),
         Entries: "reply.entries" => Told::Entries {
             entries: vec![LogEntry(Seq(1), transfer('V', "A", "B", 60))],

@@ -79,6 +79,11 @@ impl Reads {
         };
         match response {
             Told::Holds(holds) => holds.retain(|hold| self.may_read(hold.from) || self.may_read(hold.to)),
+            // The right to read a share does not cover the other sites.
+            Told::WholeBalance { balance, .. } => {
+                let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
+                *balance = balance.with_parts(readable.copied().collect());
+            }
             Told::Status(Status { levels: Some(levels), .. }) => {
                 levels.total.take_if(|_| !self.is_granted(|grants, _| grants.may_read_all() || grants.supply));
             }
@@ -183,8 +188,21 @@ fn unknown_client(name: ClientName) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::Amount;
+    use crate::ledger::{PartBalance, WholeBalance};
+    use crate::types::{Amount, Seq};
     use crate::wire::client::{Hold, StatementEntry, StatementPage};
+
+    #[test]
+    fn a_balance_has_only_the_parts_that_the_client_may_read() {
+        let part = PartBalance::new("A".parse().unwrap(), "A".parse().unwrap(), Amount::new(5), Amount::new(1), Seq(0));
+        let balance = WholeBalance::new(part.account, Default::default(), Default::default(), vec![part]);
+        for (reads, parts, total) in [(Reads::All, 1, 5), (Reads::Nothing, 0, 0)] {
+            let mut response = Told::WholeBalance { balance: balance.clone(), peers_up: [].into() };
+            reads.filter_response(&mut response, 6);
+            let Told::WholeBalance { balance, .. } = response else { unreachable!() };
+            assert_eq!((balance.parts.len(), balance.total.units()), (parts, total));
+        }
+    }
 
     #[test]
     fn an_old_client_gets_only_details_that_it_knows_and_an_unknown_client_no_holds() {

@@ -3,7 +3,6 @@
 //! The questions of one connection are answered one after the other, so that a client occupies the memory of one large
 //! reply at most.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,8 +15,8 @@ use super::{Service, failure, stopped, within};
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
-    AccountView, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks, ReadClock, ReadHead, ReadHolds,
-    ReadLog, ReadTrace, StoreView, Wish,
+    AccountView, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks, ReadClock, ReadHead, ReadLog,
+    ReadTrace, StoreView, Wish,
 };
 use crate::actors::network::ReadSent;
 use crate::index::{self, PastQuery, Statement};
@@ -27,12 +26,12 @@ use crate::ledger::{
 use crate::paxos::BlocksRequest;
 use crate::render::store_error_text;
 use crate::store::{Head, StoreError};
-use crate::types::{AccountId, Height, NodeId, Seq, TransferId};
+use crate::types::{AccountId, Height, Seq, TransferId};
 use crate::wire::calls::Route;
 use crate::wire::client::{
-    Ask, Balance, CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Failure, FailureCode, GenesisPage,
-    HOLDS_TOLD_MAX, Hold, LOG_PAGE_MAX, Levels, LogEntry, ReadLevel, Reply, State, StatementQuery, Status,
-    TELLS_WALL_CLOCK, Told, Welcome, client_protocol_for,
+    Ask, CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Failure, FailureCode, GenesisPage,
+    LOG_PAGE_MAX, Levels, LogEntry, Reply, State, StatementQuery, Status, TELLS_WALL_CLOCK, Told, Welcome,
+    client_protocol_for,
 };
 use crate::wire::frame::frame_of;
 use crate::wire::wall_clock_ms;
@@ -182,17 +181,11 @@ impl Service {
             Ask::Balance { account, read, seen, within_ms } => {
                 self.balance(account, read, seen, within(within_ms)).await.map(Told::Balance)
             }
-            Ask::Holds { account } => {
-                self.check_ready().await?;
-                let (reply_to, holds) = oneshot::channel();
-                self.ports.holds.send(ReadHolds { account, reply_to }).await.map_err(|_| stopped())?;
-                let holds = await_reply(holds, PATIENCE).await?;
-                if holds.is_empty() {
-                    // If the account does not exist, this fails.
-                    self.balance(account, ReadLevel::Settled, Height(0), PATIENCE).await?;
-                }
-                Ok(Told::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
+            Ask::WholeBalance { account, read, seen, within_ms } => {
+                self.whole_balance(account, read, seen, within(within_ms)).await
             }
+            Ask::Holds { account } => self.holds(account).await,
+            Ask::HoldPage { account, after, count, seen } => self.hold_page(account, after, count, seen).await,
             Ask::Settle { within_ms } => {
                 self.check_ready().await?;
                 let Collected { height, not_heard } = self.collect(within(within_ms)).await?;
@@ -329,44 +322,6 @@ impl Service {
         Ok(failure(FailureCode::TimedOut, format!("no settlement finished in time{explanation}; ask again")))
     }
 
-    async fn balance(
-        &self,
-        account: AccountId,
-        read: ReadLevel,
-        seen: Height,
-        within: Duration,
-    ) -> Result<Balance, Failure> {
-        if read != ReadLevel::Settled {
-            // A node that lacks blocks does not know whose accounts it has taken over.
-            self.check_ready().await?;
-            // If the account has the name of another node, this one may have taken over its accounts (R18).
-            let home = match account.home() == self.node {
-                true => self.node,
-                false => self.read_members().await?.home_of(account.home()),
-            };
-            if home != self.node {
-                return Err(not_home(home));
-            }
-        }
-        let mut not_heard = BTreeSet::new();
-        if read == ReadLevel::Fresh {
-            not_heard = self.collect(within).await?.not_heard;
-        }
-        let AccountView { height, settled, spendable, state } = self.account(account).await?;
-        if height < seen {
-            let message =
-                format!("this node is at height {height}, the client has seen {seen}; ask again, or ask another node");
-            return Err(failure(FailureCode::NotReady, message));
-        }
-        let Some(settled) = settled else {
-            // The account may be opened by a block that this node lacks.
-            self.check_ready().await?;
-            let message = format!("there is no account {account} at height {height}");
-            return Err(failure(FailureCode::UnknownAccount, message));
-        };
-        Ok(Balance { account, spendable, settled, height, not_heard, state })
-    }
-
     /// Returns entries of this home's log from a seq on.
     pub(super) async fn log_page(&self, from: Seq) -> Result<(Vec<Entry>, Extras), Failure> {
         let (reply_to, entries) = oneshot::channel();
@@ -465,8 +420,4 @@ pub(super) async fn await_reply<T>(answer: oneshot::Receiver<T>, within: Duratio
 
 fn timed_out() -> Failure {
     failure(FailureCode::TimedOut, "the request timed out; ask again")
-}
-
-fn not_home(home: NodeId) -> Failure {
-    failure(FailureCode::NotHome, format!("{home} is the home of this account; ask it"))
 }

@@ -7,8 +7,8 @@ use actix::Recipient;
 use super::ChainSearches;
 use crate::actors::board::ReadStatus;
 use crate::actors::message::{
-    ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadListed, ReadLog, ReadMembers, ReadTrace,
-    StopWaiting, SubmitOrder,
+    ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
+    ReadMembers, ReadTrace, ReadWholeBalance, StopWaiting, SubmitOrder,
 };
 use crate::actors::network::ReadSent;
 use crate::actors::steady::SteadyClock;
@@ -21,8 +21,10 @@ pub struct ClientPorts {
     pub orders: Recipient<SubmitOrder>,
     pub holds: Recipient<ReadHolds>,
     pub listed: Recipient<ReadListed>,
+    pub holds_after: Recipient<ReadHoldsAfter>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,
+    pub whole_balance: Recipient<ReadWholeBalance>,
     pub log: Recipient<ReadLog>,
     pub trace: Recipient<ReadTrace>,
     pub collect: Recipient<Collect>,

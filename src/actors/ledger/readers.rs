@@ -7,8 +7,8 @@ use tokio::sync::oneshot;
 
 use super::{HeldAction, LedgerActor};
 use crate::actors::message::{
-    AccountView, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadListed, ReadLog, ReadMembers, ReadTrace,
-    ReadUnsettled, Wish,
+    AccountView, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
+    ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance, Wish,
 };
 use crate::actors::task::next_turn;
 use crate::effect::Effect;
@@ -114,6 +114,24 @@ impl Handler<ReadListed> for LedgerActor {
             AccountsPage { height: bank.height(), accounts: accounts.into_iter().map(row).collect(), next: None };
         let size = 1 + page.accounts.len() / ENTRIES;
         self.reply_to_reader(reply_to, page, size);
+    }
+}
+
+impl Handler<ReadWholeBalance> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadWholeBalance { account, reply_to }: ReadWholeBalance, _: &mut Context<Self>) {
+        self.reply_to_reader(reply_to, self.core.whole_balance(account), 1);
+    }
+}
+
+impl Handler<ReadHoldsAfter> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadHoldsAfter { account, after, count, reply_to }: ReadHoldsAfter, _: &mut Context<Self>) {
+        let holds = self.core.holds_after(account, after, count);
+        let size = 1 + holds.len() / ENTRIES;
+        self.reply_to_reader(reply_to, holds, size);
     }
 }
 

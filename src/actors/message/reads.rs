@@ -7,7 +7,7 @@ use std::time::Duration;
 use actix::Message as ActixMessage;
 use tokio::sync::oneshot;
 
-use crate::ledger::{AccountState, Block, Entry, Extras, Found, Held, HoldId, Members};
+use crate::ledger::{AccountState, Block, Entry, Extras, Found, Held, HoldId, Members, WholeBalance};
 use crate::paxos::{BlocksRequest, SentBlock};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
@@ -82,6 +82,30 @@ pub struct ReadListed {
     pub accounts: Vec<AccountId>,
     /// Receives the answer, without the beginning of the next page.
     pub reply_to: oneshot::Sender<AccountsPage>,
+}
+
+/// Asks the Ledger for the balance of an account at all sites. A busy Ledger drops the sender.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub struct ReadWholeBalance {
+    /// The account.
+    pub account: AccountId,
+    /// Receives the answer, which has no parts if the account does not exist.
+    pub reply_to: oneshot::Sender<WholeBalance>,
+}
+
+/// Like [`ReadHolds`], for some of the holds, by payer and id.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub struct ReadHoldsAfter {
+    /// The account.
+    pub account: AccountId,
+    /// The hold before the first one to return.
+    pub after: Option<HoldId>,
+    /// The largest number of holds to return.
+    pub count: usize,
+    /// Receives the answer.
+    pub reply_to: oneshot::Sender<Vec<(HoldId, Held)>>,
 }
 
 /// Asks the Ledger for unsettled entries of this node and their details, in seq order. A busy Ledger drops the sender.

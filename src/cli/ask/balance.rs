@@ -1,27 +1,27 @@
 //! `paxbank balance`: shows the balance of an account.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use futures_util::future::join;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{Failure, Finished, Report};
-use crate::client::{Balance, Client, Heard, PastBalance, ReadLevel};
+use crate::client::{Client, Heard, PastBalance, ReadLevel, WholeBalance};
 use crate::json;
 use crate::render::{balance_text, nodes_text};
 use crate::types::unit::in_unit;
-use crate::types::{AccountId, Amount, NodeId};
+use crate::types::{AccountId, Amount};
 
 const EXAMPLES: &str = "Examples:
-  paxbank balance A                   what it can spend now, according to its home
-  paxbank balance A --read settled    the settled balance; any node can answer, even if the home is down
+  paxbank balance A                   what it can spend now, what is held, and its money at each site
+  paxbank balance A --read settled    the settled balance first
   paxbank balance A --read fresh      like the default, after asking all nodes for unsettled entries
   paxbank balance A --at 2026-11-30   what was settled at the end of that day";
 
 const NOTES: &str = "\
+Any node answers. The money at a site that does not respond is shown as of the last block.
+
 Exit status: 0 answered, 1 there is no such account, 2 wrong use, or --at and no node keeps an index, 3 no node could
 answer.";
 
@@ -47,7 +47,7 @@ pub(in crate::cli) struct ShowBalance {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum ReadLevelArg {
-    /// Money that the account's home can spend now. Credits from other homes arrive with the next block.
+    /// Money that the account can spend now. Credits from other homes arrive with the next block.
     #[default]
     Local,
     /// Settled balance in the chain of one node.
@@ -82,37 +82,53 @@ pub(super) async fn ask(
     read: ReadLevel,
     within: Duration,
 ) -> Result<Finished, Failure> {
-    let (heard, elsewhere) = join(client.balance(account, read, within), client.elsewhere(account)).await;
-    Ok(report(&heard?, read, elsewhere).into())
+    let heard = client.whole_balance(account, read, within).await?;
+    let form = json::BalanceJson::whole(&heard, read);
+    Ok(Report { human: text(&heard, read) + &total_text(&heard.told, read, &form), json: json::value(&form) }.into())
 }
 
-fn report(heard: &Heard<Balance>, read: ReadLevel, elsewhere: BTreeMap<NodeId, Amount>) -> Report {
-    let Heard { node, told } = heard;
-    let Balance { account, spendable, settled, height, not_heard, state } = told;
-    // A frozen or closed account cannot pay.
-    let spendable = &spendable.filter(|_| state.is_open());
-    let mut human = match (read, spendable) {
+/// Returns the beginning of the answer: `A  can spend 70; settled 80 at height 2 (from node A)`.
+fn text(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> String {
+    let (account, settled, height) =
+        (told.parts.first().map_or(told.account, |part| part.account), told.settled(), told.height);
+    let can_spend = (told.state.is_open() && told.current_parts().next().is_some()).then(|| told.can_spend());
+    let mut text = match (read, can_spend) {
         // The balance that the user asked for comes first.
-        (ReadLevel::Settled, Some(spendable)) => {
-            let [settled, spendable] = [settled, spendable].map(|amount| in_unit(*amount));
-            format!("{account}  settled {settled} at height {height}; can spend {spendable} (from node {node})")
+        (ReadLevel::Settled, Some(can_spend)) => {
+            let [settled, can_spend] = [settled, can_spend].map(in_unit);
+            format!("{account}  settled {settled} at height {height}; can spend {can_spend} (from node {node})")
         }
-        _ => balance_text(*account, *spendable, *settled, *height, *node),
+        _ => balance_text(account, can_spend, settled, height, *node),
     };
-    if !state.is_open() {
-        human.push_str(&format!("; {}", state.name()));
+    if !told.state.is_open() {
+        text.push_str(&format!("; {}", told.state.name()));
     }
-    if !not_heard.is_empty() {
-        human.push_str(&format!("; not heard: {}", nodes_text(not_heard)));
+    if !told.not_heard.is_empty() {
+        text.push_str(&format!("; not heard: {}", nodes_text(&told.not_heard)));
     }
-    if !elsewhere.is_empty() {
-        let more: Vec<_> =
-            elsewhere.iter().map(|(site, amount)| format!("{} more at {site}", in_unit(*amount))).collect();
-        let all = elsewhere.values().chain(spendable).try_fold(Amount::ZERO, |sum, amount| sum.checked_add(*amount));
-        let all = all.map_or_else(String::new, |all| format!("; {} in all", in_unit(all)));
-        human.push_str(&format!("; {}{all}", more.join(", ")));
+    text
+}
+
+/// Returns the total and the sites, if they add something: `; 30 in all, 4 of it held: 25 at A, 5 at B as of block 7`.
+fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson) -> String {
+    let sites = || form.sites.iter();
+    let is_outdated = read != ReadLevel::Settled && sites().any(|site| site.as_of.is_some());
+    let has_sites = sites().count() > 1 || is_outdated;
+    let mut text = String::new();
+    if has_sites || balance.held > Amount::ZERO || (!balance.state.is_open() && balance.total != balance.settled()) {
+        text.push_str(&format!("; {} in all", in_unit(balance.total)));
     }
-    Report { human, json: json::value(&json::BalanceJson::heard(heard, read, elsewhere)) }
+    if balance.held > Amount::ZERO {
+        text.push_str(&format!(", {} of it held", in_unit(balance.held)));
+    }
+    if has_sites {
+        let amounts = sites().map(|site| {
+            let as_of = site.as_of.map(|height| format!(" as of block {height}")).unwrap_or_default();
+            format!("{} at {}{as_of}", in_unit(site.amount), site.site)
+        });
+        text.push_str(&format!(": {}", amounts.collect::<Vec<_>>().join(", ")));
+    }
+    text
 }
 
 fn past_report(heard: &Heard<PastBalance>, at: &Moment) -> Report {

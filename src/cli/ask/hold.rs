@@ -1,14 +1,17 @@
 //! `paxbank hold`, `release` and `holds`: reserve money for a payee, release it, and list the holds of an account.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use serde_json::json;
 
+use super::listing::Listing;
 use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
 use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::{Client, Heard, Hold, Payment};
 use crate::json;
 use crate::ledger::{Action, Details, Wait};
@@ -34,6 +37,9 @@ With --instead-of, the old hold ends and the new one begins in one step; if the 
 The new hold has a new id, and keeps the last day and the note of the old one unless it gets its own.
 
 Exit status: as for paxbank transfer.";
+
+/// Number of holds that `holds` fetches at a time.
+const PAGE: usize = 1_000;
 
 /// Reserves money for a payee, who can charge it later.
 #[derive(Args)]
@@ -186,13 +192,29 @@ pub(super) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zon
 }
 
 impl ShowHolds {
-    pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let Heard { node, told } = self.nodes.client()?.holds(self.account, self.deadline.deadline).await?;
-        let human = match told.is_empty() {
-            true => format!("Nothing is held (from node {}).", nodes_text([&node])),
-            false => told.iter().map(|hold| line(hold, &self.zone)).collect::<Vec<_>>().join("\n"),
-        };
-        let holds: Vec<_> = told.iter().map(json::HoldJson::from).collect();
-        Ok(Report { human, json: json!({ "account": self.account, "holds": holds, "node": node }) }.into())
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let page_after = |after| client.hold_page(self.account, after, PAGE, self.deadline.deadline);
+        let Heard { node, told: mut page } = page_after(None).await?;
+        let (height, mut not_heard) = (page.height, BTreeSet::new());
+        let head = [("account", json!(self.account)), ("height", json!(height)), ("node", json!(node))];
+        let mut listing = Listing::begin(output.into(), &head, "holds");
+        loop {
+            not_heard.append(&mut page.not_heard);
+            for hold in &page.holds {
+                listing.item(|| line(hold, &self.zone), || json::value(&json::HoldJson::from(hold)));
+            }
+            if page.next.is_none() || !listing.is_read() {
+                break;
+            }
+            page = match page_after(page.next).await {
+                Ok(next) => next.told,
+                Err(error) => return listing.fail(error.into()),
+            };
+        }
+        if output == Output::Human && !not_heard.is_empty() {
+            remark(format_args!("holds at {} are as of block {height}", nodes_text(&not_heard)));
+        }
+        Ok(listing.end_with(&[("not_heard", json!(not_heard))], &format!("Nothing is held (from node {node}).")))
     }
 }

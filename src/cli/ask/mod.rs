@@ -124,7 +124,7 @@ impl BankCommand {
                 Self::Transfer(command) => command.run().await,
                 Self::Hold(command) => command.run().await,
                 Self::Release(command) => command.run().await,
-                Self::Holds(command) => command.run().await,
+                Self::Holds(command) => command.run(output).await,
                 Self::Open(command) => command.run().await,
                 Self::Freeze(command) => command.run(AccountState::Frozen).await,
                 Self::Close(command) => command.run(AccountState::Closed).await,

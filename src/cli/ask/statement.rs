@@ -16,6 +16,7 @@ use crate::ledger::Details;
 use crate::render::details_text;
 use crate::types::unit::{digits_in_unit, in_unit};
 use crate::types::{AccountId, Amount};
+use crate::wire::client::HOLDS_TOLD_MAX;
 
 const EXAMPLES: &str = "Examples:
   paxbank statement alice@A
@@ -28,8 +29,8 @@ The first line has the balance at the end of the period, and the last one that b
 named below the first, unless --to gives another day. Between them are the entries with a time in the period, the
 newest first, in the order of the chain, each with the balance after it. So they add up.
 
-For an account that several sites can spend, the statement covers all sites. For one of them, give the name that its
-entries have in the chain: alice..A@B.
+For an account that several sites can spend, the statement covers all sites, also while some are down. For one of them,
+give the name that its entries have in the chain: alice..A@B.
 
 The time of an entry is when its home approved it, by the clock of that home; from before format level 2, that of its
 id. Days are in UTC, or in --zone. A home that was cut off can still add to a past month: so a statement names the
@@ -79,12 +80,11 @@ impl ShowStatement {
         let mut statement = client.whole_statement(self.account, from..to, self.deadline.deadline).await?;
         // Only the current holds are known, and an old node knows none.
         let holds = match self.to {
-            None => {
-                client.holds(self.account, self.deadline.deadline).await.map(|heard| heard.told).unwrap_or_default()
-            }
-            Some(_) => Vec::new(),
+            None => client.hold_page(self.account, None, HOLDS_TOLD_MAX, self.deadline.deadline).await.ok(),
+            Some(_) => None,
         };
-        let holds: Vec<_> = holds.into_iter().filter(|hold| hold.from.purse() == self.account.purse()).collect();
+        let mut holds = holds.map(|page| page.told.holds).unwrap_or_default();
+        holds.retain(|hold| hold.from.purse() == self.account.purse());
         let mut listing = self.begin(&statement.head, &holds, output.into());
         let row = |entry: &StatementEntry, balance: RunningBalance| match self.csv {
             Some(dialect) => csv_row(entry, balance, &self.zone, dialect),
@@ -223,9 +223,10 @@ fn line(entry: &StatementEntry, balance: RunningBalance, zone: &Zone) -> String 
     let balance = digits_in_unit(balance.0);
     let other = match other {
         Some(other) => other.purse().to_string(),
-        None if entry.number > 1 => "(new money)".to_owned(),
+        None if entry.id.is_some() && entry.credit > Amount::ZERO => "(new money)".to_owned(),
         None => "(opening)".to_owned(),
     };
+    let other = entry.site.map_or_else(|| other.clone(), |site| format!("{other} at {site}"));
     let id = id.map(|id| id.to_string()).unwrap_or_default();
     format!("{time:<19}  {credit:>12}  {debit:>12}  {balance:>12}  {other:<20}  {id}{}", details_text(details.as_ref()))
         .trim_end()

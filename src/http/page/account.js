@@ -1,7 +1,7 @@
 // The page of an account: its balance and its settled entries.
 
 import { ask, order } from './ask.js';
-import { accountLink, digitsOf, el, moment, put, sleep, sum } from './dom.js';
+import { accountLink, digitsOf, el, list, moment, put, sleep, sum } from './dom.js';
 import { has, holdsOf } from './holds.js';
 
 /** How often the newest entries are read again. */
@@ -44,7 +44,7 @@ export function account(root, { rest: name, rights }) {
         put(state, is !== 'open' && el('strong', {}, `${STATES[is]} `), mayFreeze && el('button', { id: 'state', click: set }, text));
     };
     let [open, height, next, newest] = [true, null, null, 0];
-    const page = (before) => ask(`${path}/entries?count=${PAGE}${before ? `&before=${before}` : ''}`);
+    const page = (before) => ask(`${path}/statement?count=${PAGE}${before ? `&before=${before}` : ''}`);
     const turn = (told) => {
         next = told.next;
         older.hidden = next === null;
@@ -62,13 +62,8 @@ export function account(root, { rest: name, rights }) {
         older.focus();
     });
     const look = async () => {
-        // Only the home knows what the account can spend. While the home is off, other nodes return the settled
-        // balance.
-        const told = await ask(`${path}?within_ms=1500`).catch((error) => (error.status === 503 ? ask(`${path}?read=settled`) : Promise.reject(error)));
-        put(balance, el('p', { class: 'balance' }, el('strong', {}, sum(told.spendable_text ?? told.settled_text)),
-            told.spendable_text === null ? ' settled. Its home does not answer, so nothing can be spent now.' : told.state ? ' on the account.' : ' can be spent now.',
-            told.spendable_text !== null && ` ${sum(told.settled_text)} is settled by block ${told.height}.`,
-            Object.entries(told.elsewhere ?? {}).map(([site, amount]) => ` ${sum(amount)} more can be spent at ${site}.`)));
+        const told = await ask(`${path}?within_ms=4000`);
+        put(balance, summary(told));
         showState(told);
         await holds.look().catch(() => {});
         if (told.height === height) return;
@@ -100,10 +95,21 @@ export function account(root, { rest: name, rights }) {
     return () => { open = false; };
 }
 
+/** The total of an account, what of it is held and can be spent, and the money at each site. */
+function summary({ total_text: total, held_text: held, can_spend_text: free, state, sites }) {
+    const site = (one) => `${sum(one.amount_text)} at ${one.site}${'as_of' in one ? ` as of block ${one.as_of}` : ''}`;
+    const silent = sites.filter((one) => 'as_of' in one).map((one) => one.site);
+    return el('p', { class: 'balance' }, el('strong', {}, sum(total)), ' in all.',
+        held !== '0' && ` ${sum(held)} of it is held.`,
+        !state && ` ${sum(free)} can be spent now.`,
+        (sites.length > 1 || silent.length > 0) && ` It has ${list(sites.map(site))}.`,
+        silent.length > 0 && ` ${list(silent)} did not answer.`);
+}
+
 function row(entry) {
     const some = (text) => (text === '0' ? '' : digitsOf(text));
-    const alone = entry.number > 1 ? 'new money' : entry.height === 0 ? '' : 'opened';
-    const said = [entry.other ? '' : alone, entry.reference, entry.note].filter(Boolean).join(' · ');
+    const alone = entry.height === 0 ? '' : entry.credit_text === '0' ? 'opened' : 'new money';
+    const said = [entry.other ? '' : alone, entry.at && `at ${entry.at}`, entry.reference, entry.note].filter(Boolean).join(' · ');
     const when = entry.time_ms ? moment(entry.time_ms) : entry.height === 0 ? 'the beginning' : '';
     return el('tr', {},
         el('td', {}, entry.id ? el('a', { href: `#/payments/${entry.id}` }, when || entry.id) : when),

@@ -27,6 +27,7 @@ export class Bank {
     /** What the account of a node's own name can spend, if there is one that the reader may see. */
     canSpend(name) {
         const balance = this.nodes[name].state === 'ready' && Object.hasOwn(this.#balances, name) && this.#balances[name];
+        if (balance?.state) return `${name} is ${balance.state}. `;
         return balance ? `${name} can spend ${sum(balance.spendable_text ?? balance.settled_text)}. ` : '';
     }
 

@@ -53,6 +53,21 @@ fn l4_nothing_ends_in_the_first_minute_after_a_start() {
 }
 
 #[test]
+fn s12_holds_count_for_the_total_and_come_in_pages() {
+    let mut home = home_with(30);
+    for id in [9, 7, 8] {
+        drop(home.submit_described([(ticket(0), &pay(id, 4, Details::default().held_until(1_010_000)))]));
+    }
+    let balance = home.whole_balance(account("x@A"));
+    assert_eq!([balance.total, balance.held, balance.can_spend()].map(Amount::units), [30, 12, 18]);
+    let hold = |id: u128| -> HoldId { (account("x@A"), id.into()) };
+    for about in ["x@A", "x@B"] {
+        let page = |after| home.holds_after(account(about), after, 2).into_iter().map(|(id, _)| id).collect::<Vec<_>>();
+        assert_eq!((page(None), page(Some(hold(8)))), (vec![hold(7), hold(8)], vec![hold(9)]), "{about}");
+    }
+}
+
+#[test]
 fn a_group_is_pending_while_a_request_with_one_of_its_ids_is_pending() {
     let mut home = home_with(30);
     drop(home.submit([(ticket(0), pay(7, 31, Details::default()).request)]));

@@ -66,6 +66,14 @@ pub fn call() -> impl Strategy<Value = Call> {
             Ask::Set { id, account, state, wait, within_ms: 7 }
         }),
         account().prop_map(|account| Ask::Holds { account }),
+        (account(), option::of((account(), id())), number(), height())
+            .prop_map(|(account, after, count, seen)| Ask::HoldPage { account, after, count, seen }),
+        (account(), height()).prop_map(|(account, seen)| Ask::WholeBalance {
+            account,
+            read: ReadLevel::Fresh,
+            seen,
+            within_ms: 7
+        }),
         Just(Ask::Status),
     ];
     (number(), ask).prop_map(|(tag, ask)| Call { tag, ask })

@@ -1,0 +1,119 @@
+//! Answers questions about the balance and the holds of an account.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+
+use super::questions::{PATIENCE, await_reply};
+use super::{Service, failure, stopped};
+use crate::actors::message::{AccountView, ReadHolds, ReadHoldsAfter, ReadWholeBalance};
+use crate::ledger::HoldId;
+use crate::types::{AccountId, Height, NodeId};
+use crate::wire::client::{Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, Status, Told};
+
+impl Service {
+    /// Returns the balance of an account at all sites (S12).
+    pub(super) async fn whole_balance(
+        &self,
+        account: AccountId,
+        read: ReadLevel,
+        seen: Height,
+        within: Duration,
+    ) -> Result<Told, Failure> {
+        if read != ReadLevel::Settled {
+            self.check_ready().await?;
+        }
+        let not_heard = self.collect_if_fresh(read, within).await?;
+        let (reply_to, balance) = oneshot::channel();
+        self.ports.whole_balance.send(ReadWholeBalance { account, reply_to }).await.map_err(|_| stopped())?;
+        let mut balance = await_reply(balance, PATIENCE).await?;
+        check_height(balance.height, seen)?;
+        if balance.parts.is_empty() {
+            return Err(self.unknown_account(account, balance.height).await);
+        }
+        balance.not_heard = not_heard;
+        Ok(Told::WholeBalance { balance, peers_up: self.board_status().await?.peers_up })
+    }
+
+    /// Returns the balance of an account at its home, or of a share at its site.
+    pub(super) async fn balance(
+        &self,
+        account: AccountId,
+        read: ReadLevel,
+        seen: Height,
+        within: Duration,
+    ) -> Result<Balance, Failure> {
+        if read != ReadLevel::Settled {
+            // A node that lacks blocks does not know whose accounts it has taken over.
+            self.check_ready().await?;
+            // If the account has the name of another node, this one may have taken over its accounts (R18).
+            let home = match account.home() == self.node {
+                true => self.node,
+                false => self.read_members().await?.home_of(account.home()),
+            };
+            if home != self.node {
+                return Err(failure(FailureCode::NotHome, format!("{home} is the home of this account; ask it")));
+            }
+        }
+        let not_heard = self.collect_if_fresh(read, within).await?;
+        let AccountView { height, settled, spendable, state } = self.account(account).await?;
+        check_height(height, seen)?;
+        let Some(settled) = settled else { return Err(self.unknown_account(account, height).await) };
+        Ok(Balance { account, spendable, settled, height, not_heard, state })
+    }
+
+    pub(super) async fn holds(&self, account: AccountId) -> Result<Told, Failure> {
+        self.check_ready().await?;
+        let (reply_to, holds) = oneshot::channel();
+        self.ports.holds.send(ReadHolds { account, reply_to }).await.map_err(|_| stopped())?;
+        let holds = await_reply(holds, PATIENCE).await?;
+        if holds.is_empty() {
+            // If the account does not exist, this fails.
+            self.balance(account, ReadLevel::Settled, Height(0), PATIENCE).await?;
+        }
+        Ok(Told::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
+    }
+
+    pub(super) async fn hold_page(
+        &self,
+        account: AccountId,
+        after: Option<HoldId>,
+        count: u64,
+        seen: Height,
+    ) -> Result<Told, Failure> {
+        self.check_ready().await?;
+        let height = self.balance(account, ReadLevel::Settled, seen, PATIENCE).await?.height;
+        let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
+        let (reply_to, holds) = oneshot::channel();
+        // One more hold shows whether there is a next page.
+        let read = ReadHoldsAfter { account, after, count: count + 1, reply_to };
+        self.ports.holds_after.send(read).await.map_err(|_| stopped())?;
+        let holds = await_reply(holds, PATIENCE).await?.into_iter().map(Hold::from).collect();
+        let Status { homes, heirs, peers_up, .. } = self.board_status().await?;
+        let not_heard = homes.into_keys().filter(|node| *node != self.node && !heirs.contains_key(node)).collect();
+        Ok(Told::HoldPage { page: HoldPage { not_heard, ..HoldPage::new(height, holds, count) }, peers_up })
+    }
+
+    /// Collects the logs of all nodes for a fresh read. Returns the nodes that were not heard.
+    async fn collect_if_fresh(&self, read: ReadLevel, within: Duration) -> Result<BTreeSet<NodeId>, Failure> {
+        Ok(if read == ReadLevel::Fresh { self.collect(within).await?.not_heard } else { BTreeSet::new() })
+    }
+
+    async fn unknown_account(&self, account: AccountId, height: Height) -> Failure {
+        // The account may be opened by a block that this node lacks.
+        self.check_ready().await.err().unwrap_or_else(|| {
+            failure(FailureCode::UnknownAccount, format!("there is no account {account} at height {height}"))
+        })
+    }
+}
+
+/// Fails if the client has seen a longer chain.
+fn check_height(height: Height, seen: Height) -> Result<(), Failure> {
+    if height >= seen {
+        return Ok(());
+    }
+    let message =
+        format!("this node is at height {height}, the client has seen {seen}; ask again, or ask another node");
+    Err(failure(FailureCode::NotReady, message))
+}

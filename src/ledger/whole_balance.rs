@@ -1,0 +1,138 @@
+//! The balance of an account at all sites (S12).
+//!
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. The
+//! *watermark* of a site is the number of its last entry in a chain.
+
+use std::collections::BTreeSet;
+use std::iter::once;
+
+use serde::{Deserialize, Serialize};
+
+use super::entry::AccountState;
+use super::home::sum;
+use crate::types::{AccountId, Amount, Height, NodeId, Seq};
+
+/// The money of an account at all sites: the state of one chain, and the unsettled entries of the sites that answered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WholeBalance {
+    /// The account.
+    pub account: AccountId,
+    /// Height of the chain.
+    pub height: Height,
+    /// All money of the account, including held money. Transfers between its sites do not change it.
+    pub total: Amount,
+    /// Sum of all holds on the account.
+    pub held: Amount,
+    /// State of the account.
+    pub state: AccountState,
+    /// The account itself, and then its shares.
+    pub parts: Vec<PartBalance>,
+    /// Nodes whose unsettled entries a fresh read does not include.
+    pub not_heard: BTreeSet<NodeId>,
+}
+
+/// The money of an account at one site.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PartBalance {
+    /// Name of the part in the chain.
+    pub account: AccountId,
+    /// The node that pays from the part. That is the heir if the site has left the bank.
+    pub site: NodeId,
+    /// All money of the part, including held money. Money for another site counts here until a block has moved it.
+    pub amount: Amount,
+    /// Sum of the holds on the part.
+    pub held: Amount,
+    /// Amount that the site has free for payments now, whatever the state of the account. `None` if the site did not
+    /// answer: `amount` and `held` are then those of the chain, and may be outdated.
+    pub spendable: Option<Amount>,
+    /// Balance of the part in the chain.
+    pub settled: Amount,
+    /// Number of the site's last entry in the chain.
+    pub watermark: Seq,
+}
+
+impl PartBalance {
+    /// Returns a part as a chain has it.
+    pub fn new(account: AccountId, site: NodeId, settled: Amount, held: Amount, watermark: Seq) -> Self {
+        Self { account, site, amount: settled, held, spendable: None, settled, watermark }
+    }
+
+    /// Returns the amount that is neither held nor on its way to another site.
+    pub fn free(&self) -> Amount {
+        self.spendable.unwrap_or_else(|| self.amount.checked_sub(self.held).unwrap_or_default())
+    }
+
+    /// Returns true if both are the same part, after the same entries of its site.
+    fn has_log_position_of(&self, other: &Self) -> bool {
+        (self.account, self.site, self.watermark) == (other.account, other.site, other.watermark)
+    }
+}
+
+impl WholeBalance {
+    /// Adds up the parts of an account.
+    pub fn new(account: AccountId, height: Height, state: AccountState, parts: Vec<PartBalance>) -> Self {
+        let (total, held) = (sum(parts.iter().map(|part| part.amount)), sum(parts.iter().map(|part| part.held)));
+        Self { account, height, total, held, state, parts, not_heard: BTreeSet::new() }
+    }
+
+    /// Returns the amount that the account can spend at the sites that answered: 0 if it is frozen or closed.
+    pub fn can_spend(&self) -> Amount {
+        let parts = self.current_parts().filter(|_| self.state.is_open());
+        sum(parts.map(|part| part.amount.checked_sub(part.held).unwrap_or_default()))
+    }
+
+    /// Returns the balance of all parts in the chain.
+    pub fn settled(&self) -> Amount {
+        sum(self.parts.iter().map(|part| part.settled))
+    }
+
+    /// Returns the parts whose sites have added their unsettled entries.
+    pub fn current_parts(&self) -> impl Iterator<Item = &PartBalance> {
+        self.parts.iter().filter(|part| part.spendable.is_some())
+    }
+
+    /// Returns the free amounts of the other parts than [`account`](Self::account), by site. Leaves out empty ones.
+    #[cfg(feature = "client")]
+    pub(crate) fn elsewhere(&self) -> std::collections::BTreeMap<NodeId, Amount> {
+        let others = || self.parts.iter().filter(|part| part.account != self.account && part.free() > Amount::ZERO);
+        let at = |site| sum(others().filter(|part| part.site == site).map(PartBalance::free));
+        others().map(|part| (part.site, at(part.site))).collect()
+    }
+
+    /// Returns the same balance with only these parts.
+    pub(crate) fn with_parts(&self, parts: Vec<PartBalance>) -> Self {
+        Self { not_heard: self.not_heard.clone(), ..Self::new(self.account, self.height, self.state, parts) }
+    }
+
+    /// Adds the unsettled entries from the answers of other sites, which may have any heights.
+    ///
+    /// All settled amounts come from one chain, because a transfer between two sites would otherwise count twice, or
+    /// not at all. It is the longest chain that this answer's log continues. Logs that do not continue it are left out.
+    #[must_use]
+    pub fn with_answers(&self, others: &[Self]) -> Self {
+        let chains = others.iter().filter(|other| self.continues(other));
+        let chain = chains.max_by_key(|other| other.height).unwrap_or(self);
+        let (mut parts, mut state) = (chain.parts.clone(), chain.state);
+        for answer in once(self).chain(others).filter(|answer| answer.continues(chain)) {
+            for own in answer.current_parts() {
+                for part in parts.iter_mut().filter(|part| part.account == own.account) {
+                    // The longer chain can only have more credits, because it has no more entries of this site.
+                    let credits = part.settled.checked_sub(own.settled).unwrap_or_default();
+                    *part = PartBalance { amount: sum([own.amount, credits]), settled: part.settled, ..*own };
+                }
+            }
+            if state.is_open() {
+                state = answer.state;
+            }
+        }
+        Self { height: chain.height, state, ..self.with_parts(parts) }
+    }
+
+    /// Returns true if the log in this answer begins where the chain of another answer ends.
+    fn continues(&self, chain: &Self) -> bool {
+        let fits = |own: &PartBalance| chain.parts.iter().any(|part| part.has_log_position_of(own));
+        self.height <= chain.height && self.current_parts().all(fits)
+    }
+}

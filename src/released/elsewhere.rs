@@ -1,0 +1,16 @@
+//! The call that [`Client::whole_balance`] has replaced.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::client::{Client, ReadLevel};
+use crate::types::{AccountId, Amount, NodeId};
+
+impl Client {
+    /// Returns the amounts of an account that other sites can spend. Empty if no node answers soon.
+    #[doc(hidden)]
+    pub async fn elsewhere(&self, account: AccountId) -> BTreeMap<NodeId, Amount> {
+        let balance = self.whole_balance(account, ReadLevel::Settled, Duration::from_secs(1)).await;
+        balance.map(|balance| balance.told.elsewhere()).unwrap_or_default()
+    }
+}
