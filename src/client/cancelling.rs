@@ -27,6 +27,9 @@ const SEARCH_MIN: Duration = Duration::from_secs(60);
 /// The time limit for finding the payment in a block if a site does not respond.
 const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
 
+/// The time limit for the other sites after the named one has refused. They must not delay its answer for long.
+const OTHER_SITES_WITHIN: Duration = Duration::from_secs(2);
+
 /// The time for which an unreachable site is retried. It may be starting, or very busy.
 const RETRY_SITE_FOR: Duration = Duration::from_secs(3);
 
@@ -81,6 +84,9 @@ impl Client {
     /// Cancels a payment at one site. `part` is the account's money at that site: see [`AccountId::at`]. The
     /// answer is final, even if other sites do not respond.
     ///
+    /// A payment with a reference may be made by [another site](Client::pay) than the named one. Its approval is
+    /// returned if a node that responds knows it, but only [`Client::cancel`] with the whole account cancels it.
+    ///
     /// # Errors
     /// As [`Client::cancel`].
     pub async fn cancel_at(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
@@ -88,7 +94,13 @@ impl Client {
         let mut receipts = self.orders(&[Cancelling(id, part)], Wait::Local, (deadline, false)).await;
         let left = until.saturating_duration_since(Instant::now());
         match receipts.pop().unwrap_or_else(|| Ok(interrupted(id))) {
-            Ok(receipt) => Ok(self.resolve_if_expired(receipt, (id, part), None, left).await?.for_request(id).by(part)),
+            Ok(receipt) => {
+                let receipt = self.resolve_if_expired(receipt, (id, part), None, left).await?.for_request(id).by(part);
+                if !part.is_share() || !matches!(receipt.outcome, Outcome::Refused(_)) {
+                    return Ok(receipt);
+                }
+                Ok(self.find_order_elsewhere(id, part).await.unwrap_or(receipt))
+            }
             Err(error) => self.find_approval(id, Payer::Part(part)).await.ok_or(error),
         }
     }
@@ -255,8 +267,16 @@ impl Client {
     }
 
     /// Finds the approval of a payment whose site does not respond. Any node may have the block.
-    async fn find_approval(&self, id: TransferId, payer: Payer) -> Option<Receipt> {
+    pub(super) async fn find_approval(&self, id: TransferId, payer: Payer) -> Option<Receipt> {
         approval_in(&self.search_id(id, payer, LOOKUP_WITHIN).await.ok()?, payer)
+    }
+
+    /// Finds the approval of a payment with a reference that another part has made in place of `share` (S10).
+    async fn find_order_elsewhere(&self, id: TransferId, share: AccountId) -> Option<Receipt> {
+        let account = Payer::Account(share.purse());
+        let mut findings = self.search_id(id, account, OTHER_SITES_WITHIN).await.ok()?;
+        findings.found.retain(|found| Payer::Part(share).is_replaced_in(found));
+        approval_in(&findings, account)
     }
 
     /// Resolves the outcome of a request out of `account` if its home has forgotten the id. Returns any other receipt

@@ -10,11 +10,24 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Client, ClientError, NodeError, Outcome, Payment, Receipt, moment_after};
-use crate::ledger::{Reason, Wait};
-use crate::types::{AccountId, NodeId};
+use crate::ledger::{Reason, Verdict, Wait};
+use crate::types::{AccountId, NodeId, TransferId};
+use crate::wire::client::{Ask, Told};
 
-/// Whether each site that was tried can decide. A batch waits only once for a site that does not respond.
-type Reachable = BTreeMap<NodeId, bool>;
+/// The search for the deciding sites of one batch.
+struct SiteSearch {
+    /// Whether each site that was tried can decide. A batch waits only once for a site that cannot be reached.
+    reachable: BTreeMap<NodeId, bool>,
+    until: Instant,
+}
+
+impl SiteSearch {
+    /// Starts a search that leaves a quarter of the time before `deadline` to the payments.
+    fn before(deadline: Instant) -> Self {
+        let until = deadline - deadline.saturating_duration_since(Instant::now()) / 4;
+        Self { reachable: BTreeMap::new(), until }
+    }
+}
 
 impl Client {
     /// Makes payments of which some have a reference and name a site.
@@ -28,17 +41,18 @@ impl Client {
     ) -> Vec<Result<Receipt, ClientError>> {
         let until = moment_after(Instant::now(), deadline);
         let left = || (until.saturating_duration_since(Instant::now()), true);
-        let (mut routed, mut reachable) = (payments.to_vec(), Reachable::new());
+        let (mut routed, mut search) = (payments.to_vec(), SiteSearch::before(until));
         for payment in routed.iter_mut().filter(|payment| payment.is_order_at_site()) {
-            payment.from = self.deciding_part(payment.from, &mut reachable, until).await;
+            payment.from = self.deciding_part(payment, &mut search).await;
         }
         let mut receipts = self.payments(&routed, wait, left()).await;
         for ((named, routed), result) in payments.iter().zip(&routed).zip(&mut receipts) {
-            let Some(receipt) = result.as_mut().ok().filter(|_| named.from != routed.from) else { continue };
+            let Some(receipt) = result.as_mut().ok().filter(|_| named.is_order_at_site()) else { continue };
             receipt.payer.get_or_insert(routed.from);
             // Without the account that its name mentions, the payer is an ordinary account of its node (S1).
             if let Outcome::Refused(Reason::UnknownAccount { account, .. }) = receipt.outcome
                 && account == named.from.purse()
+                && routed.from != named.from
             {
                 let as_named = self.payments(std::slice::from_ref(named), wait, left()).await.pop();
                 if let Some(as_named) = as_named.filter(|result| !matches!(result, Err(ClientError::NoNode(_)))) {
@@ -52,16 +66,21 @@ impl Client {
     /// Returns the account or the share out of which a single payment must be made.
     pub(super) async fn payer_of(&self, payment: &Payment, until: Instant) -> AccountId {
         match payment.is_order_at_site() {
-            true => self.deciding_part(payment.from, &mut Reachable::new(), until).await,
+            true => self.deciding_part(payment, &mut SiteSearch::before(until)).await,
             false => payment.from,
         }
     }
 
-    /// Returns the part that pays in place of the share `named`: the account itself if its home can be reached, and
-    /// otherwise the share at the first site by name that can.
-    async fn deciding_part(&self, named: AccountId, reachable: &mut Reachable, until: Instant) -> AccountId {
-        let (account, home) = (named.purse(), named.purse().home());
-        // Half of the time is left for the other sites, and for the payment.
+    /// Returns the part that pays in place of the share that `payment` names: the account itself if its home can be
+    /// reached, and otherwise the share at the first site by name that can.
+    ///
+    /// That is only safe for an id that no site can know. The home may have approved any other id before it stopped, so
+    /// such an id goes to another site only if that site has accepted it before.
+    async fn deciding_part(&self, payment: &Payment, search: &mut SiteSearch) -> AccountId {
+        let (named, account) = (payment.from, payment.from.purse());
+        let (home, is_new) = (account.home(), self.directory.clocks.is_unsent(payment.id));
+        let (reachable, until) = (&mut search.reachable, search.until);
+        // Half of the time is left for the other sites.
         let soon = || {
             let now = Instant::now();
             now + self.options.connect_within.min(until.saturating_duration_since(now) / 2)
@@ -84,16 +103,27 @@ impl Client {
                 reachable.insert(site, false);
                 continue;
             }
-            if share == named {
+            if is_new && share == named {
                 return share;
             }
             // If the account does not exist, the name of its share may be that of somebody else's account (S1).
             match self.settled_at(site, account, soon()).await {
-                Ok(_) => return share,
+                Ok(_) if is_new || self.has_accepted(share, payment.id, soon()).await => return share,
+                Ok(_) => {}
+                Err(ClientError::NoNode(_)) => drop(reachable.insert(site, false)),
                 Err(error) if error.code() == "unknown_account" => return named,
-                Err(_) => drop(reachable.insert(site, false)),
+                // The site runs, and decides for other clients. The next one could pay the reference again.
+                Err(_) => break,
             }
         }
         account
+    }
+
+    /// Returns true if the site of `share` has approved a payment with this id out of it, or is deciding about one.
+    async fn has_accepted(&self, share: AccountId, id: TransferId, until: Instant) -> bool {
+        let Ok(Told::Traces { traces, .. }) = self.try_once(share.home(), until, Ask::Trace { id }).await else {
+            return false;
+        };
+        traces.iter().any(|found| found.from == share && !matches!(found.verdict, Verdict::Refused(_)))
     }
 }

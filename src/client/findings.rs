@@ -57,12 +57,13 @@ impl Findings {
 
 impl Findings<Referred> {
     /// Returns the first payment of an order that `payment` has paid again. That happens if two sites took the same
-    /// reference for one account while they were cut off from each other. The later payment should be refunded.
+    /// reference for one account while they were cut off from each other. The later payment should be refunded,
+    /// unless the earlier one has been.
     pub fn duplicate_of(&self, payment: &Referred) -> Option<&Referred> {
         let order = |payment: &Referred| (payment.time_ms, payment.from);
         let purse = payment.from.purse();
         let earlier = self.found.iter().filter(|other| order(other) < order(payment) && other.from != payment.from);
-        earlier.filter(|other| other.from.purse() == purse).min_by_key(|other| order(other))
+        earlier.filter(|other| other.from.purse() == purse && !other.is_refunded()).min_by_key(|other| order(other))
     }
 }
 
@@ -106,7 +107,8 @@ impl Client {
     }
 
     /// Finds the payment with this id at one site. `part` is what that site can spend of the account: see
-    /// [`AccountId::at`]. The answer of that site is final.
+    /// [`AccountId::at`]. The answer of that site is final. A payment with a reference is also found if another site
+    /// that responds has made it instead.
     ///
     /// # Errors
     /// As [`Client::trace`].
@@ -122,7 +124,9 @@ impl Client {
         deadline: Duration,
     ) -> Result<Findings, ClientError> {
         let mut findings = self.search_id(id, payer, deadline).await?;
-        findings.found.retain(|found| payer.includes(found.from));
+        let is_approved = |found: &Found| payer.includes(found.from) && matches!(found.verdict, Verdict::Approved(_));
+        let has_approved = findings.found.iter().any(is_approved);
+        findings.found.retain(|found| payer.includes(found.from) || !has_approved && payer.is_replaced_in(found));
         if let Some(deciders) = self.deciders(payer) {
             findings.not_heard.retain(|node, _| deciders.contains(node));
         }
@@ -192,5 +196,35 @@ fn weight(trace: &Trace) -> u8 {
         Verdict::Approved(_) => 2,
         Verdict::Refused(_) => 1,
         Verdict::Pending => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::Details;
+    use crate::types::{Amount, Height};
+
+    fn payment(from: &str, time_ms: u64, refunded: u64) -> Referred {
+        Referred {
+            id: u128::from(time_ms).into(),
+            from: from.parse().unwrap(),
+            to: "shop@B".parse().unwrap(),
+            amount: Amount::new(5),
+            height: Height(1),
+            time_ms,
+            details: Details::default(),
+            refunded: Some(Amount::new(refunded)),
+        }
+    }
+
+    #[test]
+    fn a_payment_is_no_duplicate_of_one_that_is_fully_refunded() {
+        for (refunded, is_duplicate) in [(0, true), (4, true), (5, false)] {
+            let (first, second) = (payment("card@A", 1, refunded), payment("card..A@B", 2, 0));
+            let findings = Findings::new(vec![second.clone(), first.clone()], BTreeSet::new(), BTreeMap::new());
+            assert_eq!(findings.duplicate_of(&second), is_duplicate.then_some(&first), "refunded {refunded}");
+            assert_eq!(findings.duplicate_of(&first), None);
+        }
     }
 }

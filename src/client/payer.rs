@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use tokio::time::Instant;
 
 use super::Client;
+use crate::ledger::{Details, Found, Verdict};
 use crate::types::{AccountId, NoShare, NodeId};
 use crate::wire::client::STANDS_IN;
 
@@ -51,6 +52,15 @@ impl Payer {
             Self::Account(whole) => account == whole || account.purse() == whole,
             Self::Part(part) => account == part,
         }
+    }
+
+    /// Returns true if `found` is an approved payment with a reference that another part may have made in place of this
+    /// share (S10).
+    pub(super) fn is_replaced_in(self, found: &Found) -> bool {
+        let Self::Part(part) = self else { return false };
+        let is_other_part = part.is_share() && found.from != part && found.from.purse() == part.purse();
+        let is_order = found.details.as_ref().is_some_and(Details::is_order);
+        is_other_part && is_order && matches!(found.verdict, Verdict::Approved(_))
     }
 }
 

@@ -98,6 +98,9 @@ impl Client {
     /// cannot be reached, by the first site by name that can. [`Receipt::payer`] names the part that paid. Sites that
     /// are cut off from each other may both pay the reference: see [`Findings::duplicate_of`](super::Findings).
     ///
+    /// Another site stands in only for an id that this client has generated, and has not sent before. Any other id
+    /// needs the home, which may have approved it, unless a site that responds has accepted it before.
+    ///
     /// # Errors
     /// As [`Client::transfer`].
     pub async fn pay(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
@@ -122,6 +125,9 @@ impl Client {
     ///
     /// Each payment can spend the money that the payments before it bring. If one is refused, all are.
     ///
+    /// The site of a share pays out of it, also with a reference. Then another site can pay that reference, too, until
+    /// the group is settled. [`Client::pay`] avoids that.
+    ///
     /// # Errors
     /// [`ClientError::UnknownNode`] if the accounts have several homes. For each payment as [`Client::pay`].
     pub async fn pay_together(
@@ -143,6 +149,7 @@ impl Client {
     }
 
     /// Makes many payments like [`Client::pay_all`], but without a deadline for the homes. They may decide later.
+    /// The site of a share pays out of it, also with a reference.
     #[cfg(feature = "cli")]
     pub(crate) async fn pay_without_deadline(
         &self,

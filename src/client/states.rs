@@ -55,7 +55,8 @@ impl Client {
     /// - The home of the account freezes it. If the home does not respond, the first other site that does freezes it.
     ///   [`Receipt::not_heard`] has the sites that may not know it yet, and [`Receipt::can_still_pay`] their money.
     /// - All sites are asked to reopen it. If it stays frozen, for example by a site in [`Receipt::not_heard`], the
-    ///   approval has [`Cause::Frozen`]. Clients that may not read the account do not learn that.
+    ///   approval has [`Cause::Frozen`]. Clients that may not read the account do not learn that. Before the change
+    ///   is settled, the approval may also have that cause if a site that did not respond has not frozen the account.
     /// - Only the home closes it.
     ///
     /// # Errors
@@ -105,7 +106,12 @@ impl Client {
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         match part {
-            Some(part) => self.set_state_at(id, part, state, wait, deadline).await,
+            Some(part) => {
+                let change = StateChange::new(id, state, wait, deadline);
+                // The home refuses an account that does not exist.
+                let is_other = part != account && self.is_other_account(part, change.skip_at()).await;
+                self.set_part(if is_other { account } else { part }, change).await
+            }
             None => self.set_state(id, account, state, wait, deadline).await,
         }
     }
@@ -137,7 +143,7 @@ impl Client {
             for share in self.shares_elsewhere(account) {
                 let skip_at = change.skip_at();
                 if self.stands_in(share.home(), skip_at).await && self.serves_clients(share.home(), skip_at).await {
-                    return share;
+                    return if self.is_other_account(share, change.skip_at()).await { account } else { share };
                 }
             }
         }
@@ -150,11 +156,13 @@ impl Client {
         // The first connection tells the client which sites there are. Without one, the home is retried below.
         drop(self.directory.connection(None, skip_at).await);
         let ask = async |part: AccountId| match self.serves_clients(part.home(), skip_at).await {
-            true => (part, Some(self.send_state(part, change).await)),
-            false => (part, None),
+            true if part != account && self.is_other_account(part, change.skip_at()).await => None,
+            true => Some((part, Some(self.send_state(part, change).await))),
+            false => Some((part, None)),
         };
         let (mut approvals, mut not_heard) = (Vec::new(), BTreeSet::new());
-        for (part, result) in join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await {
+        let results = join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await;
+        for (part, result) in results.into_iter().flatten() {
             match result {
                 Some(Ok(Receipt { outcome: Outcome::Approved(approval), .. })) => approvals.push((part, approval)),
                 Some(result) if part == account => return result,
@@ -171,8 +179,21 @@ impl Client {
         };
         // No site knows the unsettled approvals of the others, so it would report their freezes.
         let is_known = approvals.len() == 1 || approval.height.is_some();
-        let cause = if is_known { self.remaining_freeze(account, approval.origin).await } else { None };
+        let cause = match is_known {
+            true => self.remaining_freeze(account, approval.origin).await,
+            // A site that did not respond may have frozen the account, too.
+            false => (!not_heard.is_empty()).then_some(Cause::Frozen),
+        };
         Ok(Receipt { not_heard, ..Receipt::new(Outcome::Approved(approval), cause).for_request(change.id) })
+    }
+
+    /// Returns true if `share` is an ordinary account: it exists, and the account in its name does not (S1). False if
+    /// the client may not read the account.
+    async fn is_other_account(&self, share: AccountId, until: Instant) -> bool {
+        let is_missing = async |account: AccountId| {
+            self.settled_at(share.home(), account, until).await.is_err_and(|error| error.code() == "unknown_account")
+        };
+        is_missing(share.purse()).await && !is_missing(share).await
     }
 
     async fn serves_clients(&self, site: NodeId, until: Instant) -> bool {

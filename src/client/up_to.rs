@@ -25,13 +25,13 @@ impl Client {
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
         let payer = self.payer_of(payment, until).await;
-        let (named, payment) = (payment.from, &Payment { from: payer, ..payment.clone() });
+        let (is_routed, payment) = (payment.is_order_at_site(), &Payment { from: payer, ..payment.clone() });
         let Payment { id, from, to, amount: price, .. } = *payment;
         let order = UpToPrice(DescribedTransfer(Transfer(id, from, to, price), &payment.details));
         let mut receipts = self.orders(&[order], Wait::Local, (left(), true)).await;
         self.describe_earlier(std::slice::from_ref(payment), &mut receipts).await;
         let mut receipt = receipts.pop().unwrap_or_else(|| Ok(interrupted(id)))?;
-        receipt.payer = receipt.payer.or((payer != named).then_some(payer));
+        receipt.payer = receipt.payer.or(is_routed.then_some(payer));
         if has_expired(&receipt) {
             receipt = self.find_part_paid(payment, left()).await.unwrap_or(receipt);
         }

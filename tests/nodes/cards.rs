@@ -51,8 +51,10 @@ async fn a_card_is_frozen_while_its_node_is_down_and_reopened_by_the_sites_that_
     assert_eq!(ends(&bank, 1, "transfer card@A B 1").await["reason"]["code"], "frozen");
     bank.client_way("C").set(Way::Cut);
     let id = bank.client().new_id();
-    let partly = ends(&bank, 4, &format!("reopen card@A --id {id}")).await;
-    assert_eq!([&partly["still_frozen"], &partly["not_heard"]], [&json!(true), &json!(["C"])], "{partly}");
+    for wait in ["local", "settled"] {
+        let partly = ends(&bank, 4, &format!("reopen card@A --id {id} --wait {wait}")).await;
+        assert_eq!([&partly["still_frozen"], &partly["not_heard"]], [&json!(true), &json!(["C"])], "{partly}");
+    }
     bank.client_way("C").set(Way::Open);
     let reopened = ends(&bank, 0, &format!("reopen card@A --id {id}")).await;
     assert_eq!([&reopened["still_frozen"], &reopened["not_heard"]], [&Value::Null; 2], "{reopened}");
@@ -147,4 +149,30 @@ async fn an_order_is_paid_once_while_its_home_is_up_or_down_and_reported_if_two_
     assert!(metrics.as_str().unwrap().contains("\npaxbank_paid_twice_total 1\n"), "{metrics}");
     ends(&bank, 0, &format!("{refund} --wait settled")).await;
     assert!(!find().await.contains("--for"));
+    for site in ["A", "C"] {
+        assert_eq!(ends(&bank, 0, &order(3, site)).await["paid_before"], first["id"], "this payment remains");
+    }
+}
+
+#[tokio::test]
+async fn the_id_of_an_order_stays_with_the_site_that_paid_it() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let order = |number: u8| format!("transfer card@A B 5 --reference order-{number} --at C");
+    let id = bank.client().new_id();
+    assert_eq!(ends(&bank, 0, &format!("{} --id {id}", order(1))).await["origin"], "A");
+    assert_eq!(ends(&bank, 1, &format!("cancel {id} card@A --at C")).await["origin"], "A");
+    let (_, late) = http.post(&format!("/v1/transfers/{id}/cancel"), &json!({ "from": "card@A", "at": "C" })).await;
+    assert_eq!([&late["outcome"], &late["from"]], ["approved", "card@A"], "{late}");
+    bank.settled().await;
+    assert_eq!(ends(&bank, 0, &format!("outcome {id} card@A --at C")).await["origin"], "A");
+
+    // For all that a client knows, A has approved an id that the user gives.
+    bank.client_way("A").set(Way::Cut);
+    let id = bank.client().new_id();
+    ends(&bank, 3, &format!("{} --id {id} --deadline 3s", order(2))).await;
+    let paid = ends(&bank, 0, &order(2)).await;
+    assert_eq!([&paid["origin"], &paid["paid_before"]], [&json!("B"), &Value::Null], "{paid}");
+    let again = ends(&bank, 0, &format!("{} --id {}", order(2), paid["id"].as_str().unwrap())).await;
+    assert_eq!([&again["origin"], &again["seq"]], [&paid["origin"], &paid["seq"]], "{again}");
 }

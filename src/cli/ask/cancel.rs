@@ -19,6 +19,8 @@ const NOTES: &str = "\
 From now on, every site refuses requests of this account with this id, including those still in transit. An approved
 payment stays approved: to undo it, refund it.
 
+Cancel a payment with a reference without --at: another site than the named one may make it.
+
 Exit status: 0 it will never be executed, 1 it was approved before, 2 wrong use, also where the id is a payment out of
 another account, 3 no site can be reached: nothing is cancelled, 4 a site gave no answer, and may still make the
 payment: run the same command again.";
@@ -34,7 +36,8 @@ pub(in crate::cli) struct CancelTransfer {
     id: TransferId,
     /// The account that was to pay.
     from: AccountId,
-    /// The only site that the transfer was sent to. Its answer is final [default: all sites are asked].
+    /// The only site that the transfer was sent to. Its answer is final. Leave it out for a payment with a reference
+    /// [default: all sites are asked].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
     #[command(flatten)]

@@ -20,7 +20,7 @@ Up to 1,000 payments are listed, the newest first, from all accounts. All nodes 
 node knows an unsettled payment.
 
 If two sites that were cut off have paid the same reference for one account, the later payment is marked, with the
-command that refunds it.
+command that refunds it, unless the earlier one is refunded.
 
 Exit status: 0 found, 1 there is none, 2 wrong use, or no node keeps an index, 3 no node could answer, 4 none was
 found, and a node could not be asked.";

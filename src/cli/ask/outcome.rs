@@ -32,7 +32,8 @@ pub(in crate::cli) struct ShowOutcome {
     id: TransferId,
     /// The account that was to pay, or to be opened [default: any].
     from: Option<AccountId>,
-    /// The only site that the transfer was sent to. Its answer is final [default: all sites are asked].
+    /// The only site that the transfer was sent to. Its answer is final. Leave it out for a payment with a reference
+    /// [default: all sites are asked].
     #[arg(long, value_name = "NODE", requires = "from")]
     at: Option<NodeId>,
     #[command(flatten)]

@@ -38,7 +38,8 @@ money does not count. Money at other sites counts if it arrives within 1.5 secon
 
 With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
 sites. The same id at another site is another payment. With a reference, the account's own node pays instead, and
-another site only while that node cannot be reached. Sites that are cut off may both pay: paxbank find shows it.
+another site only while that node cannot be reached, and only without --id. Sites that are cut off may both pay:
+paxbank find shows it.
 
 If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
 other nodes. The command waits up to 5 seconds longer for that answer.
