@@ -63,9 +63,12 @@ async fn compete_for_money(ids: [u128; 2], amounts: [u64; 2]) {
     let mut world = bank(1, NetworkQuality::CALM).await;
     let line = Line { delay: Duration::from_millis(10), lost_percent: 0, bytes_per_second: 1_000_000_000 };
     let nodes = world.nodes();
+    // A would get more money ahead of need (S8) if the others ran. They start again with the new links.
+    world.kill(nodes[1]).await;
+    world.kill(nodes[2]).await;
+    assert_eq!(pay_all(&world, &[(0, 9, PART, 0)]).await, [true]);
     let ways = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (*from, *to)));
     world.set_distant_links(Lines::new(ways.map(|way| (way, line)).collect())).await;
-    assert_eq!(pay_all(&world, &[(0, 9, PART, 0)]).await, [true]);
     sleep(TIMEOUT).await;
     let approved = pay_all(&world, &[(1, ids[0], amounts[0], 0), (2, ids[1], amounts[1], 0)]).await;
     assert_eq!(approved.iter().filter(|approved| **approved).count(), 1, "ids {ids:?}, {amounts:?}: {approved:?}");

@@ -28,6 +28,9 @@ impl LedgerActor {
         let (height, state) = (self.core.bank().height(), self.core.bank().state());
         let (asked, examined) = match examine {
             Examine::Prepare(from, prepare) => {
+                if from == self.me {
+                    self.far.own_prepare = Some(prepare);
+                }
                 // The log is copied only for a proposer of the next height (R7).
                 let log = if prepare.height == height.next() { self.core.offer() } else { Default::default() };
                 (prepare.height, Examined::Prepare(from, prepare, PrepareView { height, state, log }))

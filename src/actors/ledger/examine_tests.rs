@@ -1,16 +1,18 @@
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::super::tests::{HOURS, applied, approved, chosen, collection_done, ledger, log, submit};
+use super::super::tests::{HOURS, applied, approved, chosen, collection_done, ledger, ledger_of, log, submit};
 use super::*;
 use crate::actors::message::{Collect, RoleMessage, SettleNow};
 use crate::effect::{Record, Urgency};
-use crate::ledger::{Answers, LogOffer, Wait};
-use crate::paxos::Accept;
-use crate::roles::RoleMessage::{Apply, Chosen, Settle};
+use crate::ledger::{Answers, Genesis, Lack, LogOffer, Wait};
+use crate::paxos::{Accept, KnownOfYou};
+use crate::roles::Distance;
+use crate::roles::RoleMessage::{Apply, Chosen, Settle, Witness};
 use crate::testing::{Recorder, Sent, ballot, bank, block, chain, genesis, node, prepare, transfer};
-use crate::types::Seq;
+use crate::types::{Amount, Seq};
 
 #[actix_rt::test]
 async fn a_prepare_for_another_height_is_shown_no_log() {
@@ -149,4 +151,34 @@ async fn r7_an_unanswered_entry_is_not_offered_before_it_is_durable() {
     let log = LogOffer { first: Seq(1), operations, ..LogOffer::default() };
     let view = PrepareView { height: Height(0), state: genesis().state_hash(), log };
     recorder.expect([Examined::Prepare(node("B"), prepare(ballot(1, "B"), 1), view).into()]).await;
+}
+
+#[actix_rt::test]
+async fn s6_a_gift_joins_the_own_collection_once_it_is_durable() {
+    let recorder = Recorder::new(tokio::time::pause);
+    let (from, to) = ("alice@A".parse().unwrap(), "alice..A@B".parse().unwrap());
+    let opening = [(from, Amount::new(40)), (to, Amount::ZERO)];
+    let ledger = ledger_of(&recorder, &Genesis::new(["A", "B", "C"].map(node), opening).unwrap(), None);
+    ledger.tell(RoleMessage::Distance(Distance { peer: node("B"), answers_within: Some(Duration::from_millis(40)) }));
+    let own = prepare(ballot(1, "A"), 1);
+    ledger.tell(Examine::Prepare(node("A"), own));
+    recorder.take().await;
+    let pull = |lacks| {
+        let lacks = vec![Lack { to, from, has: Amount::ZERO, lacks: Amount::new(lacks), id: 1.into() }];
+        Witness(node("B"), KnownOfYou { lacks, ..KnownOfYou::default() })
+    };
+    ledger.tell(pull(25));
+    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
+    recorder.confirm_write();
+    let sent = recorder.take().await;
+    let [Sent::Message(RoleMessage::Examined(Examined::Prepare(_, prepare, view)))] = &sent[..] else {
+        panic!("{sent:?}")
+    };
+    assert_eq!((*prepare, view.log.operations.len()), (own, 1));
+    // An answer after the end of the collection would make the acceptor report the round as open.
+    ledger.tell(collection_done(0, None));
+    ledger.tell(pull(30));
+    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
+    recorder.confirm_write();
+    recorder.expect_nothing().await;
 }

@@ -4,16 +4,18 @@
 //!   would otherwise have to wait for that block and for another one.
 //! - Payments to other homes are settled at once, and not when they have aged, so that the payees can spend the
 //!   money earlier.
+//! - Money for a payment that waits at another site joins this node's collection in progress, and not the next one.
 
 use std::time::Duration;
 
 use actix::{AsyncContext as _, Context};
 use tokio::time::Instant;
 
-use super::LedgerActor;
+use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::distance::Distances;
-use crate::actors::message::RoleMessage;
+use crate::actors::message::{Examine, RoleMessage};
 use crate::ledger::BLOCKS_AHEAD_MAX;
+use crate::paxos::Prepare;
 
 /// The next block waits for clients for this fraction of a round trip.
 const CLIENT_WAIT_DIVISOR: u32 = 8;
@@ -27,6 +29,8 @@ pub(super) struct Far {
     is_waiting: bool,
     /// Time of the last settlement of entries that had not aged.
     early: Option<Instant>,
+    /// The PREPARE of this node's own collection, while it waits for the logs of the peers.
+    pub(super) own_prepare: Option<Prepare>,
 }
 
 struct Expected {
@@ -60,13 +64,24 @@ impl Far {
         next.unwrap_or_default().min(age)
     }
 
-    /// Records that the timer for a settlement has fired, so that `settles_after` delays the next one.
+    /// Records that a settlement begins, here or at a peer, so that `settles_after` delays the next one.
     pub(super) fn settles(&mut self) {
         self.early = Some(Instant::now());
     }
 }
 
 impl LedgerActor {
+    /// Answers the PREPARE of this node's own collection again, because the log has grown (S6). The second PROMISE
+    /// replaces the first one, which is a whole round trip older than the block.
+    pub(super) fn renew_own_promise(&mut self) {
+        // Other proposers need room for their views.
+        let has_room = self.views_held < VIEWS_MAX / 2;
+        let is_far = !self.far.distances.all_answer_within().is_zero();
+        if let Some(prepare) = self.far.own_prepare.filter(|_| is_far && has_room) {
+            self.examine(Examine::Prepare(self.me, prepare));
+        }
+    }
+
     /// Requests a settlement of this home's own entries, as soon as clients have sent their next requests. Returns true
     /// if that is now.
     pub(super) fn settle_own(&mut self, ctx: &mut Context<Self>) -> bool {

@@ -11,7 +11,7 @@ use crate::ledger::home::own_entries_wait_for;
 use crate::ledger::{Block, Logs};
 use crate::paxos::{CollectionOutcome, KnownOfYou};
 use crate::roles::{RoleMessage, ToLedger};
-use crate::types::{CollectionNumber, NodeId};
+use crate::types::{Amount, CollectionNumber, NodeId};
 
 impl Handler<ToLedger> for LedgerActor {
     type Result = ();
@@ -40,6 +40,7 @@ impl Handler<ToLedger> for LedgerActor {
 
 impl LedgerActor {
     fn compose(&mut self, collection: CollectionNumber, logs: &Logs) {
+        self.far.own_prepare = None;
         self.keep_time();
         let composition = self.core.compose(logs);
         // The block depends only on chosen blocks, and on logs that were durable when they were offered (R3).
@@ -59,6 +60,7 @@ impl LedgerActor {
 
     fn end_collection(&mut self, outcome: &CollectionOutcome, ctx: &mut Context<Self>) {
         debug!(?outcome, "collection over");
+        self.far.own_prepare = None;
         self.forget_disconnected();
         self.keep_time();
         let effects = self.core.collection_done(outcome.began, outcome.not_heard.as_ref());
@@ -77,7 +79,16 @@ impl LedgerActor {
         self.keep_time();
         self.core.hear_clocks(peer, &known.clocks);
         let mut effects = self.core.witness(peer, known.height, known.seq);
+        let before = self.core.last_seq();
         effects.extend(self.core.pulled(peer, &known.lacks));
+        let has_given = self.core.last_seq() > before;
+        if has_given && known.lacks.iter().any(|lack| lack.lacks > Amount::ZERO) {
+            // The peer collects the gift. A block of this node would come between, without the gifts of other homes.
+            self.far.settles();
+        }
         self.run(effects, ctx);
+        if has_given {
+            self.renew_own_promise();
+        }
     }
 }
