@@ -40,6 +40,7 @@ mod record;
 mod references;
 mod round_trips;
 mod shares;
+mod shoppers;
 mod shown;
 mod summary;
 mod voters;

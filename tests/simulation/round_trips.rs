@@ -21,7 +21,7 @@ async fn bank(opening: u64) -> World {
 }
 
 /// Like [`bank`], with another round trip time.
-async fn bank_with(opening: u64, round_trip: Duration) -> World {
+pub async fn bank_with(opening: u64, round_trip: Duration) -> World {
     let (network_quality, timing, limits) = (NetworkQuality::CALM, Timing::default(), HomeLimits::default());
     let setup = Setup { seed: 1, size: 3, opening, more_accounts: &[], network_quality, timing, limits };
     let mut world = World::start(setup).await;
