@@ -41,6 +41,10 @@ impl Home {
             let described = Some(&payment).filter(|_| !details.is_empty());
             let (deadline, price) = (*deadline, Some(up_to));
             self.decide(&mut step, &IncomingRequest { ticket, deadline, request, accounts, described, up_to: price });
+            // Another request may have paid the order while this one waited for money.
+            if self.earlier_use(&payment).is_some() {
+                self.pending.end_claim(request.from, request.id);
+            }
             if let Some(paid) = self.paid_in_part(&up_to.payment) {
                 step.actions.report_paid(ticket, paid);
             }
@@ -85,7 +89,6 @@ impl Home {
         });
         let can_pay = has > Amount::ZERO && accounts.to.is_some();
         if can_pay && (not_heard.is_some() || up_to.is_last_try) {
-            self.pending.end_claim(request.from);
             let part = Request { amount: has, ..*request };
             return self.approve(step, (&part, details), accounts, &[(ticket, request.wait)]);
         }

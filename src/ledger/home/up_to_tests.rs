@@ -90,6 +90,14 @@ impl Till {
         (answer(&effects).unwrap(), paid.map(Amount::units))
     }
 
+    /// Returns the amount that A gives to B for a later payment there, which needs all that alice has at A.
+    fn gives(&mut self) -> u64 {
+        let (to, from, before) = (account("alice..A@B"), account("alice@A"), self.has("alice@A"));
+        let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(before), id: 9.into() };
+        drop(self.home.pulled(node("B"), &[lack]));
+        before - self.has("alice@A")
+    }
+
     fn has(&self, name: &str) -> u64 {
         self.home.spendable(account(name)).unwrap().units()
     }
@@ -239,6 +247,40 @@ fn l14_money_at_other_sites_is_requested_and_awaited() {
     assert_eq!(till.pay(&up_to(1, "alice@A", 100).collected(&[])), (Answer::Pending, None));
     till.settle(&[("alice..A@B", "alice@A", 50)]);
     assert_eq!(till.pay(&up_to(1, "alice@A", 100).collected(&[])), (approved(1, None), Some(90)));
+}
+
+#[test]
+fn l14_no_money_is_kept_for_a_payment_that_is_paid_in_full_or_refused_or_cancelled() {
+    let waiting = || {
+        let mut till = Till::new();
+        assert_eq!(till.pay(&up_to(1, "alice@A", 45)), (Answer::Pending, None));
+        till
+    };
+    assert_eq!(waiting().gives(), 0);
+
+    let mut paid = waiting();
+    paid.settle(&[("alice..A@B", "alice@A", 50)]);
+    assert_eq!(paid.pay(&up_to(1, "alice@A", 45).collected(&[])), (approved(1, None), None));
+    assert_eq!(paid.gives(), 45);
+
+    let (mut refused, mut late) = (waiting(), up_to(1, "alice@A", 45));
+    late.payment.until = Deadline(0);
+    assert!(matches!(refused.pay(&late), (Answer::Refused(_), None)));
+    assert_eq!(refused.gives(), 40);
+
+    let mut cancelled = waiting();
+    drop(cancelled.home.cancel(ticket(0), account("alice@A"), 1.into()));
+    assert_eq!(cancelled.gives(), 40);
+}
+
+#[test]
+fn l14_money_stays_kept_for_a_payment_while_others_are_decided() {
+    let mut till = Till::new();
+    assert_eq!(till.pay(&up_to(1, "alice@A", 45)), (Answer::Pending, None));
+    assert_eq!(till.pay(&up_to(2, "alice@A", 100).last()), (approved(1, None), Some(40)));
+    drop(till.home.cancel(ticket(0), account("alice@A"), 3.into()));
+    till.settle(&[("alice..A@B", "alice@A", 50)]);
+    assert_eq!(till.gives(), 5);
 }
 
 #[test]
