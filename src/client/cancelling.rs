@@ -321,7 +321,7 @@ impl Client {
 
     /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some
     /// seconds after it has answered `expired`.
-    async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
+    pub(super) async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
         let response = self.try_once(home, Instant::now() + LOOKUP_WITHIN, Ask::Status).await;
         let Ok(Told::Status(status)) = response else { return None };
         status.clock_ms.filter(|from_ms| *from_ms > wall_clock_ms())
@@ -331,7 +331,7 @@ impl Client {
     ///
     /// A node does not search its chain if it remembers another use of the id, and it stops at the first block that has
     /// the id.
-    fn is_absent(&self, findings: &Findings, part: AccountId) -> bool {
+    pub(super) fn is_absent(&self, findings: &Findings, part: AccountId) -> bool {
         let home = self.directory.serving_node(part.home());
         let ends_search = |found: &Found| match found.verdict {
             Verdict::Refused(_) => !found.was_never_seen() && self.directory.serving_node(found.from.home()) == home,
@@ -341,7 +341,7 @@ impl Client {
     }
 
     /// Returns the refusal of an id that was never approved, and is too old to be accepted.
-    fn never_executed(&self) -> Receipt {
+    pub(super) fn never_executed(&self) -> Receipt {
         let (height, spendable, not_heard) = (self.seen(), Amount::ZERO, Default::default());
         let outcome = Outcome::Refused(Reason::InsufficientFunds { height, spendable, not_heard });
         Receipt::new(outcome, Some(Cause::Expired))

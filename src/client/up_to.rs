@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::cancelling::has_expired;
+use super::error::{Unknown, Why};
 use super::payments::interrupted;
 use super::transfers::{DescribedTransfer, UpToPrice};
 use super::{Client, ClientError, Outcome, Payment, Receipt, Transfer, moment_after};
@@ -33,7 +34,7 @@ impl Client {
         let mut receipt = receipts.pop().unwrap_or_else(|| Ok(interrupted(id)))?;
         receipt.payer = receipt.payer.or(is_routed.then_some(payer));
         if has_expired(&receipt) {
-            receipt = self.find_part_paid(payment, left()).await.unwrap_or(receipt);
+            receipt = Receipt { payer: receipt.payer, ..self.resolve_up_to(payment, left()).await? };
         }
         let Outcome::Approved(approval) = &mut receipt.outcome else { return Ok(receipt) };
         let paid = receipt.paid.unwrap_or(price);
@@ -50,17 +51,31 @@ impl Client {
     }
 
     /// Searches the chain for a payment up to a price, whose id its home has forgotten.
-    async fn find_part_paid(&self, payment: &Payment, within: Duration) -> Option<Receipt> {
-        let findings = self.find_forgotten(payment.id, payment.from, within).await.ok()?;
-        let found = findings.of(payment.from)?;
-        match (found.action(), &found.verdict) {
-            (Action::Transfer { to, amount, .. }, Verdict::Approved(approval))
-                if to == payment.to && amount <= payment.amount =>
-            {
-                let receipt = Receipt::from(Outcome::Approved(*approval)).for_request(payment.id);
-                Some(Receipt { paid: Some(amount), refunded: found.refunded, ..receipt })
-            }
-            _ => None,
+    ///
+    /// The outcome is never [`Why::Expired`]. Callers would search again, for a payment of the whole price, and take
+    /// the payment of a part for a conflict.
+    async fn resolve_up_to(&self, payment: &Payment, within: Duration) -> Result<Receipt, ClientError> {
+        let Payment { id, from, to: payee, amount: price, .. } = *payment;
+        let unknown = |last| Receipt::from(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }));
+        let ids_from_ms = self.ids_from_ms(from.home()).await;
+        let findings = match self.find_forgotten(id, from, within).await {
+            Ok(findings) => findings,
+            Err(error) => return Ok(unknown(error.node_error())),
+        };
+        if let Some(found) = findings.of(from)
+            && let Verdict::Approved(approval) = found.verdict
+        {
+            let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
+            return match found.action() {
+                Action::Transfer { to, amount, .. } if to == payee && amount <= price => {
+                    Ok(Receipt { paid: Some(amount), refunded: found.refunded, ..receipt })
+                }
+                _ => Err(ClientError::Conflict(id)),
+            };
         }
+        if self.is_absent(&findings, from) {
+            return Ok(Receipt { ids_from_ms, ..self.never_executed() });
+        }
+        Ok(unknown(findings.not_heard.into_values().next()))
     }
 }

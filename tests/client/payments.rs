@@ -7,12 +7,14 @@ use std::time::Duration;
 use paxos_banking::client::{Client, ClientError, Outcome, Payment};
 use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict, Wait};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Ask, CLIENT_PROTOCOL_NEWEST, Call, Outcome as WireOutcome, Told, Transfer, Welcome};
+use paxos_banking::wire::client::{
+    Ask, CLIENT_PROTOCOL_NEWEST, Call, FailureCode, Outcome as WireOutcome, Told, Transfer, Welcome,
+};
 use serde_json::json;
 use tokio::time::Instant;
 
 use crate::commands::{json_of, text_of};
-use crate::node::{Act, Bank, Node, all, approved, client, hasty_client, node};
+use crate::node::{Act, Bank, Node, all, approved, client, failed, hasty_client, node};
 
 const LONG: Duration = Duration::from_secs(30);
 const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -70,6 +72,33 @@ async fn a_home_of_an_earlier_version_gets_a_plain_transfer_and_no_extra_time() 
     bank.close("C");
     let error = client.cancel(payment.id, payment.from, LONG).await.unwrap_err();
     assert!(matches!(error, ClientError::WrongPlace(_)) && error.to_string().contains("later version"), "{error}");
+}
+
+#[tokio::test]
+async fn a_forgotten_payment_of_a_part_is_unknown_until_a_search_finds_it() {
+    let mut bank = Bank::new().await;
+    let mut searches = 0;
+    let home = home(&mut bank, move |call| {
+        let Ask::Trace { id } = call.ask else {
+            return vec![Act::Send(Told::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))];
+        };
+        searches += 1;
+        let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(35));
+        let approval = Approval { origin: node("A"), seq: Seq(2), height: Some(Height(4)) };
+        let traces = vec![Trace { id, from, to, amount, verdict: Verdict::Approved(approval) }.into()];
+        vec![if searches == 1 {
+            failed(FailureCode::BadCall)
+        } else {
+            Act::Send(Told::Traces { height: Height(4), traces })
+        }]
+    });
+    bank.close("B");
+    bank.close("C");
+    let command = ["transfer", "A", "B", "50", "--up-to", "--id", ID, "--nodes", &home.address];
+    let (status, first) = json_of(&command).await;
+    assert_eq!((status, &first["outcome"]), (4, &json!("unknown")), "{first}");
+    let (status, second) = json_of(&command).await;
+    assert_eq!((status, &second["amount"], &second["rest"]), (0, &json!(35), &json!(15)), "{second}");
 }
 
 #[tokio::test]
