@@ -77,7 +77,7 @@ pub(crate) struct BalanceJson {
     /// `spendable` as a text.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) spendable_text: Option<Digits>,
-    /// The balance in the chain, without the money that other sites can spend.
+    /// The balance in the chain at `height`, without the money at other sites. A past balance covers all sites.
     pub(crate) settled: Amount,
     /// `settled` as a text.
     pub(crate) settled_text: Digits,
@@ -145,10 +145,8 @@ impl BalanceJson {
 
     /// Returns the balance of an account at all sites.
     pub(crate) fn whole(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> Self {
-        let is_own = |part: &&client::PartBalance| part.account == told.account;
-        let spendable = told.parts.iter().find(is_own).and_then(|own| own.spendable);
-        // Money that another site holds is not in `elsewhere`, and must not vanish from the sum of the two fields.
-        let settled = sum(told.parts.iter().map(|part| if is_own(&part) { part.settled } else { part.held }));
+        let own = told.parts.iter().find(|part| part.account == told.account);
+        let (spendable, settled) = own.map(|own| (own.spendable, own.settled)).unwrap_or_default();
         let elsewhere = told.elsewhere();
         let [total, held, can_spend] = [told.total, told.held, told.can_spend()].map(Some);
         Self {
@@ -338,5 +336,27 @@ impl From<&Referred> for PaymentJson {
         let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
         let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&referred.details)));
         Self { id, from, to, amount, amount_text, height, time: time(time_ms), time_ms, details, duplicate_of: None }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::PartBalance;
+    use crate::types::Seq;
+
+    #[test]
+    fn settled_is_the_balance_of_the_named_part_in_the_chain_whatever_other_sites_hold() {
+        let part = |name: &str, settled, held| {
+            let account: AccountId = name.parse().unwrap();
+            PartBalance::new(account, account.home(), Amount::new(settled), Amount::new(held), Seq(0))
+        };
+        let parts = [part("alice@A", 50, 10), part("alice..A@B", 38, 4)];
+        for (named, settled, elsewhere) in [(parts[0], 50, 34), (parts[1], 38, 40)] {
+            let balance = WholeBalance::new(named.account, Height(7), AccountState::Open, parts.to_vec());
+            let form = BalanceJson::whole(&Heard { node: named.site, told: balance }, ReadLevel::Local);
+            assert_eq!((form.settled, form.total), (Amount::new(settled), Some(Amount::new(88))));
+            assert_eq!(form.elsewhere.into_values().collect::<Vec<_>>(), [Amount::new(elsewhere)]);
+        }
     }
 }

@@ -51,7 +51,7 @@ async fn s12_balance_holds_and_statement_cover_all_sites_also_while_the_home_is_
     assert_eq!(["total", "held", "can_spend"].map(|field| &balance[field]), [88, 14, 74], "{balance}");
     assert_eq!(column(&balance["sites"], "as_of"), json!([null, null]), "{balance}");
     let released = [&balance["spendable"], &balance["settled"], &balance["elsewhere"]["B"]];
-    assert_eq!(released, [40, 54, 34], "{balance}");
+    assert_eq!(released, [40, 50, 34], "{balance}");
     for account in ["alice@A", "inn@C"] {
         assert_eq!(column(&succeeds(&bank, &format!("holds {account}")).await["holds"], "id"), json!(holds));
     }
