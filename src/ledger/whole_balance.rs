@@ -110,11 +110,12 @@ impl WholeBalance {
     ///
     /// All settled amounts come from one chain, because a transfer between two sites would otherwise count twice, or
     /// not at all. It is the longest chain that this answer's log continues. Logs that do not continue it are left out.
+    /// A frozen or closed state also counts from an answer that is ahead of that chain.
     #[must_use]
     pub fn with_answers(&self, others: &[Self]) -> Self {
         let chains = others.iter().filter(|other| self.continues(other));
         let chain = chains.max_by_key(|other| other.height).unwrap_or(self);
-        let (mut parts, mut state) = (chain.parts.clone(), chain.state);
+        let mut parts = chain.parts.clone();
         for answer in once(self).chain(others).filter(|answer| answer.continues(chain)) {
             for own in answer.current_parts() {
                 for part in parts.iter_mut().filter(|part| part.account == own.account) {
@@ -123,10 +124,11 @@ impl WholeBalance {
                     *part = PartBalance { amount: sum([own.amount, credits]), settled: part.settled, ..*own };
                 }
             }
-            if state.is_open() {
-                state = answer.state;
-            }
         }
+        let current =
+            once(self).chain(others).filter(|answer| answer.height >= chain.height || answer.continues(chain));
+        let mut states = once(chain).chain(current).map(|answer| answer.state);
+        let state = states.find(|state| !state.is_open()).unwrap_or(AccountState::Open);
         Self { height: chain.height, state, ..self.with_parts(parts) }
     }
 
@@ -134,5 +136,36 @@ impl WholeBalance {
     fn continues(&self, chain: &Self) -> bool {
         let fits = |own: &PartBalance| chain.parts.iter().any(|part| part.has_log_position_of(own));
         self.height <= chain.height && self.current_parts().all(fits)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the answer of the site with this index, for an account with 10 at each of A and B.
+    fn answer(site: usize, height: u64, watermarks: [u64; 2], state: AccountState) -> WholeBalance {
+        let part = |(name, watermark): (&str, u64)| {
+            let account: AccountId = name.parse().unwrap();
+            PartBalance::new(account, account.home(), Amount::new(10), Amount::ZERO, Seq(watermark))
+        };
+        let mut parts: Vec<_> = ["alice@A", "alice..A@B"].into_iter().zip(watermarks).map(part).collect();
+        parts[site].spendable = Some(Amount::new(10));
+        WholeBalance::new(parts[0].account, Height(height), state, parts)
+    }
+
+    #[test]
+    fn s10_a_freeze_counts_unless_the_chain_has_later_entries_of_its_site() {
+        let home = answer(0, 5, [3, 3], AccountState::Open);
+        for (height, watermarks, state, can_spend) in [
+            (6, [4, 4], AccountState::Frozen, 0),
+            (5, [3, 3], AccountState::Frozen, 0),
+            (4, [2, 3], AccountState::Frozen, 0),
+            (4, [3, 2], AccountState::Open, 10),
+        ] {
+            let whole = home.with_answers(&[answer(1, height, watermarks, AccountState::Frozen)]);
+            assert_eq!((whole.state, whole.can_spend().units()), (state, can_spend), "{height}, {watermarks:?}");
+            assert_eq!((whole.height, whole.total), (Height(5), Amount::new(20)));
+        }
     }
 }
