@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use paxos_banking::access::Identity;
-use paxos_banking::client::{Client, ClientOptions, Outcome, State, StatusReport};
+use paxos_banking::client::{AccountsQuery, Client, ClientOptions, Outcome, ReadLevel, State, StatusReport};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::Amount;
 use tempfile::TempDir;
@@ -124,10 +124,10 @@ fn text_of(output: &Output) -> String {
     String::from_utf8([&output.stdout[..], &output.stderr[..]].concat()).unwrap()
 }
 
-#[tokio::test]
-async fn s3_rights_to_a_site_include_an_ordinary_account_with_the_name_of_a_share() {
+/// Starts a bank with this access file. It has a share, and an ordinary account with the name of one.
+async fn bank_with_shares(access: &str) -> SecuredBank {
     let mut known = SecuredBank::prepared().await;
-    known.write_access("[client.admin]\ndebit = ['*@B']\n\n[client.shop]\ndebit = ['*@A']\n");
+    known.write_access(access);
     let accounts = [("A", 0), ("alice@A", 10), ("alice..A@B", 10), ("bob..A@B", 10)];
     for name in NAMES {
         let mut arguments = known.bank.arguments_with(name, &accounts);
@@ -136,6 +136,34 @@ async fn s3_rights_to_a_site_include_an_ordinary_account_with_the_name_of_a_shar
         known.bank.run_with(name, &arguments).await;
     }
     known.until(&known.client("admin"), all_ready).await;
+    known
+}
+
+#[tokio::test]
+async fn s3_a_share_that_is_excepted_is_in_no_answer_about_its_account() {
+    let access = "[client.admin]\ndebit = ['*@*']\n\n[client.shop]\nexcept = ['alice..A@B']\nread = ['alice@A']\n";
+    let known = bank_with_shares(access).await;
+    // After larger holds, the sites would ask each other for money (S8).
+    for hold in ["hold alice@A A 1 --at B --wait settled", "hold alice@A A 1 --wait settled"] {
+        let output = known.paxbank("admin", &hold.split(' ').collect::<Vec<_>>()).await;
+        assert!(output.status.success(), "{output:?}");
+    }
+    let (shop, alice) = (known.client("shop"), account("alice@A"));
+    let page = shop.hold_page(alice, None, 1, PATIENCE).await.unwrap().told;
+    assert_eq!((page.holds.iter().map(|hold| hold.from).collect::<Vec<_>>(), page.next), (vec![alice], None));
+    let balance = shop.whole_balance(alice, ReadLevel::Local, PATIENCE).await.unwrap().told;
+    assert_eq!([balance.total, balance.held], [10, 1].map(Amount::new));
+    let listed = shop.list_accounts(&AccountsQuery::with_prefix("alice").unwrap(), PATIENCE).await.unwrap().told;
+    let sums: Vec<_> = listed.accounts.iter().map(|row| [row.total, row.held]).collect();
+    assert_eq!(sums, [[balance.total, balance.held]]);
+    let denied = shop.whole_balance_at(alice, u64::MAX, PATIENCE).await.unwrap_err();
+    assert!(denied.to_string().contains("may not read alice..A@B"), "{denied}");
+    assert_eq!(shop.balance_at(alice, u64::MAX, PATIENCE).await.unwrap().told.settled, Amount::new(10));
+}
+
+#[tokio::test]
+async fn s3_rights_to_a_site_include_an_ordinary_account_with_the_name_of_a_share() {
+    let known = bank_with_shares("[client.admin]\ndebit = ['*@B']\n\n[client.shop]\ndebit = ['*@A']\n").await;
     for (client, account, may_pay) in [
         ("shop", "alice..A@B", true),
         ("admin", "alice..A@B", false),

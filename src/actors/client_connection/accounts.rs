@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
+use super::caller::Reads;
 use super::questions::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
 use crate::actors::message::{AccountView, ReadHolds, ReadHoldsAfter, ReadWholeBalance};
@@ -75,24 +76,46 @@ impl Service {
         Ok(Told::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
     }
 
+    /// Returns a page of the holds that the client may read. Its `next` does not name a hidden hold either.
     pub(super) async fn hold_page(
         &self,
         account: AccountId,
-        after: Option<HoldId>,
+        mut after: Option<HoldId>,
         count: u64,
         seen: Height,
+        reads: &Reads,
     ) -> Result<Told, Failure> {
         self.check_ready().await?;
         let height = self.balance(account, ReadLevel::Settled, seen, PATIENCE).await?.height;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
-        let (reply_to, holds) = oneshot::channel();
         // One more hold shows whether there is a next page.
-        let read = ReadHoldsAfter { account, after, count: count + 1, reply_to };
-        self.ports.holds_after.send(read).await.map_err(|_| stopped())?;
-        let holds = await_reply(holds, PATIENCE).await?.into_iter().map(Hold::from).collect();
+        let (mut holds, mut batch_len) = (Vec::new(), count + 1);
+        loop {
+            let (reply_to, batch) = oneshot::channel();
+            let read = ReadHoldsAfter { account, after, count: batch_len, reply_to };
+            self.ports.holds_after.send(read).await.map_err(|_| stopped())?;
+            let batch = await_reply(batch, PATIENCE).await?;
+            after = batch.last().filter(|_| batch.len() == batch_len).map(|(id, _)| *id);
+            holds.extend(batch.into_iter().map(Hold::from).filter(|hold| reads.may_read_hold(hold)));
+            if after.is_none() || holds.len() > count {
+                break;
+            }
+            batch_len = HOLDS_TOLD_MAX;
+        }
         let Status { homes, heirs, peers_up, .. } = self.board_status().await?;
         let not_heard = homes.into_keys().filter(|node| *node != self.node && !heirs.contains_key(node)).collect();
         Ok(Told::HoldPage { page: HoldPage { not_heard, ..HoldPage::new(height, holds, count) }, peers_up })
+    }
+
+    /// Fails unless the client may read an account at every site. The result does not reveal which shares exist.
+    pub(super) async fn check_reads_shares(&self, account: AccountId, reads: &Reads) -> Result<(), Failure> {
+        if account.is_share() || reads.is_granted(|grants, _| grants.may_read_all()) {
+            return Ok(());
+        }
+        let Status { homes, heirs, .. } = self.board_status().await?;
+        let mut parts = homes.into_keys().chain(heirs.into_keys()).filter_map(|site| account.at(site).ok());
+        let Some(hidden) = parts.find(|part| !reads.may_read(*part)) else { return Ok(()) };
+        Err(failure(FailureCode::BadCall, format!("this client may not read {hidden}, which is a part of {account}")))
     }
 
     /// Collects the logs of all nodes for a fresh read. Returns the nodes that were not heard.

@@ -10,7 +10,7 @@ use crate::access::tls::Shown;
 use crate::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
 use crate::ledger::{Details, Found, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, ClientName};
-use crate::wire::client::{Ask, Failure, FailureCode, Status, Told, client_protocol_for};
+use crate::wire::client::{Ask, Failure, FailureCode, Hold, Status, Told, client_protocol_for};
 
 /// The client of a connection.
 #[derive(Clone)]
@@ -59,6 +59,10 @@ impl Reads {
         self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
     }
 
+    pub(super) fn may_read_hold(&self, hold: &Hold) -> bool {
+        self.may_read(hold.from) || self.may_read(hold.to)
+    }
+
     pub(super) fn is_granted(&self, allows: impl FnOnce(&Grants, &OrdinaryAccounts) -> bool) -> bool {
         match self {
             Self::All => true,
@@ -78,7 +82,7 @@ impl Reads {
             details.into_iter().filter(|_| !knows_terms).for_each(Details::leave_out_terms);
         };
         match response {
-            Told::Holds(holds) => holds.retain(|hold| self.may_read(hold.from) || self.may_read(hold.to)),
+            Told::Holds(holds) => holds.retain(|hold| self.may_read_hold(hold)),
             // The right to read a share does not cover the other sites.
             Told::WholeBalance { balance, .. } => {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
@@ -190,7 +194,7 @@ mod tests {
     use super::*;
     use crate::ledger::{PartBalance, WholeBalance};
     use crate::types::{Amount, Seq};
-    use crate::wire::client::{Hold, StatementEntry, StatementPage};
+    use crate::wire::client::{StatementEntry, StatementPage};
 
     #[test]
     fn a_balance_has_only_the_parts_that_the_client_may_read() {

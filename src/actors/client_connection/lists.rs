@@ -14,11 +14,12 @@ use crate::wire::client::{AccountsPage, AccountsQuery, Failure, PaymentsQuery, T
 impl Answerer {
     pub(super) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<Told, Failure> {
         let (reply_to, names) = oneshot::channel();
-        self.ask_index(Question::Accounts(query, Box::new(reads), reply_to)).await?;
+        self.ask_index(Question::Accounts(query, Box::new(reads.clone()), reply_to)).await?;
         let Names { accounts, has_more } = await_reply(names, SEARCH).await??;
         let next = accounts.last().copied().filter(|_| has_more);
         let (reply_to, page) = oneshot::channel();
-        self.service.ports.listed.send(ReadListed { accounts, reply_to }).await.map_err(|_| stopped())?;
+        let may_read = Box::new(move |share| reads.may_read(share));
+        self.service.ports.listed.send(ReadListed { accounts, may_read, reply_to }).await.map_err(|_| stopped())?;
         Ok(Told::Accounts(AccountsPage { next, ..await_reply(page, PATIENCE).await? }))
     }
 

@@ -77,7 +77,10 @@ impl Answerer {
                 _ if self.service.is_lookup_before_admission(&ask).await => {
                     Err(self.service.check_ready().await.err().unwrap_or_else(stopped))
                 }
-                Ask::Statement(query) => self.statement(query).await,
+                Ask::Statement(query) => self.statement(query, &reads).await,
+                Ask::HoldPage { account, after, count, seen } => {
+                    self.service.hold_page(account, after, count, seen, &reads).await
+                }
                 Ask::Refer { reference } => self.referred(reference, reads.clone(), client_version).await,
                 Ask::Accounts(query) => self.accounts(query, reads.clone()).await,
                 Ask::Payments(query) => self.payments(query, reads.clone()).await,
@@ -131,7 +134,10 @@ impl Answerer {
         Ok(response)
     }
 
-    async fn statement(&self, query: StatementQuery) -> Result<Told, Failure> {
+    async fn statement(&self, query: StatementQuery, reads: &Reads) -> Result<Told, Failure> {
+        if query.is_whole {
+            self.service.check_reads_shares(query.account, reads).await?;
+        }
         let (reply_to, page) = oneshot::channel();
         self.ask_index(index::Question::Statement(Statement { query, reply_to })).await?;
         match await_reply(page, SEARCH).await? {
@@ -185,7 +191,9 @@ impl Service {
                 self.whole_balance(account, read, seen, within(within_ms)).await
             }
             Ask::Holds { account } => self.holds(account).await,
-            Ask::HoldPage { account, after, count, seen } => self.hold_page(account, after, count, seen).await,
+            Ask::HoldPage { account, after, count, seen } => {
+                self.hold_page(account, after, count, seen, &Reads::All).await
+            }
             Ask::Settle { within_ms } => {
                 self.check_ready().await?;
                 let Collected { height, not_heard } = self.collect(within(within_ms)).await?;

@@ -97,10 +97,11 @@ impl Handler<ReadHolds> for LedgerActor {
 impl Handler<ReadListed> for LedgerActor {
     type Result = ();
 
-    fn handle(&mut self, ReadListed { accounts, reply_to }: ReadListed, _: &mut Context<Self>) {
+    fn handle(&mut self, ReadListed { accounts, may_read, reply_to }: ReadListed, _: &mut Context<Self>) {
         let bank = self.core.bank();
         let row = |account| {
-            let parts: Vec<_> = bank.parts_of(account).collect();
+            let parts: Vec<_> =
+                bank.parts_of(account).filter(|(part, _)| *part == account || may_read(*part)).collect();
             let total = parts.iter().map(|(_, at)| bank.balances().at(*at).units()).fold(0, u64::saturating_add);
             let held = parts.iter().map(|(part, _)| bank.marks().held_of(*part).units()).fold(0, u64::saturating_add);
             ListedAccount {

@@ -75,11 +75,13 @@ pub struct ReadHolds {
 }
 
 /// Asks the Ledger for the rows of these accounts in a list, all at one height. A busy Ledger drops the sender.
-#[derive(Debug, ActixMessage)]
+#[derive(ActixMessage)]
 #[rtype(result = "()")]
 pub struct ReadListed {
     /// The accounts, which are no shares.
     pub accounts: Vec<AccountId>,
+    /// Returns true if the client may read a share. The sums leave out all other shares.
+    pub may_read: Box<dyn Fn(AccountId) -> bool + Send>,
     /// Receives the answer, without the beginning of the next page.
     pub reply_to: oneshot::Sender<AccountsPage>,
 }
