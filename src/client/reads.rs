@@ -263,6 +263,7 @@ impl Client {
     }
 
     /// Asks `node` until the deadline. If it does not answer and `may_ask_others` is true, asks other nodes in turn.
+    /// One of those that is too old for the call ends the search only after all others had their turn.
     pub(super) async fn ask(
         &self,
         node: Option<NodeId>,
@@ -284,11 +285,15 @@ impl Client {
     ) -> Result<(NodeId, Told), ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let mut delays = self.delays();
-        let (mut wanted, mut previous) = (node, None);
+        let (mut wanted, mut previous, mut skipped) = (node, None, BTreeSet::new());
         loop {
             let error = match self.directory.connection(wanted, until).await {
                 Ok(connection) if connection.protocol_version() < ask(Duration::ZERO).version() => {
-                    return Err(too_old(connection.node()));
+                    if !may_ask_others || previous.is_none() || !skipped.insert(wanted) {
+                        return Err(too_old(connection.node()));
+                    }
+                    wanted = self.directory.next_node(wanted);
+                    continue;
                 }
                 Ok(connection) => {
                     let soon = until.min(Instant::now() + try_within);

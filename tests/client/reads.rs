@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use paxos_banking::client::{Balance, ClientError, ReadLevel, State};
+use paxos_banking::client::{Balance, ClientError, PartBalance, ReadLevel, State, WholeBalance};
 use paxos_banking::ledger::{
     AccountState, Action, Approval, Bank as Ledger, Block, Operation, Reason, Run, Trace, Verdict,
 };
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Ask, Call, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, Told};
+use paxos_banking::wire::client::{Ask, Call, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, Told, Welcome};
 use tokio::time::Instant;
 
 use crate::node::{Act, Bank, client, failed, genesis, node};
@@ -84,6 +84,22 @@ async fn a_settled_read_fails_over_to_other_nodes_and_never_goes_back_in_height(
     assert!(carried, "each question carries the greatest height seen");
     let error = client.balance(account, ReadLevel::Local, SHORT).await.unwrap_err();
     assert!(matches!(error, ClientError::NoNode(_)), "only the home knows: {error}");
+}
+
+#[tokio::test]
+async fn a_whole_balance_comes_from_a_new_node_if_the_home_is_down_and_the_next_node_is_old() {
+    let mut bank = Bank::new().await;
+    bank.close("A");
+    let b = bank.start("B", |call| vec![balance(call, 8)]);
+    let account = "A".parse().unwrap();
+    let part = PartBalance::new(account, node("A"), Amount::new(70), Amount::ZERO, Seq(1));
+    let whole = WholeBalance::new(account, Height(8), AccountState::Open, vec![part]);
+    let welcome = Welcome { newest: 6, ..bank.welcome("C") };
+    let c = bank.start_as("C", welcome, move |_| {
+        vec![Act::Send(Told::WholeBalance { balance: whole.clone(), peers_up: [].into() })]
+    });
+    let heard = client([&b.address, &c.address]).whole_balance(account, ReadLevel::Local, LONG).await.unwrap();
+    assert_eq!((heard.node, heard.told.total), (node("C"), Amount::new(70)));
 }
 
 #[tokio::test]
