@@ -85,14 +85,14 @@ impl Client {
             let now = Instant::now();
             now + self.options.connect_within.min(until.saturating_duration_since(now) / 2)
         };
-        if !reachable.contains_key(&home) {
+        if let std::collections::btree_map::Entry::Vacant(unknown) = reachable.entry(home) {
             let is_reachable = match self.directory.connection(Some(home), soon()).await {
                 Err(missing) if matches!(*missing.error, NodeError::UnknownNode { .. }) => return named,
                 // A home that rejects this client runs, and decides the payments of other clients.
                 Err(missing) => missing.is_permanent,
                 Ok(_) => true,
             };
-            reachable.insert(home, is_reachable);
+            unknown.insert(is_reachable);
         }
         if reachable[&home] {
             return account;

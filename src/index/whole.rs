@@ -22,13 +22,16 @@ impl ChainIndex {
         newest: Vec<Cursor>,
         (count, mut reads): (usize, u64),
     ) -> io::Result<StatementPage> {
+        if count == 0 {
+            return Ok(page);
+        }
         let name = |cursor: &Cursor| self.accounts.nth(cursor.account as usize).map(|(name, _)| name);
         let parts: Vec<_> = newest.iter().filter_map(name).collect();
         // The search skips spans outside the period, and so passes entries that count for numbers and balances. A
         // second set of cursors follows it to each entry of the page.
         let mut counted = self.seek_number(newest, query.before.unwrap_or(u64::MAX))?;
         let mut search = counted.clone();
-        while count > 0 {
+        loop {
             let left = search.iter_mut().zip(&parts).filter(|(cursor, _)| cursor.at.number > 0);
             let Some((Cursor { account, at }, part)) = left.max_by_key(|(cursor, _)| cursor.at.position) else { break };
             let position = at.position;

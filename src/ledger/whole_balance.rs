@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn s10_a_freeze_counts_unless_the_chain_has_later_entries_of_its_site() {
+    fn s12_a_freeze_counts_unless_the_chain_has_later_entries_of_its_site() {
         let home = answer(0, 5, [3, 3], AccountState::Open);
         for (height, watermarks, state, can_spend) in [
             (6, [4, 4], AccountState::Frozen, 0),
