@@ -76,7 +76,7 @@ impl RedisServer {
         let Some(program) = std::env::var("NEWER_REDIS").ok().filter(|program| !program.is_empty()) else {
             // The test harness would hide the output of `eprintln`.
             let advice = "export NEWER_REDIS=$(tests/newer-redis)";
-            writeln!(std::io::stderr(), "SKIPPED: a test needs Redis 7.2 or Valkey; {advice}").unwrap();
+            drop(writeln!(std::io::stderr(), "SKIPPED: a test needs Redis 7.2 or Valkey; {advice}"));
             return None;
         };
         Some(Self::start_program((&program, Some(configuration)), false, &[], &[]))

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientError, ClientOptions};
 use paxos_banking::ledger::{Action, HomeLimits, Request, Wait};
