@@ -215,6 +215,7 @@ impl ShowHolds {
         if output == Output::Human && !not_heard.is_empty() {
             remark(format_args!("holds at {} are as of block {height}", nodes_text(&not_heard)));
         }
-        Ok(listing.end_with(&[("not_heard", json!(not_heard))], &format!("Nothing is held (from node {node}).")))
+        let silent_sites = (!not_heard.is_empty()).then(|| ("not_heard", json!(not_heard)));
+        Ok(listing.end_with(silent_sites.as_slice(), &format!("Nothing is held (from node {node}).")))
     }
 }
