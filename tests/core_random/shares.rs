@@ -204,18 +204,19 @@ fn s12_every_node_has_the_same_total_while_sites_give_each_other_money() {
 
 #[test]
 fn s12_the_unsettled_payments_of_a_site_count_once_it_has_answered() {
-    let mut calm = purse(&[Some(50), Some(40), Some(30)]);
+    // With this much money, no site asks for more.
+    let mut calm = purse(&[Some(500), Some(400), Some(300)]);
     calm.pay_at_site("B", 1, 5);
     calm.pay_at_site("C", 2, 1);
     let before = balances(&calm);
-    assert_eq!(before.iter().map(|one| one.total.units()).collect::<Vec<_>>(), [120, 115, 119]);
+    assert_eq!(before.iter().map(|one| one.total.units()).collect::<Vec<_>>(), [1200, 1195, 1199]);
     let without_c = before[0].with_answers(&before[1..2]);
     let current: Vec<_> = without_c.current_parts().map(|part| part.site).collect();
-    assert_eq!((without_c.total.units(), without_c.can_spend().units()), (115, 85));
+    assert_eq!((without_c.total.units(), without_c.can_spend().units()), (1195, 895));
     assert_eq!(current, ["A", "B"].map(node));
     // The chain of A has these payments now, so the earlier answers must not subtract them again.
     calm.settle_all();
     let after = balances(&calm);
     assert_eq!(after[0].with_answers(&before[1..]), after[0]);
-    assert_eq!(before[0].with_answers(&after[1..]).total, Amount::new(114));
+    assert_eq!(before[0].with_answers(&after[1..]).total, Amount::new(1194));
 }

@@ -23,11 +23,11 @@ fn column(list: &Value, field: &str) -> Value {
     list.as_array().unwrap().iter().map(|element| element[field].clone()).collect()
 }
 
-/// Starts a bank whose nodes serve HTTP. A customer of A has 100, 40 of it at B.
+/// Starts a bank whose nodes serve HTTP. A customer of A has 1,000, 400 of it at B, so neither site asks for more.
 async fn bank() -> (Bank, Http) {
     let mut bank = Bank::prepared(Stores::Redb, 0).await;
     for name in ["A", "B", "C"] {
-        let mut arguments = bank.arguments_with(name, &[("alice@A", 60), ("alice..A@B", 40), ("inn@C", 0)]);
+        let mut arguments = bank.arguments_with(name, &[("alice@A", 600), ("alice..A@B", 400), ("inn@C", 0)]);
         arguments.extend(["--http-listen", "127.0.0.1:0"].map(str::to_owned));
         bank.run_with(name, &arguments).await;
     }
@@ -48,10 +48,10 @@ async fn s12_balance_holds_and_statement_cover_all_sites_also_while_the_home_is_
         holds.push(succeeds(&bank, "hold alice@A inn@C 2 --at B --wait local").await["id"].clone());
     }
     let balance = succeeds(&bank, "balance alice@A").await;
-    assert_eq!(["total", "held", "can_spend"].map(|field| &balance[field]), [88, 14, 74], "{balance}");
+    assert_eq!(["total", "held", "can_spend"].map(|field| &balance[field]), [988, 14, 974], "{balance}");
     assert_eq!(column(&balance["sites"], "as_of"), json!([null, null]), "{balance}");
     let released = [&balance["spendable"], &balance["settled"], &balance["elsewhere"]["B"]];
-    assert_eq!(released, [40, 50, 34], "{balance}");
+    assert_eq!(released, [580, 590, 394], "{balance}");
     for account in ["alice@A", "inn@C"] {
         assert_eq!(column(&succeeds(&bank, &format!("holds {account}")).await["holds"], "id"), json!(holds));
     }
@@ -60,18 +60,18 @@ async fn s12_balance_holds_and_statement_cover_all_sites_also_while_the_home_is_
     succeeds(&bank, "freeze alice@A").await;
     succeeds(&bank, "settle").await;
     let frozen = text(&bank, "balance alice@A").await;
-    assert!(frozen.ends_with("; frozen; 88 in all, 14 of it held: 50 at A, 38 at B\n"), "{frozen}");
+    assert!(frozen.ends_with("; frozen; 988 in all, 14 of it held: 590 at A, 398 at B\n"), "{frozen}");
     assert!(!frozen.contains("can spend"), "{frozen}");
     succeeds(&bank, "reopen alice@A").await;
     let height = bank.settled().await;
 
     bank.kill("A").await;
     let balance = succeeds(&bank, "balance alice@A").await;
-    assert_eq!(["total", "held", "can_spend"].map(|field| &balance[field]), [88, 14, 34], "{balance}");
+    assert_eq!(["total", "held", "can_spend"].map(|field| &balance[field]), [988, 14, 394], "{balance}");
     assert_eq!((column(&balance["sites"], "as_of"), &balance["spendable"]), (json!([height, null]), &Value::Null));
     assert_eq!(http.get("/v1/accounts/alice@A").await, (200, balance));
     let outdated = text(&bank, "balance alice@A").await;
-    assert!(outdated.ends_with(&format!(": 50 at A as of block {height}, 38 at B\n")), "{outdated}");
+    assert!(outdated.ends_with(&format!(": 590 at A as of block {height}, 398 at B\n")), "{outdated}");
     let listed = succeeds(&bank, "holds alice@A").await;
     assert_eq!((column(&listed["holds"], "id"), &listed["not_heard"]), (json!(holds), &json!(["A"])));
     the_past_is_read_without_the_home(&bank, &http).await;
@@ -93,12 +93,12 @@ async fn holds_come_in_pages(http: &Http, holds: &[Value]) {
 async fn the_past_is_read_without_the_home(bank: &Bank, http: &Http) {
     let statement = succeeds(bank, "statement alice@A").await;
     let entries = &statement["entries"];
-    assert_eq!(column(entries, "balance"), json!([88, 93, 100, 60]), "{statement}");
+    assert_eq!(column(entries, "balance"), json!([988, 993, 1000, 600]), "{statement}");
     assert_eq!(column(entries, "at"), json!(["B", null, "B", null]), "{statement}");
     assert_eq!(&http.get("/v1/accounts/alice@A/statement").await.1["entries"], entries);
     let (_, at_home) = http.get("/v1/accounts/alice@A/entries").await;
-    assert_eq!(column(&at_home["entries"], "balance"), json!([50, 53, 60]), "{at_home}");
-    assert_eq!(succeeds(bank, "balance alice@A --at 2100-01-01").await["settled"], 88);
+    assert_eq!(column(&at_home["entries"], "balance"), json!([590, 593, 600]), "{at_home}");
+    assert_eq!(succeeds(bank, "balance alice@A --at 2100-01-01").await["settled"], 988);
     let report = succeeds(bank, "report --from 2020-01-01 --to 2100-01-01").await;
-    assert_eq!(column(&report["lines"], "after"), json!([88, 12]), "{report}");
+    assert_eq!(column(&report["lines"], "after"), json!([988, 12]), "{report}");
 }
