@@ -22,7 +22,7 @@ use crate::access::Rights;
 use crate::access::identity::Fingerprint;
 use crate::access::rights::{Accounts, Grants};
 use crate::toml_file::{Place, TomlFileError, TomlText, nearest, number};
-use crate::types::{AmountError, ClientName, Unit};
+use crate::types::{Amount, AmountError, ClientName, Unit};
 
 const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client"];
 /// The keys outside the sections of clients.
@@ -217,19 +217,26 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     Ok(grants)
 }
 
-/// Reads the limit of a client: an amount in the unit of the bank, or a whole number of its smallest part.
+/// Reads the limit of a client, or a list with one for each unit. A whole number counts the smallest part of the bank's
+/// own unit.
 fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants) -> Result<(), AccessFileError> {
-    let expected = || file.wrong_type("most", value, "an amount, such as 50.00 or \"50 EUR\"");
-    let written = number(value.get_ref()).ok_or_else(expected)?;
-    match written.parse() {
-        Ok(parts) => grants.most = Some(parts),
-        Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => grants.limit_in_unit(&written),
-        Err(AmountError::NotANumber(_)) => return Err(expected().into()),
-        Err(error) => {
-            let (place, what) = (file.place(value.span().start), format!("most: {error}"));
-            return Err(AccessFileError::Value { place, what });
+    const EXPECTED: &str = "an amount, such as 50.00 or \"50 EUR\", or one for each unit: [50.00, \"500 PTS\"]";
+    let list = value.get_ref().as_array().filter(|list| !list.is_empty());
+    let mut in_units = Vec::new();
+    for value in list.map_or(std::slice::from_ref(value), |list| &list[..]) {
+        let expected = || file.wrong_type("most", value, EXPECTED);
+        let written = number(value.get_ref()).ok_or_else(expected)?;
+        match written.parse::<Amount>() {
+            Ok(parts) => grants.most = Some(grants.most.map_or(parts, |other| other.min(parts))),
+            Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => in_units.push(written.as_str().into()),
+            Err(AmountError::NotANumber(_)) => return Err(expected().into()),
+            Err(error) => {
+                let (place, what) = (file.place(value.span().start), format!("most: {error}"));
+                return Err(AccessFileError::Value { place, what });
+            }
         }
     }
+    grants.limit_in_units(&in_units.into());
     Ok(())
 }
 

@@ -9,7 +9,8 @@
 //! "treasury@A" = 1000000
 //! ```
 //!
-//! With a line `unit = "EUR:2"`, amounts have decimals: `12.50`.
+//! With a line `unit = "EUR:2"`, amounts have decimals: `12.50`. A table `[units]` with lines such as
+//! `"pts-*" = "PTS:0"` names further units.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -19,11 +20,14 @@ use toml::de::{DeTable, DeValue};
 
 use crate::ledger::{Genesis, GenesisError};
 use crate::toml_file::{Place, TomlFileError, TomlText, number, whole_number};
-use crate::types::{AccountId, Amount, AmountError, NameError, NodeId, SumError, Unit};
+use crate::types::{
+    AccountId, Amount, AmountError, FurtherUnit, NameError, NodeId, SumError, Unit, UnitTable, UnitTableError, UnitWord,
+};
 
 const NODES: &str = "a list of the names of all nodes, such as [\"A\", \"B\", \"C\"]";
 const ACCOUNTS: &str = "a table of all accounts with their balances, such as \"alice@A\" = 250 below a line [accounts]";
 const UNIT: &str = "a name with its decimals, such as \"EUR:2\" or \"kWh:0\"";
+const UNITS: &str = "a table of further units, such as \"pts-*\" = \"PTS:0\" below a line [units]";
 const SUM: &str =
     "a sum in the bank's unit with all its decimals, such as 12.50 for EUR:2: 50 could mean 50.00 or 0.50";
 const AMOUNT: &str = "a whole number of the smallest unit, such as 250 (a name with a dot needs quotes)";
@@ -53,6 +57,14 @@ pub enum GenesisFileError {
         key: String,
         /// The error of the amount.
         why: AmountError,
+    },
+    /// The bank cannot have a further unit.
+    #[error("{place}: units: {why}")]
+    Unit {
+        /// The file and line.
+        place: Place,
+        /// The reason.
+        why: UnitTableError,
     },
     /// A node or an account is listed twice.
     #[error("{place}: {key}: {what} is given twice; keep one of the two")]
@@ -116,30 +128,26 @@ pub fn parse(path: &Path, text: &str) -> Result<Genesis, GenesisFileError> {
 }
 
 /// Returns the lines of a genesis file before its accounts.
-pub(crate) fn beginning(nodes: &BTreeSet<NodeId>, unit: Unit) -> String {
+pub(crate) fn beginning(nodes: &BTreeSet<NodeId>, units: &UnitTable) -> String {
     let nodes: Vec<_> = nodes.iter().map(|node| format!("{:?}", node.as_str())).collect();
-    let unit = if unit.is_none() { String::new() } else { format!("unit = \"{unit}\"\n") };
-    format!("nodes = [{}]\n{unit}\n[accounts]\n", nodes.join(", "))
+    let own = if units.own().is_none() { String::new() } else { format!("unit = \"{}\"\n", units.own()) };
+    let line = |further: &FurtherUnit| format!("\"{}\" = \"{}\"\n", further.word.pattern(), further.unit);
+    let further: String = units.further().iter().map(line).collect();
+    let heading = if further.is_empty() { "" } else { "\n[units]\n" };
+    format!("nodes = [{}]\n{own}{heading}{further}\n[accounts]\n", nodes.join(", "))
 }
 
 fn genesis(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
     let table = file.parse()?;
-    file.check_keys(&table, &["nodes", "unit", "accounts"])?;
+    file.check_keys(&table, &["nodes", "unit", "units", "accounts"])?;
     let nodes = nodes(file, table.get("nodes").ok_or_else(|| file.missing("nodes", NODES))?)?;
     let accounts = table.get("accounts").ok_or_else(|| file.missing("accounts", ACCOUNTS))?;
     let Some(accounts) = accounts.get_ref().as_table() else {
         return Err(file.wrong_type("accounts", accounts, ACCOUNTS).into());
     };
-    let unit = match table.get("unit") {
-        None => Unit::NONE,
-        Some(value) => {
-            let unit = value.get_ref().as_str().and_then(|text| text.parse().ok());
-            unit.ok_or_else(|| file.wrong_type("unit", value, UNIT))?
-        }
-    };
-    let opening = opening(file, accounts, &nodes, unit)?;
-    let genesis = Genesis::new(nodes, opening).map(|genesis| genesis.in_unit(unit));
-    genesis.map_err(|why| {
+    let units = units(file, &table)?;
+    let opening = opening(file, accounts, &nodes, &units)?;
+    Genesis::with_units(nodes, opening, &units).map_err(|why| {
         let (key, remedy) = match &why {
             GenesisError::EvenNodes(_) => ("nodes", "add a node or take one away"),
             GenesisError::TooManyNodes(_) => ("nodes", "take some away"),
@@ -148,6 +156,21 @@ fn genesis(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
         };
         GenesisFileError::Bank { file: file.path().to_owned(), key, why, remedy }
     })
+}
+
+fn units(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<UnitTable, GenesisFileError> {
+    let unit = |key: &str, value: &Spanned<DeValue<'_>>| {
+        let unit = value.get_ref().as_str().and_then(|text| text.parse::<Unit>().ok());
+        unit.ok_or_else(|| file.wrong_type(key, value, UNIT))
+    };
+    let mut units = UnitTable::new(table.get("unit").map_or(Ok(Unit::NONE), |value| unit("unit", value))?);
+    let Some(further) = table.get("units") else { return Ok(units) };
+    for (pattern, value) in further.get_ref().as_table().ok_or_else(|| file.wrong_type("units", further, UNITS))? {
+        let invalid = |why| GenesisFileError::Unit { place: file.place(pattern.span().start), why };
+        let word = UnitWord::from_pattern(pattern.get_ref()).map_err(invalid)?;
+        units = units.with([FurtherUnit::new(word, unit("each of units", value)?)]).map_err(invalid)?;
+    }
+    Ok(units)
 }
 
 fn nodes(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>) -> Result<BTreeSet<NodeId>, GenesisFileError> {
@@ -169,7 +192,7 @@ fn opening(
     file: &TomlText<'_>,
     accounts: &DeTable<'_>,
     nodes: &BTreeSet<NodeId>,
-    unit: Unit,
+    units: &UnitTable,
 ) -> Result<BTreeMap<AccountId, Amount>, GenesisFileError> {
     // In the order of the file, so that the error names the first mistake, and the second one of two equal accounts.
     let mut entries: Vec<_> = accounts.iter().collect();
@@ -183,6 +206,7 @@ fn opening(
             Ok(account) => account,
             Err(why) => return Err(GenesisFileError::Name { place: place(), key: key(), why }),
         };
+        let unit = units.of(account);
         let (read, expected) =
             if unit.is_none() { (whole_number(amount.get_ref()), AMOUNT) } else { (number(amount.get_ref()), SUM) };
         let digits = read.ok_or_else(|| file.wrong_type(key(), amount, expected))?;
@@ -234,6 +258,20 @@ mod tests {
         assert_ne!(one.id(), Genesis::new(one.nodes().iter().copied(), richer).unwrap().id());
         let large = parse("nodes = [\"A\"]\naccounts = { A = 18446744073709551615 }").unwrap();
         assert_eq!(large.total(), Amount::new(u64::MAX));
+    }
+
+    #[test]
+    fn u3_each_balance_is_read_in_the_unit_of_its_account() {
+        let units = "nodes = [\"A\"]\nunit = \"EUR:2\"\n\n[units]\n\"pts-*\" = \"PTS:0\"\n\n[accounts]\n";
+        let genesis = parse(&format!("{units}\"pts@A\" = 20.00\n\"pts-shop@A\" = 20")).unwrap();
+        assert_eq!(genesis.totals().to_string(), "20.00 EUR, 20 PTS");
+        assert_eq!(beginning(genesis.nodes(), genesis.units()), units);
+        for (wrong, expected) in
+            [("pts*", "line 5: units: \"pts*\" does not name"), ("x-*\" = \"EUR\"\n\"pts-*", "has the unit EUR:2")]
+        {
+            let message = parse(&format!("{}A = 0", units.replace("pts-*", wrong))).unwrap_err().to_string();
+            assert!(message.contains(expected), "{message}");
+        }
     }
 
     #[test]

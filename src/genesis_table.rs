@@ -15,7 +15,7 @@ use crate::table::{
 };
 use crate::text::printable;
 use crate::text_file::{TextError, TextReader};
-use crate::types::{AccountId, Amount, NodeId, Unit};
+use crate::types::{AccountId, Amount, NodeId, Unit, UnitTable};
 
 /// Maximum length of a row in bytes.
 const ROW_BYTES_MAX: usize = 64 << 10;
@@ -170,17 +170,17 @@ impl GenesisTable {
     /// The nodes or the balances are invalid.
     pub fn genesis(&self, nodes: &BTreeSet<NodeId>) -> Result<Genesis, GenesisError> {
         let own = nodes.iter().map(|node| (AccountId::of_node(*node), Amount::ZERO));
-        let genesis = Genesis::new(nodes.iter().copied(), own.chain(self.accounts.iter().copied()))?;
-        Ok(genesis.in_unit(Unit::spoken()))
+        let opening = own.chain(self.accounts.iter().copied());
+        Genesis::with_units(nodes.iter().copied(), opening, &UnitTable::spoken(UnitTable::clone))
     }
 
     /// Returns the text of a genesis file with the same accounts.
     pub fn toml(&self, nodes: &BTreeSet<NodeId>) -> String {
-        let unit = Unit::spoken();
-        let mut text = beginning(nodes, unit);
+        let units = UnitTable::spoken(UnitTable::clone);
+        let mut text = beginning(nodes, &units);
         let mut line = |account: AccountId, amount: Amount, comment: String| {
             // Writing to a string cannot fail.
-            let _ = writeln!(text, "{:?} = {}{comment}", account.to_string(), unit.digits(amount));
+            let _ = writeln!(text, "{:?} = {}{comment}", account.to_string(), units.of(account).digits(amount));
         };
         let listed: BTreeSet<_> = self.accounts.iter().map(|(account, _)| *account).collect();
         let own = nodes.iter().map(|node| AccountId::of_node(*node)).filter(|account| !listed.contains(account));
@@ -219,7 +219,7 @@ struct TableReader<'a> {
 impl<'a> TableReader<'a> {
     fn new(nodes: &'a BTreeSet<NodeId>, home: Option<NodeId>) -> Self {
         let (header, header_line, table, line_by_account, sums, last_sum) = Default::default();
-        let (names, balances) = (Identifiers::new("name"), Amounts::new(Unit::spoken()));
+        let (names, balances) = (Identifiers::new("name"), Amounts::default());
         Self { nodes, home, header, header_line, table, line_by_account, names, balances, sums, last_sum }
     }
 
@@ -234,8 +234,9 @@ impl<'a> TableReader<'a> {
             return Ok(None);
         }
         let Some(row) = row(text, self.header.as_ref())? else { return Ok(None) };
-        let balance = self.balances.read(line, without_apostrophe(&row.balance.text));
         let account = account(&row, self.nodes, self.home);
+        let unit = account.as_ref().map_or_else(|_| Unit::spoken(), |(account, _)| Unit::of(*account));
+        let balance = self.balances.read(line, unit, without_apostrophe(&row.balance.text));
         if let Ok(balance) = balance
             && (account.is_err() && self.sums.is_sum(balance, false)
                 || is_total(&row.account.text) && balance == self.sums.all)

@@ -5,10 +5,12 @@ mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use reasons::cause_text;
+pub(crate) use reasons::{cause_text, reason_text_in};
 #[cfg(feature = "node")]
 pub(crate) use reasons::{halt_text, link_refusal_text, store_error_text};
 pub use reasons::{reason_text, refusal_text};
+#[cfg(feature = "cli")]
+pub(crate) use values::set_totals;
 pub use values::{
     balance_json, balances_json, block_json, entry_json, genesis_json, reason_json, refusal_json, replays_json,
     set_amount, set_balances, settled_json,
@@ -17,8 +19,7 @@ pub use values::{
 use crate::json::{self, HeldMoney, OutcomeCode};
 use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay};
 use crate::text::printable;
-use crate::types::unit::in_unit;
-use crate::types::{AccountId, Amount, Height, NodeId};
+use crate::types::{AccountId, Amount, Height, NodeId, Unit};
 
 /// Returns the details of a payment as text that follows the payment: ` for R-1042 (thank you)`.
 ///
@@ -54,8 +55,9 @@ pub fn block_text(block: &Block) -> String {
             shown.push(format!("{node} has left, and {heir} serves its customers from here on"));
         }
         Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
+        Some(Change::FurtherUnit(further)) => shown.push(format!("the unit is {further} from here on")),
         Some(Change::Supply(more)) => {
-            let [added, after] = [more.added(), more.after].map(in_unit);
+            let [added, after] = [more.added(), more.after].map(|amount| Unit::of(more.to).show(amount));
             shown.push(format!("{added} more on {}: {after} in all from here on", more.to));
         }
         None => {}
@@ -79,8 +81,9 @@ pub fn balance_text(
     height: Height,
     node: NodeId,
 ) -> String {
-    let spendable = spendable.map_or_else(String::new, |spendable| format!("can spend {}; ", in_unit(spendable)));
-    let settled = in_unit(settled);
+    let unit = Unit::of(account);
+    let spendable = spendable.map_or_else(String::new, |spendable| format!("can spend {}; ", unit.show(spendable)));
+    let settled = unit.show(settled);
     format!("{account}  {spendable}settled {settled} at height {height} (from node {node})")
 }
 
@@ -96,7 +99,7 @@ pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) 
 /// Returns the results of replayed chains as text.
 pub fn replays_text(replays: &BTreeMap<NodeId, Replay>) -> String {
     let line = |(node, replay): (&NodeId, &Replay)| {
-        let (height, tip, total) = (replay.height(), replay.tip().short(), in_unit(replay.total()));
+        let (height, tip, total) = (replay.height(), replay.tip().short(), replay.bank().totals());
         format!("{node}  sound up to height {height}, tip {tip}, {total} in all")
     };
     let mut lines: Vec<_> = replays.iter().map(line).collect();
@@ -134,7 +137,7 @@ pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
 /// A share appears as its account and its site: `alice@A→shop@B 5 at B`, or `move alice@A 5 from A to B` for a transfer
 /// between the sites of one account.
 pub fn transfer_text(from: AccountId, to: AccountId, amount: Amount) -> String {
-    let (payer, payee, amount) = (from.purse(), to.purse(), in_unit(amount));
+    let (payer, payee, amount) = (from.purse(), to.purse(), Unit::of(from).show(amount));
     if from != to && payer == payee {
         return format!("move {payer} {amount} from {} to {}", from.home(), to.home());
     }
@@ -190,7 +193,7 @@ pub fn entry_text(entry: &Entry) -> String {
 pub fn balances_text<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>) -> String {
     balances
         .into_iter()
-        .map(|(account, amount)| format!("{account} {}", in_unit(*amount)))
+        .map(|(account, amount)| format!("{account} {}", Unit::of(*account).show(*amount)))
         .collect::<Vec<_>>()
         .join(", ")
 }
@@ -230,13 +233,18 @@ pub(crate) fn outcome_text(outcome: &json::OutcomeJson) -> String {
 
 /// Returns the refunds of a payment as text that follows its outcome. Empty if there are none.
 pub(crate) fn refunded_text(outcome: &json::OutcomeJson) -> String {
-    outcome.refunded.map(|refunded| format!("; {} of it came back", in_unit(refunded))).unwrap_or_default()
+    outcome
+        .refunded
+        .map(|refunded| format!("; {} of it came back", outcome.payer_unit.show(refunded)))
+        .unwrap_or_default()
 }
 
 /// Returns the amounts of a payment up to a price as text that follows its outcome. Empty for other requests.
 pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
-    let amounts = outcome.amount.zip(outcome.rest);
-    amounts.map(|(paid, rest)| format!("; {} paid, {} left to pay", in_unit(paid), in_unit(rest))).unwrap_or_default()
+    let (amounts, unit) = (outcome.amount.zip(outcome.rest), outcome.payer_unit);
+    amounts
+        .map(|(paid, rest)| format!("; {} paid, {} left to pay", unit.show(paid), unit.show(rest)))
+        .unwrap_or_default()
 }
 
 /// Returns the state of a hold as text that follows its outcome. Empty if the state is unknown, or if the request was
@@ -244,7 +252,9 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
 pub(crate) fn held_text(outcome: &json::OutcomeJson) -> String {
     match (outcome.hold_state, outcome.charged, outcome.charged_by) {
         (Some(HeldMoney::Open), ..) => "; it is open".to_owned(),
-        (Some(_), Some(amount), Some(id)) => format!("; {} of it was paid, with the id {id}", in_unit(amount)),
+        (Some(_), Some(amount), Some(id)) => {
+            format!("; {} of it was paid, with the id {id}", outcome.payer_unit.show(amount))
+        }
         (Some(_), ..) => "; it has ended without a payment".to_owned(),
         (None, ..) => String::new(),
     }

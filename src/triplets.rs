@@ -12,7 +12,7 @@ use crate::table::{
     without_margins, without_mark,
 };
 use crate::text_file::{TextError, TextReader};
-use crate::types::{AccountId, Amount, AmountError, NameError, NodeId, SumError, Unit};
+use crate::types::{AccountId, Amount, AmountError, NameError, NodeId, SumError, Unit, UnitTable};
 
 /// Maximum length of a row in bytes. Two accounts and an amount are short, and a note may take the rest.
 const ROW_BYTES_MAX: usize = 64 << 10;
@@ -107,19 +107,20 @@ struct Table {
     amounts: Amounts,
 }
 
-/// Reads the amount of a row.
-type ReadAmount<'a> = &'a mut dyn FnMut(&str) -> Result<Amount, SumError>;
+/// Reads the amount of a row in the unit of its payer.
+type ReadAmount<'a> = &'a mut dyn FnMut(Unit, &str) -> Result<Amount, SumError>;
 
 /// Reads an amount that has no column around it.
-fn amount_alone(text: &str) -> Result<Amount, SumError> {
-    Unit::spoken().read(text)
+fn amount_alone(unit: Unit, text: &str) -> Result<Amount, SumError> {
+    unit.read(text)
 }
 
 impl Triplet {
     fn read([from, to, amount]: [&str; 3], read_amount: ReadAmount<'_>) -> Result<Self, TripletFault> {
         // An apostrophe at the beginning only marks a cell as text. Names and amounts do not begin with one.
         let [from, to, amount] = [from, to, amount].map(|text| text.strip_prefix('\'').unwrap_or(text));
-        Ok(Self { from: from.parse()?, to: to.parse()?, amount: read_amount(amount)? })
+        let (from, to) = (from.parse()?, to.parse()?);
+        Ok(Self { from, to, amount: read_amount(Unit::of(from), amount)? })
     }
 
     /// Returns the transfer with `site` as the paying site, which spends its share of the payer's account.
@@ -160,7 +161,7 @@ impl Line {
 impl<R: Read> Reader<R> {
     /// Returns a reader of `input`, which does not have to be buffered.
     pub fn new(input: R) -> Self {
-        let (references, amounts) = (Identifiers::new("reference"), Amounts::new(Unit::spoken()));
+        let (references, amounts) = (Identifiers::new("reference"), Amounts::default());
         let table = Table { header: None, references, amounts };
         Self { lines: TextReader::new(input, ROW_BYTES_MAX), table, count: 0, is_over: false }
     }
@@ -265,7 +266,7 @@ fn read_row(line: u64, row: &str, table: &mut Table) -> Result<Option<Row>, Trip
     {
         return Err(TripletFault::Form("this header is a comment; delete the # before it".to_owned()));
     }
-    let read_amount = &mut |text: &str| amounts.read(line, text);
+    let read_amount = &mut |unit, text: &str| amounts.read(line, unit, text);
     let read = match header {
         Some(header) => read_below_header(header, line, row, references, read_amount),
         None => read_without_header(row, read_amount)
@@ -296,9 +297,9 @@ fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<
     if content.starts_with('(') {
         return in_brackets(content, read_amount).map(Some);
     }
-    // If the unit has decimals, the comma in 12,50 does not separate cells.
+    // If a unit has decimals, the comma in 12,50 does not separate cells.
     if let [from, to, amount] = content.split_whitespace().collect::<Vec<_>>()[..]
-        && Unit::spoken().decimals() > 0
+        && UnitTable::spoken(|units| units.iter().any(|unit| unit.decimals() > 0))
         && ![from, to].iter().any(|name| name.contains([',', ';']))
     {
         return Triplet::read([from, to, amount], read_amount).map(Some);

@@ -1,4 +1,4 @@
-//! The facts about a bank that rights depend on: its unit, and the accounts that must not be mistaken for shares.
+//! The facts about a bank that rights depend on: its units, and the accounts that must not be mistaken for shares.
 //!
 //! A share is the part of an account's money that another node, its site, can spend on its own.
 
@@ -7,22 +7,22 @@ use std::collections::BTreeSet;
 use tokio::sync::watch;
 
 use crate::ledger::Bank;
-use crate::types::{AccountId, Unit};
+use crate::types::{AccountId, UnitTable};
 
-/// Ordinary accounts that have names of shares (S1), which earlier releases opened, and the unit of their bank.
+/// Ordinary accounts that have names of shares (S1), which earlier releases opened, and the units of their bank.
 ///
 /// Rights are checked before the bank is asked, and a name alone does not show whose money it is. So the ledger keeps
 /// these facts up to date for them. All clones share them.
 #[derive(Clone, Debug, Default)]
 pub struct OrdinaryAccounts {
     accounts: watch::Sender<BTreeSet<AccountId>>,
-    unit: watch::Sender<Unit>,
+    units: watch::Sender<UnitTable>,
 }
 
 impl OrdinaryAccounts {
-    /// Returns the unit of the bank, in which limits are written and shown.
-    pub(super) fn unit(&self) -> Unit {
-        *self.unit.borrow()
+    /// Returns the units of the bank, in which limits are written and shown.
+    pub(crate) fn units(&self) -> watch::Ref<'_, UnitTable> {
+        self.units.borrow()
     }
 
     /// Returns the account whose rights apply. For a share, this is the account that it belongs to (its purse).
@@ -34,7 +34,9 @@ impl OrdinaryAccounts {
     /// Adds those of a bank's accounts that were opened after the first `known`, and removes accounts that have become
     /// shares. Returns how many accounts are known now.
     pub(crate) fn update(&self, bank: &Bank, known: usize) -> usize {
-        self.unit.send_if_modified(|unit| std::mem::replace(unit, bank.unit()) != bank.unit());
+        if *self.units() != *bank.units() {
+            self.units.send_replace(bank.units().clone());
+        }
         let accounts = bank.balances();
         if accounts.len() > known {
             let is_ordinary = |account: &AccountId| account.is_share() && bank.share_of(*account).is_none();

@@ -63,9 +63,9 @@ pub struct Accounts {
     home: Option<NodeId>,
     /// Exceptions: accounts that the pattern does not match.
     except: Arc<[Self]>,
-    /// The largest transfer from these accounts as people write it, such as `50.00`. Its value depends on the unit of
-    /// the bank, which may be named after the file was read.
-    most: Option<Arc<str>>,
+    /// The largest transfers from these accounts as people write them, such as `50.00` and `500 PTS`. Their values
+    /// depend on the units of the bank, which may be named after the file was read.
+    most: Arc<[Box<str>]>,
     /// True if the pattern grants freezing these accounts, and not opening them.
     is_for_freezing: bool,
 }
@@ -86,7 +86,7 @@ impl FromStr for Accounts {
                 is_prefix: false,
                 home,
                 except: Arc::default(),
-                most: None,
+                most: Arc::default(),
                 is_for_freezing: false,
             });
         };
@@ -100,7 +100,14 @@ impl FromStr for Accounts {
             let any = || "A".parse().expect("a node's name");
             AccountId::new(name, home.unwrap_or_else(any)).map_err(|error| wrong(format!("{error}")))?;
         }
-        Ok(Self { name: name.into(), is_prefix, home, except: Arc::default(), most: None, is_for_freezing: false })
+        Ok(Self {
+            name: name.into(),
+            is_prefix,
+            home,
+            except: Arc::default(),
+            most: Arc::default(),
+            is_for_freezing: false,
+        })
     }
 }
 
@@ -195,21 +202,30 @@ impl Grants {
         self.open.extend(accounts.into_iter().map(|accounts| Accounts { is_for_freezing: true, ..accounts }));
     }
 
-    /// Limits transfers to an amount as people write it, such as `50.00` or `50 EUR`.
-    pub(crate) fn limit_in_unit(&mut self, written: &str) {
-        self.debit.iter_mut().for_each(|accounts| accounts.most = Some(written.into()));
-        self.most = Some(Amount::ZERO);
+    /// Limits transfers to amounts as people write them, such as `50.00`, `50 EUR` or `500 PTS`.
+    pub(crate) fn limit_in_units(&mut self, written: &Arc<[Box<str>]>) {
+        self.debit.iter_mut().for_each(|accounts| accounts.most = written.clone());
+        self.most.get_or_insert(Amount::ZERO);
     }
 
-    /// Returns the largest amount of one transfer as the access file has it, if that is in the unit of the bank.
-    pub(crate) fn written_most(&self) -> Option<&str> {
-        self.debit.first()?.most.as_deref()
+    /// Returns the limits of one transfer that the access file has in units, and not in smallest parts.
+    pub(crate) fn written_most(&self) -> &[Box<str>] {
+        self.debit.first().map_or(&[], |accounts| &accounts.most)
     }
 
-    /// Returns the largest amount of one transfer in a bank with this unit. Zero if the limit is no amount in this
-    /// unit.
+    /// Returns the largest amount of one transfer in the bank's own unit. Zero if no limit is an amount in this unit.
     pub fn most_in(&self, unit: Unit) -> Option<Amount> {
-        self.written_most().map_or(self.most, |written| Some(unit.read(written).unwrap_or_default()))
+        let written = self.written_most().iter().filter_map(|written| unit.read(written).ok());
+        written.chain(self.most.filter(|parts| *parts > Amount::ZERO)).min().or(self.most)
+    }
+
+    /// Returns the largest amount of one transfer in a further unit. Zero if the client has limits, and none names this
+    /// unit (U6).
+    pub fn most_in_further(&self, unit: Unit) -> Option<Amount> {
+        let naming = self.written_most().iter().filter(|written| {
+            written.trim_matches(|c: char| !c.is_ascii_alphabetic()).eq_ignore_ascii_case(unit.name())
+        });
+        self.most.map(|_| naming.filter_map(|written| unit.read(written).ok()).min().unwrap_or_default())
     }
 
     /// Returns the accounts that are excepted from all grants.
@@ -313,14 +329,23 @@ impl Grants {
         Ok(())
     }
 
-    /// Checks that no transfer is larger than the limit.
+    /// Checks that no transfer is larger than the limit in its unit.
     fn allow_amounts(&self, ordinary: &OrdinaryAccounts, transfers: &[Transfer]) -> Result<(), String> {
-        let unit = ordinary.unit();
-        let Some(most) = self.most_in(unit) else { return Ok(()) };
-        let Some(Transfer(.., amount)) = transfers.iter().find(|Transfer(.., amount)| *amount > most) else {
-            return Ok(());
-        };
-        if let Some(written) = self.written_most().filter(|written| unit.read(written).is_err()) {
+        let units = ordinary.units();
+        let Some(most_own) = self.most_in(units.own()) else { return Ok(()) };
+        let most_of = |from| units.further_of(from).and_then(|unit| self.most_in_further(unit)).unwrap_or(most_own);
+        let too_large = transfers.iter().find(|Transfer(_, from, _, amount)| *amount > most_of(*from));
+        let Some(Transfer(_, from, _, amount)) = too_large else { return Ok(()) };
+        let (unit, most) = (units.of(*from), most_of(*from));
+        if most == Amount::ZERO && unit != units.own() {
+            let name = unit.name();
+            return Err(format!(
+                "may transfer no {name}: `most` in the access file has no limit in {name}; nothing was executed"
+            ));
+        }
+        if let Some(written) =
+            self.written_most().first().filter(|written| most == Amount::ZERO && unit.read(written).is_err())
+        {
             return Err(format!(
                 "may transfer nothing: its limit {written:?} in the access file is no amount in the unit of this bank \
                  (paxbank unit); nothing was executed"
@@ -362,7 +387,7 @@ impl Rights {
 mod tests {
     use super::*;
     use crate::ledger::{Bank, Genesis, Wait};
-    use crate::types::Incarnation;
+    use crate::types::{FurtherUnit, Incarnation, UnitTable};
 
     fn accounts(texts: &[&str]) -> Vec<Accounts> {
         texts.iter().map(|text| text.parse().unwrap()).collect()
@@ -422,6 +447,25 @@ mod tests {
     }
 
     #[test]
+    fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
+        let further = |word: &str, unit: &str| FurtherUnit::new(word.parse().unwrap(), unit.parse().unwrap());
+        let further = [further("pts", "PTS:0"), further("usd", "USD")];
+        let units = UnitTable::new("EUR".parse().unwrap()).with(further).unwrap();
+        let ordinary = OrdinaryAccounts::default();
+        ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
+        let mut till = Grants { debit: accounts(&["*@*"]), ..Grants::default() };
+        let allow = |till: &Grants, from, amount| till.allow_in(&ordinary, &pay(from, amount));
+        assert_eq!(allow(&till, "pts-shop@A", 1 << 40), Ok(()));
+        till.most = Some(Amount::new(5_000));
+        assert!(allow(&till, "pts-shop@A", 1).unwrap_err().starts_with("may transfer no PTS"));
+        till.limit_in_units(&["40.00".into(), "500 pts".into()].into());
+        assert_eq!((allow(&till, "card@A", 4_000), allow(&till, "pts-shop@A", 500)), (Ok(()), Ok(())));
+        assert!(allow(&till, "card@A", 4_001).unwrap_err().contains("at most 40.00 EUR"));
+        assert!(allow(&till, "pts-shop@A", 501).unwrap_err().contains("at most 500 PTS at a time, and not 501 PTS"));
+        assert!(allow(&till, "usd-shop@A", 1).unwrap_err().starts_with("may transfer no USD"), "40.00 is in EUR");
+    }
+
+    #[test]
     fn exceptions_apply_to_all_grants() {
         let except: Arc<[_]> = accounts(&["treasury@A", "vault*@*"]).into();
         let all = || accounts(&["*@*"]).into_iter().map(|all| all.except(except.clone())).collect();
@@ -475,6 +519,7 @@ mod tests {
             Ask::Remove { node, heir, within_ms },
             Ask::Upgrade { without: [].into(), within_ms },
             Ask::Unit { unit: "EUR:2".parse().unwrap(), within_ms },
+            Ask::FurtherUnit { further: FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap()), within_ms },
             Ask::Drain { within_ms },
         ] {
             assert!(Grants { members: false, ..Grants::all() }.allow(&change).is_err(), "{change:?}");

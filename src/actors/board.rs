@@ -18,11 +18,11 @@ use stores::Stores;
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
 use crate::access::Access;
 use crate::effect::HaltReason;
-use crate::ledger::{Change, LEVEL_FIRST, LEVEL_NEWEST};
+use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Totals};
 use crate::paxos::message::level_read_by;
 use crate::render::halt_text;
 use crate::text::brief;
-use crate::types::{Amount, Hash, Height, NodeId, Unit};
+use crate::types::{Hash, Height, NodeId};
 use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
 
 mod room;
@@ -72,8 +72,8 @@ pub(crate) struct BankSummary {
     pub(crate) heirs: BTreeMap<NodeId, NodeId>,
     /// The height of the last block that changed the nodes.
     pub(crate) changed: Height,
-    /// The unit of amounts, and the total amount of money.
-    pub(crate) money: (Unit, Amount),
+    /// The units, and how much there is of each.
+    pub(crate) money: Totals,
     /// The newest version of the protocol that each peer spoke when it was last connected.
     pub(crate) newest: BTreeMap<NodeId, u32>,
 }
@@ -140,8 +140,8 @@ pub struct Board {
     begins_alone: bool,
     /// The free space on the disk of the store, for warnings.
     room: Room,
-    /// The unit of amounts, and the total amount of money.
-    money: Option<(Unit, Amount)>,
+    /// The units, and how much there is of each.
+    money: Option<Totals>,
 }
 
 impl Board {
@@ -344,12 +344,9 @@ impl Board {
             }
             Happened::Applied(block) => {
                 (status.height, status.tip) = (block.height(), block.hash());
-                if let Some((unit, total)) = &mut self.money {
-                    match block.change() {
-                        Some(Change::Unit(named)) if unit.is_none() => *unit = *named,
-                        Some(Change::Supply(more)) => *total = more.after,
-                        _ => {}
-                    }
+                if let (Some(totals), Some(change)) = (&mut self.money, block.change()) {
+                    // The Ledger has checked the block.
+                    let _ = totals.apply(change);
                 }
                 if let Some(indexes) = &self.indexes {
                     drop(indexes.try_send(Applied(block)));
@@ -416,8 +413,8 @@ impl Handler<ReadStatus> for Board {
         let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
         // The level of the chain is known to the store, and not to the Board.
         let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());
-        if let Some((unit, total)) = self.money {
-            (levels.unit, levels.total) = (unit, Some(total));
+        if let Some(totals) = &self.money {
+            levels.set_totals(totals);
         }
         MessageResult(Status {
             behind,

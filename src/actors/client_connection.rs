@@ -40,8 +40,7 @@ use super::message::{ReadClock, StopWaiting};
 use super::task::Task;
 use crate::access::Access;
 use crate::ledger::{Answers, Described};
-use crate::wire::client::{Failure, FailureCode, Outcome, Reply, TRANSFERS_MAX, Told};
-use crate::wire::frame::frame_of;
+use crate::wire::client::{Failure, FailureCode, Outcome, TRANSFERS_MAX, Told};
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
 use questions::ClientQuestion;
@@ -62,6 +61,7 @@ mod referred;
 mod search;
 mod service;
 mod socket;
+mod units;
 mod up_to;
 mod upgrade;
 
@@ -109,6 +109,8 @@ struct OpenCall {
     group: Option<Vec<Described>>,
     /// A payment up to a price that is tried again if the Ledger leaves it undecided.
     gathering: Option<Box<Gathering>>,
+    /// The number of further units with which the call was checked.
+    units_known: usize,
     /// The call's share of the window, which is freed with the call. `None` if the call could not be read.
     _room: Option<OwnedSemaphorePermit>,
 }
@@ -138,6 +140,7 @@ pub struct ClientConnection {
     pulse: Rc<Pulse>,
     /// Sends outcomes to the socket. `None` before the connection is open, and after the last outcome of a closing one.
     outcomes: Option<Outcomes>,
+    encoder: units::ReplyEncoder,
     /// Open calls by their slot.
     calls: BTreeMap<u32, OpenCall>,
     last_slot: u32,
@@ -186,6 +189,7 @@ impl ClientConnection {
     /// Returns the connection of a client over `stream`. When it ends, `listener` is notified with its `number`.
     pub fn new(service: Service, stream: TcpStream, number: u64, listener: Recipient<Gone>) -> Self {
         Self {
+            encoder: units::ReplyEncoder::new(service.ports.ordinary.clone()),
             service,
             counts: None,
             clock: None,
@@ -285,7 +289,7 @@ impl ClientConnection {
             if is_over && let Some(audit) = call.audit.take() {
                 audit.write_line(if let Told::Failed(failure) = &response { Some(failure) } else { None });
             }
-            outcomes.send(frame_of(&Reply { tag: call.tag, told: response }));
+            outcomes.send(self.encoder.frame(call.tag, response, self.pulse.newest_version()));
             if is_over {
                 self.finish(slot);
             } else if call.failure.is_some() {

@@ -14,7 +14,6 @@ use crate::render::{set_balances, store_error_text};
 use crate::store::{
     ArchivedRedis, Audit, RedbStore, RedisAddress, RedisStore, Store as _, StoreAddress, StoreError, audit,
 };
-use crate::types::Amount;
 
 /// Verifies all checksums, hashes and entries of stores while their nodes are stopped, and compares their chains.
 #[derive(Args)]
@@ -169,9 +168,7 @@ fn check_same_bank(genesis: &Genesis, file: &Path, audits: &[Audit]) -> Result<(
 /// Checks that the balances of each store add up, and that all chains agree.
 fn compare(audits: &[Audit]) -> Result<(), Failure> {
     for audit in audits {
-        let balances = audit.home.bank.balances().values().copied();
-        let sum = balances.into_iter().try_fold(Amount::ZERO, Amount::checked_add);
-        if sum != Some(audit.home.bank.total()) {
+        if !audit.home.bank.is_conserved() {
             return Err(Failure::damage(format!(
                 "{}: the balances do not add up to all the money that there is",
                 audit.node
@@ -204,7 +201,7 @@ fn report(audits: &[Audit]) -> Report {
         let balances: Vec<_> = bank
             .balances()
             .iter()
-            .map(|(account, amount)| format!("{account} {}", bank.unit().show(*amount)))
+            .map(|(account, amount)| format!("{account} {}", bank.units().of(*account).show(*amount)))
             .collect();
         let line = writeln!(
             human,

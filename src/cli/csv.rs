@@ -6,7 +6,7 @@ use clap::ValueEnum;
 use deunicode::deunicode;
 
 use crate::table::{has_mark, is_misread, note_has_mark};
-use crate::types::unit::digits_in_unit;
+use crate::types::Unit;
 
 /// The form of a table, named after the program that reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -41,8 +41,8 @@ impl Dialect {
     }
 
     /// Returns the cell of a sum, which may be negative.
-    pub(super) fn sum(self, sum: i128) -> Cow<'static, str> {
-        let digits = digits_in_unit(sum);
+    pub(super) fn sum(self, unit: Unit, sum: i128) -> Cow<'static, str> {
+        let digits = unit.signed_digits(sum);
         if self == Self::ExcelSemicolon { digits.replace('.', ",").into() } else { digits.into() }
     }
 

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 
 use super::{Failure, Finished, Report, remark};
 use crate::genesis_table::{GenesisTable, Renamed};
-use crate::json::Digits;
+use crate::render::set_totals;
 use crate::text::printable;
-use crate::types::{NodeId, Unit};
+use crate::types::{FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
 
 const EXAMPLES: &str = "Examples:
   paxbank genesis customers.csv --nodes A,B,C --unit EUR:2 > genesis.toml      balances such as 12.50
@@ -47,12 +47,22 @@ pub(super) struct MakeGenesis {
     /// The unit of the balances in the table, and of the bank: its name and its decimals [default: whole numbers].
     #[arg(long, value_name = "NAME:DECIMALS")]
     unit: Option<Unit>,
+    /// A further unit and its accounts, such as 'pts-*=PTS:0'. May be repeated.
+    #[arg(long, value_name = "WORD-*=NAME:DECIMALS", value_parser = parse_further_unit)]
+    further_unit: Vec<FurtherUnit>,
+}
+
+fn parse_further_unit(text: &str) -> Result<FurtherUnit, String> {
+    let (accounts, unit) = text.split_once('=').ok_or("write the accounts and their unit, such as 'pts-*=PTS:0'")?;
+    let word = UnitWord::from_pattern(accounts).map_err(|error| error.to_string())?;
+    Ok(FurtherUnit::new(word, unit.parse::<Unit>().map_err(|error| error.to_string())?))
 }
 
 impl MakeGenesis {
     pub(super) fn run(self) -> Result<Finished, Failure> {
         let nodes: BTreeSet<NodeId> = self.nodes.into_iter().collect();
-        self.unit.unwrap_or_default().speak();
+        let units = UnitTable::new(self.unit.unwrap_or_default()).with(self.further_unit);
+        units.map_err(|error| Failure::usage(format!("--further-unit: {error}")))?.speak();
         if let Some(home) = self.home.filter(|home| !nodes.contains(home)) {
             return Err(Failure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
         }
@@ -76,11 +86,11 @@ impl MakeGenesis {
             nodes.iter().next().map_or("A", NodeId::as_str),
             table.toml(&nodes)
         );
-        let json = json!({
-            "cluster": genesis.id(), "total": genesis.total(), "total_text": Digits(genesis.total()),
-            "accounts": genesis.opening().len(),
+        let mut json = json!({
+            "cluster": genesis.id(), "accounts": genesis.opening().len(),
             "renamed": renamed_json(&table), "genesis": human,
         });
+        set_totals(&mut json, genesis.totals());
         Ok(Report { human, json }.into())
     }
 }

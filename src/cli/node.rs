@@ -157,11 +157,8 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     let client_address = flags.advertised(&client_listener)?;
     let address = flags.redis.log_in(store).map_err(Failure::usage)?;
     let (id, cluster) = (flags.id, genesis.id());
-    let configured_bank = format!(
-        "nodes {}, {} in all in the beginning",
-        nodes_text(genesis.nodes()),
-        genesis.unit().show(genesis.total())
-    );
+    let configured_bank =
+        format!("nodes {}, {} in all in the beginning", nodes_text(genesis.nodes()), genesis.totals());
     let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let disk = address.directory().cloned();
     let store =

@@ -17,9 +17,13 @@ use super::calls::{BatchResult, Calls, FinishedBatch};
 use super::error::NodeError;
 use super::greeting::{Greeter, greeting};
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
+use super::units::KnownUnits;
 use crate::ledger::block::NODES_MAX;
-use crate::types::NodeId;
-use crate::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, REPLY_BYTES_MAX, Reply, Told, Welcome, common_version};
+use crate::types::{FurtherUnit, NodeId};
+use crate::wire::client::{
+    Ask, CLIENT_PROTOCOL_VERSION, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyFrame, Told, Welcome,
+    common_version,
+};
 use crate::wire::connect::connect_any;
 use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_value};
 use crate::wire::socket::{ReadHalf, WriteHalf};
@@ -51,6 +55,7 @@ pub(super) struct NodeConnection {
     /// Held while the clock is read again.
     clock_refresh: tokio::sync::Mutex<()>,
     calls: Arc<Calls>,
+    units: Arc<KnownUnits>,
     queue: mpsc::Sender<Vec<u8>>,
     permits: Semaphore,
     tasks: [AbortHandle; 2],
@@ -60,12 +65,13 @@ impl NodeConnection {
     /// Connects with `address`, which was resolved to `found`, and reads the greeting.
     ///
     /// Each of these two steps may take as long as `within`. Over a slow connection the greeting may take longer.
+    /// The further units in the greeting are returned, because the node may belong to another bank.
     pub(super) async fn open(
         address: &str,
         found: &[SocketAddr],
         within: Duration,
-        greeter: &Greeter,
-    ) -> Result<(Self, Welcome), NodeError> {
+        (greeter, units): (&Greeter, &Arc<KnownUnits>),
+    ) -> Result<(Self, Welcome, Vec<FurtherUnit>), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let began = Instant::now();
         let stream = connect_any(found, within).await.map_err(|error| unreachable(error.to_string()))?;
@@ -73,7 +79,7 @@ impl NodeConnection {
         let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
         let greeted_at = Instant::now();
         let greeted = timeout(within, greeter.greet(address, stream)).await;
-        let (reader, writer, welcome) =
+        let (reader, writer, welcome, further) =
             greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
         if !welcome.homes.contains_key(&welcome.node) || welcome.homes.len() > NODES_MAX {
             return Err(unreachable(format!(
@@ -84,13 +90,17 @@ impl NodeConnection {
         let calls = Arc::new(Calls::new(welcome.node));
         let (queue, frames) = mpsc::channel(QUEUE_FRAMES);
         let write = tokio::spawn(write(writer, frames, calls.clone())).abort_handle();
-        let read = tokio::spawn(read(reader, calls.clone(), write.clone())).abort_handle();
+        let read = tokio::spawn(read(reader, calls.clone(), units.clone(), write.clone())).abort_handle();
         let permits = Semaphore::new(CALLS_MAX);
         let protocol_version = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
         let (steady, clock_refresh) =
             (Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at)), Default::default());
-        let (address, tasks) = (address.to_owned(), [read, write]);
-        Ok((Self { address, protocol_version, steady, clock_refresh, calls, queue, permits, tasks }, welcome))
+        let (address, units, tasks) = (address.to_owned(), units.clone(), [read, write]);
+        Ok((
+            Self { address, protocol_version, steady, clock_refresh, calls, units, queue, permits, tasks },
+            welcome,
+            further,
+        ))
     }
 
     /// Returns the node at the other end.
@@ -145,7 +155,7 @@ impl NodeConnection {
     pub(super) async fn ask_best_effort(&self, ask: Ask, within: Duration) -> Option<Told> {
         let (_permit, queue_slot) = self.reserve_call(Instant::now() + within).await?;
         let (tag, answer) = self.calls.wait_for_one().ok()?;
-        queue_slot.send(frame_of(&Call { tag: tag.number(), ask }));
+        queue_slot.send(self.frame(tag.number(), ask));
         timeout(within, answer).await.ok()?.ok()?.ok()
     }
 
@@ -165,7 +175,7 @@ impl NodeConnection {
         let began = Instant::now();
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
-        queue_slot.send(frame_of(&Call { tag: tag.number(), ask: ask(within(until)) }));
+        queue_slot.send(self.frame(tag.number(), ask(within(until))));
         match timeout_at(until, answer).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(self.last_error()),
@@ -183,7 +193,7 @@ impl NodeConnection {
             Ok(waiting) => waiting,
             Err(error) => return BatchResult::unsent(count, error),
         };
-        queue_slot.send(frame_of(&Call { tag: tag.number(), ask: ask(within(until)) }));
+        queue_slot.send(self.frame(tag.number(), ask(within(until))));
         match timeout_at(until, ended).await {
             Ok(Ok(FinishedBatch(batch))) => batch,
             Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
@@ -192,6 +202,12 @@ impl NodeConnection {
                 BatchResult { error: Some(self.give_up(began)), ..partial }
             }
         }
+    }
+
+    /// Encodes a call. A node that knows no further units has none.
+    fn frame(&self, tag: u64, ask: Ask) -> Vec<u8> {
+        let is_checked = self.protocol_version >= KNOWS_FURTHER_UNITS && ask.has_amounts();
+        frame_of(&CallFrame::new(tag, ask, self.units.parsed_with().filter(|_| is_checked)))
     }
 
     /// Waits for a permit for another call, and for room in the writer's queue.
@@ -252,12 +268,13 @@ async fn write_and_flush(to: &mut WriteHalf, frame: &[u8]) -> io::Result<()> {
     to.flush().await
 }
 
-async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, writer: AbortHandle) {
+async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, units: Arc<KnownUnits>, writer: AbortHandle) {
     let node = calls.node();
     let why = loop {
-        match read_value::<Reply>(&mut from, &REPLY_LIMITS).await {
-            Ok(reply) => {
-                if let Err(why) = calls.deliver(reply) {
+        match read_value::<ReplyFrame>(&mut from, &REPLY_LIMITS).await {
+            Ok(ReplyFrame { tag, told, further_units }) => {
+                units.learn_further(further_units);
+                if let Err(why) = calls.deliver(Reply { tag, told }) {
                     break NodeError::Garbled { node, why };
                 }
             }

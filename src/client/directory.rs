@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,16 +16,14 @@ use super::clocks::Clocks;
 use super::connection::{NodeConnection, locked};
 use super::error::NodeError;
 use super::greeting::Greeter;
-use crate::types::{Hash, NodeId, Unit};
+use super::units::KnownUnits;
+use crate::types::{Hash, NodeId};
 use crate::wire::client::{Ask, Told, Welcome};
 use crate::wire::connect::look_up;
 
 /// Maximum number of learned addresses that are tried in addition to the given ones: two for each node of the largest
 /// bank.
 const LEARNED_MAX: usize = 32;
-
-/// Time for which a client remembers that the bank has no currency unit. An operator may set one.
-const NO_UNIT_CACHED_FOR: Duration = Duration::from_secs(1);
 
 /// Finds nodes, and keeps the connections with them.
 pub(super) struct Directory {
@@ -36,8 +33,7 @@ pub(super) struct Directory {
     greeter: Greeter,
     pub(super) clocks: Clocks,
     known: Mutex<KnownNodes>,
-    /// True if this process reads and writes amounts in the unit of this bank.
-    pub(super) sets_process_unit: AtomicBool,
+    pub(super) units: Arc<KnownUnits>,
     /// Name resolutions by address, until a caller has used their results. A resolution may take longer than one
     /// attempt to connect; the next attempt then continues with it.
     lookups: Mutex<BTreeMap<String, Lookup>>,
@@ -59,8 +55,6 @@ struct KnownNodes {
     live: BTreeMap<NodeId, Arc<NodeConnection>>,
     /// The heir of each node that has left the bank: the node that serves its customers now.
     heirs: BTreeMap<NodeId, NodeId>,
-    /// The currency unit of the bank, and when a node reported it.
-    unit: Option<(Unit, Instant)>,
 }
 
 /// The error for a node that was not found.
@@ -74,8 +68,8 @@ impl Directory {
     pub(super) fn new(given: Vec<String>, cluster: Option<Hash>, connect_within: Duration, greeter: Greeter) -> Self {
         let known = KnownNodes { cluster, ..KnownNodes::default() };
         let (clocks, known) = (Clocks::default(), Mutex::new(known));
-        let (sets_process_unit, lookups, searches) = Default::default();
-        Self { given, connect_within, greeter, clocks, known, sets_process_unit, lookups, searches }
+        let (units, lookups, searches) = Default::default();
+        Self { given, connect_within, greeter, clocks, known, units, lookups, searches }
     }
 
     pub(super) fn given(&self) -> &[String] {
@@ -101,32 +95,13 @@ impl Directory {
         locked(&self.known).heirs.clone()
     }
 
-    /// Returns the currency unit of the bank, or `None` if a node has to be asked. The answer that the bank has no unit
-    /// is cached only for [`NO_UNIT_CACHED_FOR`].
-    pub(super) fn unit(&self) -> Option<Unit> {
-        let cached = locked(&self.known).unit;
-        cached.filter(|(unit, at)| !unit.is_none() || at.elapsed() < NO_UNIT_CACHED_FOR).map(|(unit, _)| unit)
-    }
-
-    /// Adopts the currency unit that a node reported. A unit never changes once it is set.
-    pub(super) fn learn_unit(&self, reported: Option<Unit>) {
-        let mut known = locked(&self.known);
-        if let Some(unit) = reported
-            && known.unit.is_none_or(|(known, _)| known.is_none())
-        {
-            known.unit = Some((unit, Instant::now()));
-            if self.sets_process_unit.load(Ordering::Relaxed) {
-                unit.speak();
-            }
-        }
-    }
-
     /// Returns the node that serves the customers of `node`.
     pub(super) fn serving_node(&self, node: NodeId) -> NodeId {
         locked(&self.known).heirs.get(&node).copied().unwrap_or(node)
     }
 
-    fn live(&self, wanted: Option<NodeId>) -> Option<Arc<NodeConnection>> {
+    /// Returns an open connection with `wanted`, or with any node if it is `None`.
+    pub(super) fn live(&self, wanted: Option<NodeId>) -> Option<Arc<NodeConnection>> {
         let mut known = locked(&self.known);
         known.live.retain(|_, connection| connection.is_live());
         match wanted {
@@ -335,11 +310,13 @@ impl Directory {
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
-        let opened = timeout_at(until, NodeConnection::open(address, found, within, &self.greeter)).await;
-        let (connection, Welcome { node, cluster: found, homes, heirs, unit, .. }) = opened.unwrap_or_else(|_| {
-            let why = format!("no answer within {within:.1?}");
-            Err(NodeError::Unreachable { address: address.to_owned(), why })
-        })?;
+        let opened =
+            timeout_at(until, NodeConnection::open(address, found, within, (&self.greeter, &self.units))).await;
+        let (connection, Welcome { node, cluster: found, homes, heirs, unit, .. }, further) =
+            opened.unwrap_or_else(|_| {
+                let why = format!("no answer within {within:.1?}");
+                Err(NodeError::Unreachable { address: address.to_owned(), why })
+            })?;
         if let Some(expected) = expected.filter(|expected| *expected != node) {
             return Err(NodeError::WrongNode { address: address.to_owned(), expected, found: node });
         }
@@ -349,6 +326,7 @@ impl Directory {
             if expected != found {
                 return Err(NodeError::WrongCluster { address: address.to_owned(), expected, found });
             }
+            self.units.learn_further(further);
             if self.given.iter().any(|given| given == address) {
                 known.at_given.insert(address.to_owned(), node);
             }
@@ -359,7 +337,7 @@ impl Directory {
             connection
         };
         self.learn(node, homes);
-        self.learn_unit(unit);
+        self.units.learn_own(unit);
         // Never remove an heir, because a node that is behind may not know all of them.
         locked(&self.known).heirs.extend(heirs);
         locked(&self.known).homes.insert(node, Some(connection.address().to_owned()));

@@ -10,8 +10,9 @@ use super::connection::{REPLY_LIMITS, locked};
 use super::error::NodeError;
 use crate::access::tls::{self, Shown};
 use crate::access::{Identity, Party};
+use crate::types::FurtherUnit;
 use crate::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, FailureCode, Reply, Told, Welcome, common_version,
+    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, FailureCode, ReplyFrame, Told, Welcome, common_version,
 };
 use crate::wire::frame::{FrameError, read_value, write_frame};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
@@ -47,12 +48,12 @@ impl Greeter {
         Some(current.clone())
     }
 
-    /// Sends the `hello` over a new connection, and reads the answer.
+    /// Sends the `hello` over a new connection, and reads the answer with the further units of the bank.
     pub(super) async fn greet(
         &self,
         address: &str,
         stream: TcpStream,
-    ) -> Result<(BufReader<ReadHalf>, WriteHalf, Welcome), NodeError> {
+    ) -> Result<(BufReader<ReadHalf>, WriteHalf, Welcome, Vec<FurtherUnit>), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let version = |why| NodeError::Version { address: address.to_owned(), why };
         stream.set_nodelay(true).map_err(|error| unreachable(error.to_string()))?;
@@ -75,7 +76,7 @@ impl Greeter {
         let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token());
         let hello = Call { tag: 0, ask: greeting(token) };
         write_frame(&mut writer, &hello).await.map_err(|error| unreachable(error.to_string()))?;
-        let reply: Reply =
+        let reply: ReplyFrame =
             read_value(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
                 // A node that rejects this client's certificate says so in place of an answer.
                 (Some((identity, _)), FrameError::Io(error)) if is_tls_error(&error) => {
@@ -97,7 +98,7 @@ impl Greeter {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
                 Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
             }
-            _ => Ok((reader, writer, welcome)),
+            _ => Ok((reader, writer, welcome, reply.further_units)),
         }
     }
 }

@@ -69,6 +69,7 @@ mod states;
 mod status;
 mod steady;
 mod transfers;
+mod units;
 mod up_to;
 mod upgrade;
 

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::error::{ClientError, NodeError};
 use super::{Client, millis, moment_after};
 use crate::ledger::Genesis;
-use crate::types::{AccountId, Height, NodeId};
+use crate::types::{AccountId, Height, NodeId, UnitTable};
 use crate::wire::client::{Ask, Balance, Failure, FailureCode, ReadLevel, Told};
 
 /// An answer, and the node that it came from.
@@ -107,8 +107,14 @@ impl Client {
                 return Err(no_answer().into());
             }
         }
-        let genesis = Genesis::new(pages.nodes, pages.opening).ok().map(|genesis| genesis.in_unit(pages.unit));
-        let genesis = genesis.filter(|genesis| Some(genesis.id()) == self.cluster());
+        // The units of the genesis are the first ones of the bank. Its hash shows how many they are.
+        let known = self.directory.units.table();
+        let with_first = |count: usize| {
+            let units = UnitTable::new(pages.unit).with(known.further()[..count].iter().copied()).ok()?;
+            Genesis::with_units(pages.nodes.clone(), pages.opening.clone(), &units).ok()
+        };
+        let mut candidates = (0..=known.further().len()).filter_map(with_first);
+        let genesis = candidates.find(|genesis| Some(genesis.id()) == self.cluster());
         genesis.ok_or_else(|| no_answer().into())
     }
 

@@ -1,4 +1,4 @@
-//! Changes of the bank as a whole: its format level, its currency unit, and the total amount of money.
+//! Changes of the bank as a whole: its format level, its units, and the total of each.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::reads::{Heard, Missed, MoreAnswers, Retry, too_old};
 use super::{Client, millis, moment_after};
 use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::level::program_for;
-use crate::types::{AccountId, Amount, Height, NodeId, Unit};
+use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit};
 use crate::wire::client::{Ask, Failure, FailureCode, Levels, State, Status, Told};
 
 impl Client {
@@ -83,7 +83,7 @@ impl Client {
         }
         let (mut wanted, mut delays, mut not_ready) = (None, self.delays(), None);
         loop {
-            if let Some(unit) = self.directory.unit() {
+            if let Some(unit) = self.directory.units.own() {
                 return Ok(unit);
             }
             let left = until.saturating_duration_since(Instant::now());
@@ -93,7 +93,7 @@ impl Client {
                 (asked, _) => asked?,
             };
             let Told::Welcome(welcome) = response else { return Err(self.unexpected_response(node, "its unit")) };
-            self.directory.learn_unit(welcome.unit);
+            self.directory.units.learn_own(welcome.unit);
             if let Some(unit) = welcome.unit {
                 return Ok(unit);
             }
@@ -107,11 +107,11 @@ impl Client {
         }
     }
 
-    /// Makes this process read and write amounts in the currency unit of this bank.
+    /// Makes this process read and write amounts in the units of this bank.
     #[cfg(feature = "cli")]
     #[must_use]
     pub(crate) fn adopting_bank_unit(self) -> Self {
-        self.directory.sets_process_unit.store(true, Ordering::Relaxed);
+        self.directory.units.is_spoken.store(true, Ordering::Relaxed);
         self
     }
 
@@ -130,7 +130,21 @@ impl Client {
         .await
     }
 
-    /// Creates money until the total is `total`, and gives it to `to`. Repeating the call has no effect.
+    /// Adds a unit besides the bank's own, such as points. It can never be changed or removed. Repeating the call has
+    /// no effect.
+    ///
+    /// Returns the height of the chain that contains the unit. All reachable nodes have that height.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the word or the name is taken, if an account with the word exists,
+    /// or if a node runs too old a program.
+    pub async fn add_unit(&self, further: FurtherUnit, deadline: Duration) -> Result<Heard<Height>, ClientError> {
+        let ask = |within| Ask::FurtherUnit { further, within_ms: millis(within) };
+        self.change_money(deadline, ask, |levels| levels.units().further().contains(&further)).await
+    }
+
+    /// Creates money until the total in the unit of `to` is `total`, and gives it to `to`. Repeating the call has no
+    /// effect.
     ///
     /// Returns the height of the chain that contains the money.
     ///
@@ -138,7 +152,7 @@ impl Client {
     /// [`ClientError`]; [`ClientError::Failed`] if the total is already higher, or if a node runs too old a program.
     pub async fn supply(&self, to: AccountId, total: Amount, deadline: Duration) -> Result<Heard<Height>, ClientError> {
         let ask = |within| Ask::Supply { to, total, within_ms: millis(within) };
-        self.change_money(deadline, ask, |levels| levels.total >= Some(total)).await
+        self.change_money(deadline, ask, |levels| levels.total_for(to) >= Some(total)).await
     }
 
     /// Asks a node for a change of the unit or of the total, and waits until the other nodes have it.

@@ -98,8 +98,7 @@ impl Chain {
 
     /// Returns true if the balances add up to the total of the bank (R12). Their type excludes negative balances.
     pub fn is_conserved(&self) -> bool {
-        let sum = self.tip.balances().values().copied().try_fold(Amount::ZERO, Amount::checked_add);
-        sum == Some(self.tip.total())
+        self.tip.is_conserved()
     }
 
     /// Returns true if money on an account was ever held for a payee.

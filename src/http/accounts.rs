@@ -13,7 +13,7 @@ use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::{Client, ClientError, ReadLevel};
 use crate::json::{self, BalanceJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::ledger::{AccountState, Action, Opening, Wait};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, Unit};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementQuery};
 
 /// An account to open.
@@ -54,7 +54,7 @@ pub(super) async fn open_account(
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
         match client.open_account(Opening { id, account, wait: Wait::Settled }, within).await {
-            Ok(receipt) => Ok(OutcomeJson::of(id, &receipt)),
+            Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, Unit::of(account))),
             Err(error @ ClientError::Conflict(_)) => Ok(OutcomeJson::without_entry(
                 id,
                 OutcomeCode::Refused,
@@ -223,6 +223,9 @@ pub(super) struct AccountStatement {
     /// `settled` as text.
     #[schema(required)]
     settled_text: Option<json::Digits>,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<json::UnitJson>,
     /// The entries, the newest first.
     entries: Vec<StatementEntryJson>,
     /// The value of `before` for the next page; `null` on the last.
@@ -285,6 +288,7 @@ async fn statement_page(
         node,
         settled: page.settled,
         settled_text: page.settled.map(json::Digits),
+        unit: json::UnitJson::further_of(page.account),
         entries: page.entries.iter().map(StatementEntryJson::from).collect(),
         next: page.next,
     }))

@@ -13,9 +13,10 @@ use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_at, id_of};
-use super::payments::{Checked, NewPayment, asked, check_unambiguous, outcome_of_receipt, status_of};
+use super::payments::{Checked, NewPayment, asked, outcome_of_receipt, status_of};
+use super::units::{check_unambiguous, check_units};
 use super::waiting::WaitParams;
-use crate::client::{Client, ClientError, Payment};
+use crate::client::{Client, Payment};
 use crate::json::{OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{Cause, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
@@ -114,7 +115,8 @@ async fn check_all(
     key: Option<TransferId>,
     client: &Client,
     within: Duration,
-) -> Result<Vec<Checked>, ClientError> {
+) -> Result<Vec<Checked>, Problem> {
+    check_units(client, &transfers).await?;
     let keys = |index| key.map(|key| id_at(key, index));
     let at_holds =
         transfers.into_iter().zip(0..).map(|(new, index)| new.with_site_of_hold(keys(index), client, within));

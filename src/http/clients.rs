@@ -257,6 +257,7 @@ impl Deref for Borrowed {
 
 impl Drop for Borrowed {
     fn drop(&mut self) {
+        self.client.end_parsing();
         let mut idle = locked(&self.clients.idle);
         idle.push_back(IdleClient { since: Instant::now(), login: self.login.clone(), client: self.client.clone() });
         if idle.len() > REQUESTS_MAX {

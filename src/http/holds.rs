@@ -12,7 +12,8 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_of};
-use super::payments::{NewPayment, asked, check_unambiguous, send, send_until_decided, status_of};
+use super::payments::{NewPayment, asked, send, send_until_decided, status_of};
+use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::{Client, Details, Heard, Payment};
 use crate::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
@@ -34,6 +35,9 @@ pub(super) struct NewHold {
     to: AccountId,
     /// The amount, as a whole number of the unit's smallest part.
     amount: json::Units,
+    /// Name of the unit in which the amount is meant. The request fails if the account counts in another one.
+    #[serde(default)]
+    unit: Option<String>,
     /// End time in milliseconds since 1970, up to 400 days ahead [default: the end of the seventh day after the day of
     /// the id, in UTC].
     #[serde(default)]
@@ -77,7 +81,7 @@ pub(super) async fn hold_money(
 ) -> Result<HttpResponse, Problem> {
     let SettleParams { wait, within_ms } = settling.into_inner();
     let until = Instant::now() + within_ms.left(&request);
-    let NewHold { from, at, to, amount, until_ms, id, note, instead_of } = hold.0;
+    let NewHold { from, at, to, amount, unit, until_ms, id, note, instead_of } = hold.0;
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -87,8 +91,9 @@ pub(super) async fn hold_money(
     check_unambiguous(&caller, once(&amount)).await?;
     let key = id_of(&request)?.map(Key::Id);
     let (reference, refund_of, from_hold, up_to) = Default::default();
-    let payment = NewPayment { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to };
+    let payment = NewPayment { from, at, to, amount, unit, id, reference, note, refund_of, from_hold, up_to };
     let hold = move |client: Borrowed| async move {
+        check_units(&client, std::slice::from_ref(&payment)).await?;
         let (given, payment) = match payment.check(key.as_ref(), &client) {
             Ok(checked) => checked,
             Err(refused) => return Ok(*refused),

@@ -82,7 +82,8 @@ pub(super) async fn get_metrics(
     let mut numbers = server_state.metrics.read().await.map_err(|error| Problem::busy(error.to_string()))?;
     if !caller.can_read_all() {
         // If a single payment is unsettled, or one more than before, this is its amount.
-        numbers = numbers.split_inclusive('\n').filter(|line| !line.contains(UNSETTLED_AMOUNT)).collect();
+        let is_public = |line: &&str| !line.contains(UNSETTLED_AMOUNT) && !line.contains(SUPPLY);
+        numbers = numbers.split_inclusive('\n').filter(is_public).collect();
     }
     let kind = ContentType("application/openmetrics-text; version=1.0.0; charset=utf-8".parse().expect("a media type"));
     Ok(HttpResponse::Ok().content_type(kind).body(numbers))
@@ -90,6 +91,9 @@ pub(super) async fn get_metrics(
 
 /// The metric that reveals amounts of accounts.
 const UNSETTLED_AMOUNT: &str = "unsettled_amount";
+
+/// The metric that reveals the totals of the bank.
+const SUPPLY: &str = "supply_amount";
 
 /// The time for which metrics are cached: any number of monitors cause one request to the node.
 const CACHE_TIME: Duration = Duration::from_secs(1);
@@ -188,6 +192,7 @@ impl Collector for Numbers {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         self.payments(&mut encoder)?;
         self.bank(&mut encoder)?;
+        self.totals(&mut encoder)?;
         self.machine(&mut encoder)
     }
 }
@@ -249,11 +254,24 @@ impl Numbers {
         gauge(encoder, "height", "The height of this node's chain", height)?;
         gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;
         gauge(encoder, "unsettled_entries", "Entries that are approved here and not settled", status.log.map(to_f64))?;
-        gauge(encoder, UNSETTLED_AMOUNT, "Total amount of the unsettled payments", self.unsettled.map(to_f64))?;
+        let help = "Total amount of the unsettled payments in the bank's own unit";
+        gauge(encoder, UNSETTLED_AMOUNT, help, self.unsettled.map(to_f64))?;
         counter(encoder, "store_writes", "Synced writes since the store was created", status.writes)?;
         let ends = status.access.as_ref().and_then(|access| access.ends_s);
         let help = "Expiry time of this node's certificate, in seconds since 1970";
         gauge(encoder, "certificate_end_seconds", help, ends.map(to_f64))
+    }
+
+    fn totals(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(levels) = self.status.as_ref().and_then(|status| status.levels.as_ref()) else { return Ok(()) };
+        let help = "Sum of all balances in a unit, in its smallest part";
+        let mut totals = encoder.encode_descriptor(SUPPLY, help, None, MetricType::Gauge)?;
+        let further = levels.further_units.iter().map(|(further, total)| (further.unit, *total));
+        for (unit, total) in [(levels.unit, levels.total)].into_iter().chain(further) {
+            let Some(total) = total else { continue };
+            totals.encode_family(&[("unit", unit.name())])?.encode_gauge(&to_f64(total.units()))?;
+        }
+        Ok(())
     }
 
     fn machine(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {

@@ -28,6 +28,7 @@ mod page;
 mod payments;
 mod place;
 mod tour;
+mod units;
 mod waiting;
 mod watch;
 

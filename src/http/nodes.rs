@@ -10,10 +10,10 @@ use utoipa::{IntoParams, IntoResponses, ToSchema};
 use super::answer::{Failed, Problem, Problems};
 use super::body::Body;
 use super::clients::HttpCaller;
-use super::payments::check_unambiguous;
+use super::units::check_unambiguous;
 use super::waiting::{TimeoutParams, Within};
 use crate::client::{ClientError, NodeError};
-use crate::json::{Digits, MemberJson, SettledJson, StatusJson, Units};
+use crate::json::{Digits, MemberJson, SettledJson, StatusJson, UnitJson, Units};
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::FailureCode;
 
@@ -106,7 +106,7 @@ pub(super) async fn upgrade(caller: HttpCaller, raise: web::Query<Raise>) -> Res
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewSupply {
-    /// Sum of all balances after the change.
+    /// Sum of all balances in the unit of the account, after the change.
     total: Units,
     /// The account that gets the new money.
     account: AccountId,
@@ -120,6 +120,9 @@ pub(super) struct SupplyTotal {
     total: Amount,
     /// `total` as text.
     total_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
     /// The account that got the new money.
     account: AccountId,
     /// A height at which the bank has this total.
@@ -145,7 +148,8 @@ pub(super) async fn supply(
     check_unambiguous(&caller, once(&total)).await?;
     let total = total.amount;
     let reply = caller.client().await?.supply(account, total, within).await.map_err(not_possible)?;
-    Ok(web::Json(SupplyTotal { total, total_text: Digits(total), account, height: reply.told, node: reply.node }))
+    let (total_text, unit) = (Digits(total), UnitJson::further_of(account));
+    Ok(web::Json(SupplyTotal { total, total_text, unit, account, height: reply.told, node: reply.node }))
 }
 
 /// The nodes of the bank.

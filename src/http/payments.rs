@@ -15,16 +15,14 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{DAY_MS, Key, OneKey};
+use super::units::{check_unambiguous, check_units};
 use super::waiting::{TimeoutParams, WaitParams, Within};
 use crate::client::{self, Client, ClientError, Details, Payment, Receipt};
 use crate::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
 use crate::triplets::Triplet;
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountId, NodeId, TransferId, Unit};
 use crate::wire::wall_clock_ms;
-
-/// Timeout for reading the bank's unit.
-const UNIT_WITHIN: Duration = Duration::from_secs(5);
 
 /// A payment to make.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -40,6 +38,9 @@ pub(super) struct NewPayment {
     pub(super) to: AccountId,
     /// The amount, as a whole number of the unit's smallest part.
     pub(super) amount: json::Units,
+    /// Name of the unit in which the amount is meant. The request fails if the payer counts in another one.
+    #[serde(default)]
+    pub(super) unit: Option<String>,
     /// Id of the payment. Retries must repeat it [default: a new id].
     #[serde(default)]
     pub(super) id: Option<TransferId>,
@@ -94,7 +95,7 @@ impl NewPayment {
 
     /// Checks the payment, and returns it with the id from the body or the header.
     pub(super) fn check(self, key: Option<&Key>, client: &Client) -> Checked {
-        let Self { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to } = self;
+        let Self { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to, .. } = self;
         let ended = |kind, id: Option<TransferId>, code, why| {
             let id = id.unwrap_or_else(|| client.new_id_for(from));
             Box::new(OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why))).moving(
@@ -141,24 +142,6 @@ impl NewPayment {
     }
 }
 
-/// Rejects amounts with a decimal point if the bank's unit has decimals: `20.0` could mean 20.00, or 20 of the smallest
-/// part.
-pub(super) async fn check_unambiguous(
-    caller: &HttpCaller,
-    mut amounts: impl Iterator<Item = &json::Units>,
-) -> Result<(), Problem> {
-    if !amounts.any(|amount| amount.has_point) {
-        return Ok(());
-    }
-    let unit = caller.client().await?.unit(UNIT_WITHIN).await?;
-    if unit.decimals() == 0 {
-        return Ok(());
-    }
-    let message =
-        format!("an amount with a point could be a sum in {}; send whole numbers of its smallest part", unit.name());
-    Err(Problem::usage(message))
-}
-
 /// Makes a payment out of an account of any node.
 ///
 /// The payment is made only once, however often it is sent with the same `id`, the same header `Idempotency-Key` or the
@@ -187,6 +170,7 @@ pub(super) async fn make_transfer(
     check_unambiguous(&caller, std::iter::once(&payment.0.amount)).await?;
     let pay = move |client: Borrowed| async move {
         let mut payment = payment.0;
+        check_units(&client, std::slice::from_ref(&payment)).await?;
         if payment.reference.is_some() || matches!(key, Some(Key::Reference(_))) {
             payment = payment.with_site_of_hold(None, &client, within_ms.0).await?;
         }
@@ -265,7 +249,7 @@ pub(super) fn outcome_of_receipt(
 ) -> Result<OutcomeJson, ClientError> {
     let payer = result.as_ref().ok().and_then(|receipt| receipt.payer);
     let outcome = match result {
-        Ok(receipt) => OutcomeJson::of(id, &receipt).waited_for(wait),
+        Ok(receipt) => OutcomeJson::of(id, &receipt, Unit::of(action.account())).waited_for(wait),
         Err(error @ ClientError::Conflict(_)) => {
             let has_reference = details.is_some_and(|details| details.reference.is_some());
             let reason = ReasonJson::new(error.code(), Some(conflict(id, action.account(), has_reference)));
@@ -372,7 +356,8 @@ pub(super) async fn cancel_transfer(
     let (id, payer, within) = (*id, self::payer(from, at)?, timeout.within_ms.0);
     let receipt =
         caller.run_to_completion(move |client| async move { client.cancel_of(id, payer, within).await }).await??;
-    let outcome = OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt) };
+    let outcome =
+        OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt, Unit::of(from)) };
     let is_known = outcome.outcome != OutcomeCode::Unknown;
     let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
     Ok(HttpResponse::build(status).json(outcome))

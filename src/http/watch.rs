@@ -1,6 +1,7 @@
 //! Requests of people who watch the bank: messages between nodes, and the caller's rights.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actix_web::{get, web};
@@ -11,8 +12,8 @@ use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
 use super::waiting::Within;
 use crate::access::rights::{Accounts, Grants};
-use crate::json::{Digits, UnitJson};
-use crate::types::{Amount, Hash, Height, NodeId, Seq};
+use crate::json::{Digits, FurtherUnitJson, UnitJson};
+use crate::types::{Amount, Hash, Height, NodeId, Seq, Unit};
 use crate::wire::client::SentMessage;
 
 /// Timeout for reading the unit. The rights are also returned while no node is ready.
@@ -118,7 +119,7 @@ pub(super) struct CallerRights {
     open: Vec<String>,
     /// Accounts that are excluded from all of these rights.
     except: Vec<String>,
-    /// Maximum amount of a payment; `null` if there is no limit.
+    /// Maximum amount of a payment in the bank's own unit; `null` if there is no limit.
     #[schema(required)]
     most: Option<Amount>,
     /// `most` as text.
@@ -134,9 +135,17 @@ pub(super) struct CallerRights {
     freeze: bool,
     /// Accounts that the caller may freeze, close and reopen, if `freeze` is false.
     freeze_accounts: Vec<String>,
-    /// Unit of the bank; `null` if it has none, or if no node is ready to report it.
+    /// The bank's own unit; `null` if it has none, or if no node is ready to report it.
     #[schema(required)]
     unit: Option<UnitJson>,
+    /// The further units of the bank.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    further_units: Vec<FurtherUnitJson>,
+    /// Maximum amount of a payment in each further unit, as text, by its name. Absent if there is no limit.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    most_in_further_units: BTreeMap<String, Digits>,
 }
 
 /// Returns the rights of the caller.
@@ -147,8 +156,11 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
     let grants = grants.unwrap_or_else(Grants::all);
     let names = |accounts: &[Accounts]| accounts.iter().map(ToString::to_string).collect();
     let Grants { read, debit, settle, members, supply, freeze, .. } = &grants;
-    let unit = caller.client().await?.unit(UNIT_WITHIN).await.unwrap_or_default();
-    let most = grants.most_in(unit);
+    let client_of_bank = caller.client().await?;
+    client_of_bank.expect_new_units();
+    let units = client_of_bank.units(UNIT_WITHIN).await.unwrap_or_default();
+    let most = grants.most_in(units.own());
+    let limit = |unit: Unit| Some((unit.name().to_owned(), Digits(grants.most_in_further(unit)?)));
     Ok(web::Json(CallerRights {
         client: client.map(|client| client.to_string()),
         read: names(read),
@@ -162,6 +174,8 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
         supply: *supply,
         freeze: *freeze,
         freeze_accounts: names(&grants.may_freeze()),
-        unit: UnitJson::new(unit),
+        unit: UnitJson::new(units.own()),
+        further_units: FurtherUnitJson::all(&units),
+        most_in_further_units: units.iter().skip(1).filter_map(limit).collect(),
     }))
 }

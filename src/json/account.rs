@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::fields::DetailsJson;
-use super::{Digits, time};
+use super::{Digits, UnitJson, time};
 use crate::client::{self, Findings, Heard, PastBalance, ReadLevel, Referred, WholeBalance};
 use crate::ledger::AccountState;
 use crate::ledger::home::sum;
@@ -25,6 +25,9 @@ pub(crate) struct HoldJson {
     amount: Amount,
     /// `amount` as a text.
     amount_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
     /// End time of the hold, in milliseconds since 1970.
     until_ms: u64,
     /// The purpose of the hold.
@@ -35,7 +38,7 @@ pub(crate) struct HoldJson {
 impl From<&client::Hold> for HoldJson {
     fn from(hold: &client::Hold) -> Self {
         let client::Hold { id, from, to, amount, until_ms, note, .. } = hold.clone();
-        Self { id, from, to, amount, amount_text: Digits(amount), until_ms, note }
+        Self { id, from, to, amount, amount_text: Digits(amount), unit: UnitJson::further_of(from), until_ms, note }
     }
 }
 
@@ -81,6 +84,9 @@ pub(crate) struct BalanceJson {
     pub(crate) settled: Amount,
     /// `settled` as a text.
     pub(crate) settled_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) unit: Option<UnitJson>,
     /// `frozen` or `closed`. Absent for open accounts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) state: Option<AccountState>,
@@ -133,6 +139,7 @@ impl BalanceJson {
             spendable_text,
             settled,
             settled_text,
+            unit: UnitJson::further_of(account),
             state,
             not_heard,
             elsewhere,
@@ -317,6 +324,9 @@ pub(crate) struct PaymentJson {
     pub(crate) amount: Amount,
     /// `amount` as a text.
     pub(crate) amount_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
     /// Height of the block that contains the payment; 0 if it is not settled yet.
     pub(crate) height: Height,
     /// Time of approval, to the second, in UTC.
@@ -335,7 +345,19 @@ impl From<&Referred> for PaymentJson {
     fn from(referred: &Referred) -> Self {
         let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
         let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&referred.details)));
-        Self { id, from, to, amount, amount_text, height, time: time(time_ms), time_ms, details, duplicate_of: None }
+        Self {
+            id,
+            from,
+            to,
+            amount,
+            amount_text,
+            unit: UnitJson::further_of(from),
+            height,
+            time: time(time_ms),
+            time_ms,
+            details,
+            duplicate_of: None,
+        }
     }
 }
 

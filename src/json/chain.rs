@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use super::Digits;
 use super::fields::{ActionFields, DetailsJson, TermsJson};
+use super::{Digits, FurtherUnitJson, UnitJson};
 use crate::ledger::{self, Change, Details, Genesis, Operation};
-use crate::types::{self, AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
 
 /// An entry of a log or a block: a payment, a hold, the opening of an account, or a change of its state.
 #[derive(Clone, Debug, Serialize)]
@@ -71,23 +71,6 @@ pub(crate) struct Removed {
     heir: NodeId,
 }
 
-/// The currency unit of the bank. All amounts are whole numbers of its smallest part.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Unit))]
-pub(crate) struct UnitJson {
-    /// Name of the unit, such as EUR.
-    name: String,
-    /// Number of decimals in amounts that people read and write.
-    decimals: u8,
-}
-
-impl UnitJson {
-    /// Returns the unit, or `None` if the bank has none.
-    pub(crate) fn new(unit: types::Unit) -> Option<Self> {
-        (!unit.is_none()).then(|| Self { name: unit.name().to_owned(), decimals: unit.decimals() })
-    }
-}
-
 /// Money that was created on an account.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
@@ -100,10 +83,13 @@ pub(crate) struct Supplied {
     amount: Amount,
     /// `amount` as a text.
     amount_text: Digits,
-    /// Total amount of money in the bank afterwards.
+    /// Sum of all balances in this unit afterwards.
     total: Amount,
     /// `total` as a text.
     total_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
 }
 
 /// A block with all its entries.
@@ -133,6 +119,10 @@ pub(crate) struct BlockJson {
     /// The currency unit from this block on.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
+    /// The further units that this block adds.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    further_units: Vec<FurtherUnitJson>,
     /// Money that this block creates.
     #[serde(skip_serializing_if = "Option::is_none")]
     supplied: Option<Supplied>,
@@ -149,6 +139,7 @@ impl BlockJson {
     pub(crate) fn with_first(block: &ledger::Block, most: usize) -> Self {
         let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details);
         let (mut level, mut replaced, mut added, mut removed, mut unit, mut supplied) = Default::default();
+        let mut further_units = Vec::new();
         match block.change() {
             Some(Change::Level(raised)) => level = Some(*raised),
             Some(Change::Replace(change)) => {
@@ -159,10 +150,11 @@ impl BlockJson {
             }
             Some(Change::Remove(change)) => removed = Some(Removed { node: change.node, heir: change.heir }),
             Some(Change::Unit(named)) => unit = UnitJson::new(*named),
+            Some(Change::FurtherUnit(further)) => further_units.push(FurtherUnitJson::new(*further, None)),
             Some(Change::Supply(more)) => {
                 let (amount, total) = (more.added(), more.after);
-                let (amount_text, total_text) = (Digits(amount), Digits(total));
-                supplied = Some(Supplied { id: more.id, to: more.to, amount, amount_text, total, total_text });
+                let (amount_text, total_text, unit) = (Digits(amount), Digits(total), UnitJson::further_of(more.to));
+                supplied = Some(Supplied { id: more.id, to: more.to, amount, amount_text, total, total_text, unit });
             }
             None => {}
         }
@@ -177,6 +169,7 @@ impl BlockJson {
             added,
             removed,
             unit,
+            further_units,
             supplied,
         }
     }
@@ -185,15 +178,19 @@ impl BlockJson {
 /// Returns block 0, which stands for the genesis.
 impl From<&Genesis> for BlockJson {
     fn from(genesis: &Genesis) -> Self {
-        Self { unit: UnitJson::new(genesis.unit()), ..Self::first(genesis.id()) }
+        Self {
+            unit: UnitJson::new(genesis.unit()),
+            further_units: FurtherUnitJson::all(genesis.units()),
+            ..Self::first(genesis.id())
+        }
     }
 }
 
 impl BlockJson {
     /// Returns block 0 of the bank with this id.
     pub(crate) fn first(hash: Hash) -> Self {
-        let (level, replaced, added, removed, unit, supplied) = Default::default();
+        let (level, replaced, added, removed, unit, further_units, supplied) = Default::default();
         let (height, parent, entries) = (Height(0), Hash::ZERO, Vec::new());
-        Self { height, hash, parent, entries, level, replaced, added, removed, unit, supplied }
+        Self { height, hash, parent, entries, level, replaced, added, removed, unit, further_units, supplied }
     }
 }

@@ -9,7 +9,9 @@ use crate::ledger::{
     AccountState, Addition, Block, BlockError, Change, Details, Entry, Extras, Genesis, LEVEL_FIRST, LEVEL_WITH_EXTRAS,
     LEVEL_WITH_UNIT, Operation, Removal, Replacement, Run, Supply,
 };
-use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
+use crate::types::{
+    AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit, UnitTable,
+};
 
 /// File format for chains of format level 2, whose entries have times and details.
 ///
@@ -24,9 +26,11 @@ const GROWING: u32 = 3;
 const WITH_UNIT: u32 = 4;
 /// File format of `paxbank export --follow` for a bank that began with a unit.
 const GROWING_WITH_UNIT: u32 = 5;
-/// File format for chains of format level 4.
+/// File format for chains of format level 4, which have further units.
 const OF_FOURTH_LEVEL: u32 = 6;
-pub(crate) const NEWEST: u32 = OF_FOURTH_LEVEL;
+/// File format of `paxbank export --follow` for a bank that began with further units.
+const GROWING_WITH_FURTHER_UNITS: u32 = 7;
+pub(crate) const NEWEST: u32 = GROWING_WITH_FURTHER_UNITS;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -40,6 +44,8 @@ pub(crate) struct GenesisLine {
     opening: BTreeMap<AccountId, Amount>,
     #[serde(default, skip_serializing_if = "Unit::is_none")]
     unit: Unit,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    further_units: Vec<FurtherUnit>,
 }
 
 /// A block as `paxbank chain` shows it, with the hash of the state, which is needed to compute the hash of the block.
@@ -65,6 +71,9 @@ pub(crate) struct BlockLine {
     /// New unit of the bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unit: Option<Unit>,
+    /// New unit besides the bank's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    further_unit: Option<FurtherUnit>,
     /// Creation of money.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     supply: Option<SupplyLine>,
@@ -145,25 +154,21 @@ struct EntryLine {
 /// Returns the first line of a file with the chain up to `height`. `level` is the format level of the chain at that
 /// height.
 pub(crate) fn genesis_line(genesis: &Genesis, height: Height, level: u8) -> String {
-    let nodes = genesis.nodes().iter().copied().collect();
     let format = match level {
         0..=LEVEL_FIRST => 1,
         LEVEL_WITH_EXTRAS => WITH_EXTRAS,
         LEVEL_WITH_UNIT => WITH_UNIT,
         _ => OF_FOURTH_LEVEL,
     };
-    text(&GenesisLine {
-        format,
-        cluster: genesis.id(),
-        height: Some(height),
-        nodes,
-        opening: genesis.opening().clone(),
-        unit: genesis.unit(),
-    })
+    text(&GenesisLine::new(genesis, format, Some(height)))
 }
 
 fn growing(genesis: &Genesis) -> u32 {
-    if genesis.unit().is_none() { GROWING } else { GROWING_WITH_UNIT }
+    match genesis.level() {
+        LEVEL_FIRST => GROWING,
+        LEVEL_WITH_UNIT => GROWING_WITH_UNIT,
+        _ => GROWING_WITH_FURTHER_UNITS,
+    }
 }
 
 /// Returns the first bytes of a file that grows with the chain.
@@ -173,17 +178,16 @@ pub(crate) fn growing_header(genesis: &Genesis) -> String {
 
 /// Returns the first line of a file that grows with the chain.
 pub(crate) fn growing_line(genesis: &Genesis) -> String {
-    let (cluster, nodes) = (genesis.id(), genesis.nodes().iter().copied().collect());
-    let (opening, unit) = (genesis.opening().clone(), genesis.unit());
-    text(&GenesisLine { format: growing(genesis), cluster, height: None, nodes, opening, unit })
+    text(&GenesisLine::new(genesis, growing(genesis), None))
 }
 
 /// Returns the line of a block.
 pub(crate) fn block_line(block: &Block) -> String {
     let entries = block.entries().map(|(entry, time_ms, details)| EntryLine::of(&entry, time_ms, details)).collect();
     let (height, hash, parent, state) = (block.height(), block.hash(), block.parent(), block.state());
-    let (level, replace, add, remove, unit, supply) = Default::default();
-    let mut line = BlockLine { height, hash, parent, state, level, replace, add, remove, unit, supply, entries };
+    let (level, replace, add, remove, unit, further_unit, supply) = Default::default();
+    let mut line =
+        BlockLine { height, hash, parent, state, level, replace, add, remove, unit, further_unit, supply, entries };
     if let Some(change) = block.change() {
         line.set_change(change);
     }
@@ -195,12 +199,19 @@ fn text(line: &impl Serialize) -> String {
 }
 
 impl GenesisLine {
+    fn new(genesis: &Genesis, format: u32, height: Option<Height>) -> Self {
+        let (cluster, nodes) = (genesis.id(), genesis.nodes().iter().copied().collect());
+        let (unit, further_units) = (genesis.unit(), genesis.units().further().to_vec());
+        Self { format, cluster, height, nodes, opening: genesis.opening().clone(), unit, further_units }
+    }
+
     /// Converts the line to a genesis. Fails if its hash differs from the id in the line.
     pub(crate) fn genesis(self) -> Result<Genesis, String> {
-        if [GROWING, GROWING_WITH_UNIT].contains(&self.format) == self.height.is_some() {
+        if [GROWING, GROWING_WITH_UNIT, GROWING_WITH_FURTHER_UNITS].contains(&self.format) == self.height.is_some() {
             return Err("the number of blocks is missing, or is given in a file that grows".to_owned());
         }
-        let genesis = Genesis::new(self.nodes, self.opening).map_err(|error| error.to_string())?.in_unit(self.unit);
+        let units = UnitTable::new(self.unit).with(self.further_units).map_err(|error| error.to_string())?;
+        let genesis = Genesis::with_units(self.nodes, self.opening, &units).map_err(|error| error.to_string())?;
         if genesis.id() != self.cluster {
             return Err(format!("it names the bank {}, its nodes and balances make {}", self.cluster, genesis.id()));
         }
@@ -300,6 +311,7 @@ impl BlockLine {
                 self.remove = Some(RemoveLine { node, heir, horizon, known: store_ids(known) });
             }
             Change::Unit(unit) => self.unit = Some(unit),
+            Change::FurtherUnit(further) => self.further_unit = Some(further),
             Change::Supply(Supply { id, to, before, after }) => {
                 self.supply = Some(SupplyLine { id, to, before, after })
             }
@@ -317,6 +329,7 @@ impl BlockLine {
             self.add.as_ref().map(add).map(Change::Add),
             self.remove.as_ref().map(remove).map(Change::Remove),
             self.unit.map(Change::Unit),
+            self.further_unit.map(Change::FurtherUnit),
             self.supply.as_ref().map(supply).map(Change::Supply),
         ];
         let mut changes = changes.into_iter().flatten();

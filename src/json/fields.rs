@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::Digits;
+use super::{Digits, UnitJson};
 use crate::ledger::{AccountState, Action, Details};
 use crate::types::{AccountId, Amount, TransferId};
 
@@ -102,6 +102,9 @@ pub(crate) struct TermsJson {
     /// The new state of that account.
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<AccountState>,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
 }
 
 impl TermsJson {
@@ -110,7 +113,13 @@ impl TermsJson {
         let (account, state) = set.unzip();
         let (until_ms, from_hold) = details.map_or((None, None), |details| (details.until_ms, details.from_hold));
         let together = details.map(|details| details.together).filter(|together| *together > 0);
-        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, account, state }
+        let unit = UnitJson::further_of(action.account());
+        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, account, state, unit }
+    }
+
+    /// Names the unit of an account, unless that is the bank's own.
+    pub(super) fn in_unit_of(self, account: AccountId) -> Self {
+        Self { unit: UnitJson::further_of(account), ..self }
     }
 
     /// Returns the fields of an action that are among the terms.

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::fields::DetailsJson;
-use super::{Digits, time};
+use super::{Digits, UnitJson, time};
 use crate::client::{ListedAccount, ListedPayment};
 use crate::ledger::AccountState;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
@@ -24,12 +24,23 @@ pub(crate) struct ListedAccountJson {
     held: Amount,
     /// `held` as a text.
     held_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
 }
 
 impl From<&ListedAccount> for ListedAccountJson {
     fn from(listed: &ListedAccount) -> Self {
         let ListedAccount { account, state, total, held } = *listed;
-        Self { account, state, total, total_text: Digits(total), held, held_text: Digits(held) }
+        Self {
+            account,
+            state,
+            total,
+            total_text: Digits(total),
+            held,
+            held_text: Digits(held),
+            unit: UnitJson::further_of(account),
+        }
     }
 }
 
@@ -50,6 +61,9 @@ pub(crate) struct ListedPaymentJson {
     amount: Amount,
     /// `amount` as a text.
     amount_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
     /// Height of the block that contains the payment.
     height: Height,
     /// Time of approval, to the second, in UTC.
@@ -64,6 +78,18 @@ impl From<&ListedPayment> for ListedPaymentJson {
     fn from(listed: &ListedPayment) -> Self {
         let ListedPayment { id, from, at, to, amount, height, time_ms, .. } = *listed;
         let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&listed.details)));
-        Self { id, from, at, to, amount, amount_text, height, time: time(time_ms), time_ms, details }
+        Self {
+            id,
+            from,
+            at,
+            to,
+            amount,
+            amount_text,
+            unit: UnitJson::further_of(from),
+            height,
+            time: time(time_ms),
+            time_ms,
+            details,
+        }
     }
 }

@@ -22,14 +22,13 @@ mod reach;
 mod reason;
 #[cfg(feature = "http")]
 mod schema;
+mod unit;
 
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Serialize, Serializer};
 
 pub(crate) use account::{BalanceJson, HoldJson, PaymentsJson, StatementEntryJson};
-#[cfg(feature = "http")]
-pub(crate) use chain::UnitJson;
 pub(crate) use chain::{BlockJson, EntryJson};
 #[cfg(feature = "cli")]
 pub(crate) use lists::{ListedAccountJson, ListedPaymentJson};
@@ -37,6 +36,7 @@ pub(crate) use node::{MemberJson, SettledJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;
+pub(crate) use unit::{FurtherUnitJson, UnitJson};
 
 use crate::types::Amount;
 #[cfg(feature = "http")]

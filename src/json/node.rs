@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::chain::UnitJson;
+use super::{FurtherUnitJson, UnitJson};
 use crate::client::{self, MemberStatus};
 use crate::types::{Hash, Height, NodeId};
 use crate::wire::client::AccessStatus;
@@ -50,9 +50,13 @@ pub(crate) struct StatusJson {
     /// Format level of its chain.
     #[cfg_attr(feature = "http", schema(required))]
     level: Option<u8>,
-    /// The currency unit of the bank. All amounts are whole numbers of its smallest part.
+    /// The bank's own unit.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
+    /// The further units of the bank.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    further_units: Vec<FurtherUnitJson>,
     /// The reason why the node cannot do everything that its state promises.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -66,6 +70,7 @@ impl StatusJson {
     /// Returns the state of a node. Without a status, the node is unreachable.
     pub(crate) fn new(status: Option<&client::Status>) -> Self {
         let known = status.cloned();
+        let further_units = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.further_units);
         Self {
             state: status.map_or("unreachable", |status| status.state.name()),
             height: status.map(|status| status.height),
@@ -77,6 +82,7 @@ impl StatusJson {
             writes: status.and_then(|status| status.writes),
             level: status.and_then(|status| status.levels.as_ref()).map(|levels| levels.chain),
             unit: status.and_then(|status| status.levels.as_ref()).and_then(|levels| UnitJson::new(levels.unit)),
+            further_units: further_units.map(|(further, total)| FurtherUnitJson::new(*further, *total)).collect(),
             peers_up: known.as_ref().map(|status| status.peers_up.clone()),
             program: known.as_ref().and_then(|status| status.program.clone()),
             reason: known.as_ref().and_then(|status| status.reason.clone()),

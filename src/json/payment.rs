@@ -10,7 +10,7 @@ use super::{Digits, ReachJson, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Outcome, Payer, Receipt};
 use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
 use crate::render::nodes_text;
-use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit};
 
 /// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -115,6 +115,9 @@ pub(crate) struct OutcomeJson {
     /// `charged` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) charged_text: Option<Digits>,
+    /// The unit of the payer, for texts.
+    #[serde(skip)]
+    pub(crate) payer_unit: Unit,
     /// Payments of other accounts with the same id.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(no_recursion))]
@@ -157,13 +160,15 @@ impl OutcomeJson {
             charged_by,
             charged,
             charged_text,
+            payer_unit: Unit::NONE,
             others,
         }
     }
 
-    /// Returns the outcome of the request `id`. An approval has the id of the payment that was made.
-    pub(crate) fn of(id: TransferId, receipt: &Receipt) -> Self {
-        match &receipt.outcome {
+    /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. `unit` is that
+    /// of the payer.
+    pub(crate) fn of(id: TransferId, receipt: &Receipt, unit: Unit) -> Self {
+        let outcome = match &receipt.outcome {
             Outcome::Approved(Approval { origin, seq, height }) => Self {
                 origin: Some(*origin),
                 seq: Some(*seq),
@@ -180,7 +185,7 @@ impl OutcomeJson {
                 ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
             },
             Outcome::Refused(reason) => {
-                let reason = ReasonJson::because(reason, receipt.cause.as_ref());
+                let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit);
                 Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
@@ -192,7 +197,8 @@ impl OutcomeJson {
                 let reason = ReasonJson::new(unknown.why.code(), Some(unknown.why.to_string()));
                 Self::without_entry(id, OutcomeCode::Unknown, reason)
             }
-        }
+        };
+        Self { payer_unit: unit, ..outcome }
     }
 
     /// Adds a reason to an approval if the client waited for a block, and none has the payment yet.
@@ -219,13 +225,13 @@ impl OutcomeJson {
                 return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found);
             }
         };
-        Self::of(found.id, &Receipt::new(outcome, found.cause.clone())).described_by(found)
+        Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), Unit::of(found.from)).described_by(found)
     }
 
     /// Adds the accounts and the amount of a payment.
     pub(crate) fn moving(self, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        let (from, to, amount_text) = (Some(from), Some(to), Some(Digits(amount)));
-        Self { from, to, amount: Some(amount), amount_text, ..self }
+        let (terms, amount_text) = (self.terms.in_unit_of(from), Some(Digits(amount)));
+        Self { from: Some(from), to: Some(to), amount: Some(amount), amount_text, terms, ..self }
     }
 
     /// Adds the content of the request.

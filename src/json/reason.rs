@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use super::Digits;
 use crate::ledger::{Cause, Reason};
-use crate::render::{cause_text, reason_text};
-use crate::types::{AccountId, Amount, Height, NodeId};
+use crate::render::{cause_text, reason_text_in};
+use crate::types::{AccountId, Amount, Height, NodeId, Unit};
 
 /// The last second of the year 9999. Later times cannot be formatted.
 const LAST_SECOND: u64 = 253_402_300_799;
@@ -68,24 +68,22 @@ impl ReasonJson {
     }
 
     /// Returns the reason for a refusal. If a cause is known, the code and the message are those of the cause, which is
-    /// more specific.
-    pub(crate) fn because(reason: &Reason, cause: Option<&Cause>) -> Self {
+    /// more specific. `unit` is that of the payer.
+    pub(crate) fn because(reason: &Reason, cause: Option<&Cause>, unit: Unit) -> Self {
         match cause {
-            Some(cause) if cause.replaces_reason() => Self::new(cause.code(), Some(cause_text(cause, reason))),
+            Some(cause) if cause.replaces_reason() => Self::new(cause.code(), Some(cause_text(cause, reason, unit))),
             Some(cause) => {
-                let general = Self::from(reason);
+                let general = Self::without_cause(reason, unit);
                 // The reason lists all other nodes for programs of version 0.1.0, but this refusal needed none of them.
                 let not_heard = general.not_heard.as_ref().map(|_| BTreeSet::new());
-                Self { code: cause.code().into(), message: Some(cause_text(cause, reason)), not_heard, ..general }
+                Self { code: cause.code().into(), message: Some(cause_text(cause, reason, unit)), not_heard, ..general }
             }
-            None => reason.into(),
+            None => Self::without_cause(reason, unit),
         }
     }
-}
 
-impl From<&Reason> for ReasonJson {
-    fn from(reason: &Reason) -> Self {
-        let bare = Self::new(reason.code(), Some(reason_text(reason)));
+    fn without_cause(reason: &Reason, unit: Unit) -> Self {
+        let bare = Self::new(reason.code(), Some(reason_text_in(reason, unit)));
         match reason {
             Reason::InsufficientFunds { height, spendable, not_heard } => Self {
                 height: Some(*height),

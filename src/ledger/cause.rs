@@ -56,6 +56,8 @@ pub enum Cause {
     NameOfShare,
     /// Accounts exist that would become shares of the account that was to be opened.
     NameTaken,
+    /// The debit and the credit account count in different units.
+    OtherUnit,
     /// The client may not read the debit account, and does not get the cause.
     Withheld,
     /// A cause of a later version.
@@ -81,6 +83,7 @@ impl Cause {
             Self::Together => "together",
             Self::NameOfShare => "name_of_share",
             Self::NameTaken => "name_taken",
+            Self::OtherUnit => "other_unit",
             Self::Withheld => "withheld",
             Self::Other(code) => code,
         }
@@ -91,8 +94,11 @@ impl Cause {
     /// Returns true if the [`Reason`] says nothing about the payer's money, although programs of version 0.1.0 read it
     /// so.
     pub(crate) fn replaces_reason(&self) -> bool {
-        use Cause::{Closed, Frozen, MoreThanHeld, NotEmpty, NotFrozen, NotHeld, Together, Withheld};
-        matches!(self, NotHeld | MoreThanHeld | Frozen | NotFrozen | Closed | NotEmpty | Together | Withheld)
+        use Cause::{Closed, Frozen, MoreThanHeld, NotEmpty, NotFrozen, NotHeld, OtherUnit, Together, Withheld};
+        matches!(
+            self,
+            NotHeld | MoreThanHeld | Frozen | NotFrozen | Closed | NotEmpty | OtherUnit | Together | Withheld
+        )
     }
 }
 
@@ -120,6 +126,7 @@ impl<'de> Deserialize<'de> for Cause {
             Self::Together,
             Self::NameOfShare,
             Self::NameTaken,
+            Self::OtherUnit,
             Self::Withheld,
         ];
         let known = all.into_iter().find(|cause| cause.code() == code);

@@ -10,7 +10,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::members::{Addition, Removal, Replacement};
-use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId, Unit};
+use crate::types::{AccountId, Amount, FurtherUnit, Hasher, NodeId, TransferId, Unit};
 
 /// The lowest level, which release 0.1.0 reads.
 pub const LEVEL_FIRST: u8 = 1;
@@ -21,8 +21,7 @@ pub const LEVEL_WITH_EXTRAS: u8 = 2;
 /// Adds a unit, new money, holds, groups, and frozen and closed accounts.
 pub const LEVEL_WITH_UNIT: u8 = 3;
 
-/// Adds what release 0.4.0 writes into a chain, and what its homes must find there: references that other sites have
-/// used (S10).
+/// Adds further units (U1), and references that other sites have used, which homes must find in the chain (S10).
 pub const LEVEL_FOURTH: u8 = 4;
 
 /// The highest level that this program can read.
@@ -66,6 +65,8 @@ pub enum Change {
     Unit(Unit),
     /// Creates money.
     Supply(Supply),
+    /// Adds a unit besides the bank's own. No account of it may exist (U1).
+    FurtherUnit(FurtherUnit),
 }
 
 /// New money for an account. It names the new total, so that a repeated request creates nothing.
@@ -76,9 +77,9 @@ pub struct Supply {
     pub id: TransferId,
     /// The account that gets the money.
     pub to: AccountId,
-    /// The sum of all balances before.
+    /// The sum of all balances in the unit of the account, before.
     pub before: Amount,
-    /// The sum of all balances after.
+    /// That sum afterwards.
     pub after: Amount,
 }
 
@@ -111,6 +112,7 @@ impl Change {
             Self::Remove(removal) => removal.hash_into(hasher),
             Self::Unit(unit) => unit.hash_into(hasher.text("unit")),
             Self::Supply(supply) => supply.hash_into(hasher),
+            Self::FurtherUnit(further) => further.hash_into(hasher.text("further unit")),
         }
     }
 
@@ -130,6 +132,7 @@ impl Change {
             Self::Level(_) => LEVEL_FIRST,
             Self::Replace(_) | Self::Add(_) | Self::Remove(_) => LEVEL_WITH_EXTRAS,
             Self::Unit(_) | Self::Supply(_) => LEVEL_WITH_UNIT,
+            Self::FurtherUnit(_) => LEVEL_FOURTH,
         }
     }
 
@@ -148,6 +151,7 @@ impl Change {
             Self::Remove(removal) => removal.bytes_bound(),
             Self::Unit(_) => 32,
             Self::Supply(_) => 160,
+            Self::FurtherUnit(_) => 64,
         }
     }
 }

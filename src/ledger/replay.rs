@@ -18,15 +18,14 @@ impl Replay {
         Self { bank: Bank::new(genesis), hashes: vec![genesis.id()] }
     }
 
-    /// Applies the next block with all checks of a node, and then checks the sum of all balances (R12).
+    /// Applies the next block with all checks of a node, and then checks the sum of all balances in each unit (R12).
     ///
     /// # Errors
     /// The fault of the block. Nothing after it can be trusted.
     pub fn apply(&mut self, block: &Arc<Block>) -> Result<(), String> {
         let delta = self.bank.check(block).map_err(|fault| fault.to_string())?;
         self.bank.advance(delta);
-        let sum = self.bank.balances().values().try_fold(Amount::ZERO, |sum, amount| sum.checked_add(*amount));
-        if sum != Some(self.bank.total()) {
+        if !self.bank.is_conserved() {
             return Err("after it, the balances do not add up to the bank's total".to_owned());
         }
         self.hashes.push(block.hash());
@@ -53,7 +52,7 @@ impl Replay {
         self.bank.tip()
     }
 
-    /// Returns the total of all balances.
+    /// Returns the total of all balances in the bank's own unit.
     pub fn total(&self) -> Amount {
         self.bank.total()
     }

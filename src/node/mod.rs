@@ -387,6 +387,8 @@ impl Node {
             trace: self.ledger.clone().recipient(),
             collect: self.ledger.clone().recipient(),
             change: self.ledger.clone().recipient(),
+            add_unit: self.ledger.clone().recipient(),
+            ordinary: Default::default(),
             members: self.ledger.clone().recipient(),
             store: self.incarnation,
             rises_to: self.rises_to,

@@ -93,7 +93,7 @@ impl Monitor {
         self.places.send(ReadPlaces).await.ok()
     }
 
-    /// Returns the sum of the node's unsettled payments.
+    /// Returns the sum of the node's unsettled payments in the bank's own unit.
     pub async fn unsettled(&self) -> Option<u128> {
         let (reply_to, sum) = oneshot::channel();
         self.unsettled.send(ReadUnsettled(reply_to)).await.ok()?;

@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
-use crate::access::Access;
+use crate::access::{Access, OrdinaryAccounts};
 use crate::actors::board::{HadLink, ReadStatus, Serve, WhenHalted};
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
@@ -114,13 +114,14 @@ impl Server {
             events: board.clone().recipient(),
         };
         let mut node = Node::start_among(node, seams, more.others).await?;
-        prepare_for_clients(&mut node, more.access.as_ref()).await;
+        let ordinary = more.access.as_ref().map(Access::ordinary).cloned().unwrap_or_default();
+        prepare_for_clients(&mut node, &ordinary).await;
         board.do_send(node.summary().clone());
         network.do_send(attachment(&node, &genesis));
 
         let mut ports = node.client_ports(board.clone().recipient());
         if let Some(ports) = Arc::get_mut(&mut ports) {
-            ports.network = Some(network.recipient());
+            (ports.network, ports.ordinary) = (Some(network.recipient()), ordinary);
         }
         if let Ok(index) = &index {
             let added = node.summary().added.clone();
@@ -296,14 +297,13 @@ fn new_board(
         .with_settings(peers_at, begins_alone)
 }
 
-/// Gives the Ledger its clocks, and the accounts on which rights depend. It must have them before any client connects.
-async fn prepare_for_clients(node: &mut Node, access: Option<&Access>) {
+/// Gives the Ledger its clocks, and the facts with which calls are checked. It must have them before any client
+/// connects.
+async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts) {
     // The steady clock must be first, because it detects jumps of the wall clock.
     node.use_steady_clock(SteadyClock::of_this_machine());
     node.use_clock(wall_clock_ms);
-    if let Some(access) = access {
-        let _ = node.ledger.send(KeepOrdinary(access.ordinary().clone())).await;
-    }
+    let _ = node.ledger.send(KeepOrdinary(ordinary.clone())).await;
 }
 
 /// Returns the message that gives the network the links of a node.

@@ -220,7 +220,7 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
     let mut added: Vec<_> = members.added().collect();
     added.sort_unstable_by_key(|node| members.joined(*node));
     let heirs = members.heirs().iter().map(|(node, heir)| (*node, heir.node)).collect();
-    let money = (bank.unit(), bank.total());
+    let money = bank.totals().clone();
     // Release 0.3.0 did not record the versions of its peers.
     let newest = known_peers.iter().filter(|(_, known)| known.newest > 0);
     let newest = newest.map(|(peer, known)| (*peer, known.newest)).collect();

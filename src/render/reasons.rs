@@ -8,21 +8,21 @@ use crate::handshake::LinkRefusal;
 use crate::ledger::{Cause, Reason};
 #[cfg(feature = "node")]
 use crate::store::StoreError;
-use crate::types::Amount;
-use crate::types::unit::in_unit;
+use crate::types::{Amount, Unit};
 
-/// Returns the reason for a refusal as text, or the more specific cause if one is known.
+/// Returns the reason for a refusal as text, or the more specific cause if one is known. Amounts are in the bank's own
+/// unit.
 pub fn refusal_text(reason: &Reason, cause: Option<&Cause>) -> String {
-    cause.map_or_else(|| reason_text(reason), |cause| cause_text(cause, reason))
+    cause.map_or_else(|| reason_text(reason), |cause| cause_text(cause, reason, Unit::spoken()))
 }
 
-/// Returns the cause of a refusal as text.
-pub(crate) fn cause_text(cause: &Cause, reason: &Reason) -> String {
+/// Returns the cause of a refusal as text. `unit` is that of the payer.
+pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
     match cause {
         Cause::TooLate => {
             let could = match reason {
                 Reason::InsufficientFunds { spendable, .. } => {
-                    format!(" ({} could be spent then)", in_unit(*spendable))
+                    format!(" ({} could be spent then)", unit.show(*spendable))
                 }
                 _ => String::new(),
             };
@@ -50,26 +50,32 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason) -> String {
         Cause::NameTaken => {
             "there is an account named NAME..NODE that would become a share of this one; choose another name".to_owned()
         }
+        Cause::OtherUnit => "the two accounts count in different units; an exchange is two payments that are made together".to_owned(),
         Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
         Cause::Other(code) => format!("{code}, which a later version of paxbank explains"),
     }
 }
 
-/// Returns the reason for a refusal as text.
+/// Returns the reason for a refusal as text. Amounts are in the bank's own unit.
 pub fn reason_text(reason: &Reason) -> String {
+    reason_text_in(reason, Unit::spoken())
+}
+
+/// Returns the reason for a refusal as text. `unit` is that of the payer.
+pub(crate) fn reason_text_in(reason: &Reason, unit: Unit) -> String {
     match reason {
         Reason::InsufficientFunds { height, spendable, not_heard } => {
             let not_heard = match not_heard.is_empty() {
                 true => String::new(),
                 false => format!(", not heard: {}", nodes_text(not_heard)),
             };
-            format!("{} can be spent after block {height}{not_heard}", in_unit(*spendable))
+            format!("{} can be spent after block {height}{not_heard}", unit.show(*spendable))
         }
         Reason::UnknownAccount { height, account } => format!("there is no account {account} after block {height}"),
         Reason::AccountExists { height, account } => {
             format!("the account {account} exists after block {height}, or will as soon as its opening is settled")
         }
-        Reason::AmountZero => format!("a transfer moves at least {}", in_unit(Amount::new(1))),
+        Reason::AmountZero => format!("a transfer moves at least {}", unit.show(Amount::new(1))),
         Reason::SameAccount => "both accounts are the same".to_owned(),
         Reason::NotHome { home } => format!("node {home} decides about this account"),
     }

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::common_height;
 use crate::json;
-use crate::ledger::{Block, Cause, Entry, Genesis, Reason, Replay};
-use crate::types::{AccountId, Amount, Height, NodeId};
+use crate::ledger::{Block, Cause, Entry, Genesis, Reason, Replay, Totals};
+use crate::types::{AccountId, Amount, Height, NodeId, Unit};
 
 /// Sets the field `name` of a JSON object to an amount, and the field `NAME_text` to the same digits as a string.
 ///
@@ -29,6 +29,15 @@ pub fn set_balances<'a>(json: &mut Value, name: &str, balances: impl IntoIterato
         .unzip();
     json[name] = numbers.into();
     json[text_name(name)] = texts.into();
+}
+
+/// Sets the field `total` of a JSON object, and `further_units` with their totals if the bank has any.
+pub(crate) fn set_totals(json: &mut Value, totals: &Totals) {
+    set_amount(json, "total", totals.own());
+    let further: Vec<_> = totals.further().map(|(unit, total)| json::FurtherUnitJson::new(unit, Some(total))).collect();
+    if !further.is_empty() {
+        json["further_units"] = json::value(&further);
+    }
 }
 
 fn text_name(name: &str) -> String {
@@ -75,7 +84,7 @@ pub fn balances_json<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a 
 pub fn replays_json(replays: &BTreeMap<NodeId, Replay>) -> Value {
     let json = |replay: &Replay| {
         let mut json = json!({ "height": replay.height(), "tip": replay.tip() });
-        set_amount(&mut json, "total", replay.total());
+        set_totals(&mut json, replay.bank().totals());
         json
     };
     let nodes = replays.iter().map(|(node, replay)| (node.to_string(), json(replay)));
@@ -85,12 +94,12 @@ pub fn replays_json(replays: &BTreeMap<NodeId, Replay>) -> Value {
 
 /// Returns the reason for a refusal as JSON.
 pub fn reason_json(reason: &Reason) -> Value {
-    json::value(&json::ReasonJson::from(reason))
+    json::value(&json::ReasonJson::because(reason, None, Unit::spoken()))
 }
 
 /// Returns the reason for a refusal as JSON. If a cause is known, its code replaces that of the reason.
 pub fn refusal_json(reason: &Reason, cause: Option<&Cause>) -> Value {
-    json::value(&json::ReasonJson::because(reason, cause))
+    json::value(&json::ReasonJson::because(reason, cause, Unit::spoken()))
 }
 
 #[cfg(test)]

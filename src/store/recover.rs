@@ -139,7 +139,7 @@ fn describe_genesis(store: &mut dyn Store) -> String {
         .and_then(|(id, bytes)| record::decode::<Genesis>(&Stream::Chain.key(*id), Kind::Genesis, bytes).ok());
     genesis.map_or_else(String::new, |genesis| {
         let nodes: Vec<_> = genesis.nodes().iter().map(NodeId::as_str).collect();
-        format!(" (nodes {}, {} in all in the beginning)", nodes.join(", "), genesis.unit().show(genesis.total()))
+        format!(" (nodes {}, {} in all in the beginning)", nodes.join(", "), genesis.totals())
     })
 }
 

@@ -3,9 +3,35 @@
 
 use crate::types::{Amount, SumError, Unit};
 
-/// The amounts of a column, read from top to bottom.
+/// The amounts of a column, read from top to bottom. Only amounts of the same unit explain each other.
+#[derive(Debug, Default)]
+pub(crate) struct Amounts(Vec<AmountsInUnit>);
+
+impl Amounts {
+    /// Reads the next amount. A whole number counts as whole units, which holds only if [`Self::end`] confirms it.
+    pub(crate) fn read(&mut self, line: u64, unit: Unit, text: &str) -> Result<Amount, SumError> {
+        let position = self.0.iter().position(|amounts| amounts.unit == unit).unwrap_or_else(|| {
+            self.0.push(AmountsInUnit::new(unit));
+            self.0.len() - 1
+        });
+        self.0[position].read(line, text)
+    }
+
+    /// Begins another table of the same file. It may come from another program, and count in other units.
+    pub(crate) fn next_table(&mut self) {
+        for amounts in &mut self.0 {
+            *amounts = AmountsInUnit { ambiguous: amounts.end(), ..AmountsInUnit::new(amounts.unit) };
+        }
+    }
+
+    /// Returns the first whole number that could mean two sums, with its line.
+    pub(crate) fn end(&mut self) -> Option<(u64, SumError)> {
+        self.0.iter_mut().filter_map(AmountsInUnit::end).min_by_key(|(line, _)| *line)
+    }
+}
+
 #[derive(Debug)]
-pub(crate) struct Amounts {
+struct AmountsInUnit {
     unit: Unit,
     /// The first whole number of the current table, with its line.
     whole: Option<(u64, SumError)>,
@@ -17,13 +43,12 @@ pub(crate) struct Amounts {
     ambiguous: Option<(u64, SumError)>,
 }
 
-impl Amounts {
-    pub(crate) fn new(unit: Unit) -> Self {
+impl AmountsInUnit {
+    fn new(unit: Unit) -> Self {
         Self { unit, whole: None, has_decimals: false, keeps_zeros: false, ambiguous: None }
     }
 
-    /// Reads the next amount. A whole number counts as whole units, which holds only if [`Self::end`] confirms it.
-    pub(crate) fn read(&mut self, line: u64, text: &str) -> Result<Amount, SumError> {
+    fn read(&mut self, line: u64, text: &str) -> Result<Amount, SumError> {
         let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         match self.unit.read(text) {
             Err(error @ SumError::Ambiguous { .. }) if are_digits(text) => {
@@ -44,13 +69,7 @@ impl Amounts {
         }
     }
 
-    /// Begins another table of the same file. It may come from another program, and count in other units.
-    pub(crate) fn next_table(&mut self) {
-        *self = Self { ambiguous: self.end(), ..Self::new(self.unit) };
-    }
-
-    /// Returns the first whole number that could mean two sums, with its line.
-    pub(crate) fn end(&mut self) -> Option<(u64, SumError)> {
+    fn end(&mut self) -> Option<(u64, SumError)> {
         let is_explained = self.has_decimals && !self.keeps_zeros;
         self.ambiguous.take().or(self.whole.take().filter(|_| !is_explained))
     }
@@ -62,11 +81,11 @@ mod tests {
 
     /// Returns the cents of a column, or the line that is rejected. `|` stands for a new header.
     fn read(column: &str) -> Result<Vec<u64>, u64> {
-        let (mut amounts, mut cents) = (Amounts::new("EUR".parse().unwrap()), Vec::new());
+        let (mut amounts, mut cents) = (Amounts::default(), Vec::new());
         for (line, text) in (1..).zip(column.split(' ')) {
             match text {
                 "|" => amounts.next_table(),
-                text => cents.push(amounts.read(line, text).map_err(|_| line)?.units()),
+                text => cents.push(amounts.read(line, "EUR".parse().unwrap(), text).map_err(|_| line)?.units()),
             }
         }
         amounts.end().map_or(Ok(cents), |(line, _)| Err(line))
@@ -77,6 +96,14 @@ mod tests {
         assert_eq!(read("50 12.5"), Ok(vec![5_000, 1_250]));
         assert_eq!(read("12,55 0 1250 7EUR"), Ok(vec![1_255, 0, 125_000, 700]));
         assert_eq!(read("50 12.5 | 12.50"), Ok(vec![5_000, 1_250, 1_250]));
+    }
+
+    #[test]
+    fn decimals_explain_no_whole_number_of_another_unit() {
+        let mut amounts = Amounts::default();
+        let rows = [(1, "PTS:0", "50"), (2, "USD", "12.5"), (3, "EUR", "50")];
+        let read = rows.map(|(line, unit, text)| amounts.read(line, unit.parse().unwrap(), text).unwrap().units());
+        assert_eq!((read, amounts.end().map(|(line, _)| line)), ([50, 1_250, 5_000], Some(3)));
     }
 
     #[test]

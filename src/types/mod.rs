@@ -2,6 +2,7 @@
 //!
 //! - [`NodeId`], [`AccountId`], [`ClientName`]: names. [`TransferId`]: the id of a request.
 //! - [`Amount`]: money in its smallest unit. [`Unit`] and [`Sum`]: money as people write it.
+//! - [`UnitTable`], [`FurtherUnit`], [`UnitWord`]: the units of a bank, and which accounts count in each.
 //! - [`Height`], [`Seq`], [`Hash`](struct@Hash): the position of a block and of an entry, and the identity of a block.
 //! - [`Ballot`], [`CollectionNumber`]: rounds of Paxos. [`Incarnation`], [`Epoch`]: a node's store, and its process.
 //!
@@ -16,6 +17,7 @@ mod names;
 mod shares;
 mod transfer_id;
 pub(crate) mod unit;
+mod unit_table;
 
 pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
@@ -24,3 +26,4 @@ pub use names::{ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_M
 pub use shares::NoShare;
 pub use transfer_id::{TransferId, TransferIdError};
 pub use unit::{Sum, SumError, Unit, UnitError};
+pub use unit_table::{FURTHER_UNITS_MAX, FurtherUnit, UnitTable, UnitTableError, UnitWord};

@@ -3,13 +3,14 @@
 use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::{PoisonError, RwLock};
 
 use serde::{Deserialize, Serialize};
 
 use super::amount::{Amount, AmountError};
 use super::currency::{decimals_of, has_sign, is_currency};
 use super::hash::Hasher;
+use super::names::AccountId;
+use super::unit_table::UnitTable;
 
 /// Longest name of a unit, in letters.
 const NAME_MAX: usize = 8;
@@ -27,21 +28,6 @@ const DASHES: [char; 3] = ['-', '–', '—'];
 pub struct Unit {
     name: [u8; NAME_MAX],
     decimals: u8,
-}
-
-/// The unit in which this process reads and prints amounts, like a locale. A program that uses several banks sets none,
-/// and uses the smallest part.
-static SPOKEN: RwLock<Unit> = RwLock::new(Unit::NONE);
-
-/// Formats an amount in the unit of this process.
-pub(crate) fn in_unit(amount: Amount) -> Sum {
-    Unit::spoken().show(amount)
-}
-
-/// Formats a sum that may be negative in the unit of this process, without its name: `-12.50`.
-pub(crate) fn digits_in_unit(sum: i128) -> String {
-    let digits = Unit::spoken().decimal(sum.unsigned_abs());
-    if sum < 0 { format!("-{digits}") } else { digits }
 }
 
 /// Why a text is not a unit.
@@ -87,14 +73,14 @@ impl Unit {
         *self == Self::NONE
     }
 
-    /// Returns the unit in which this process reads and prints amounts.
-    pub(crate) fn spoken() -> Self {
-        *SPOKEN.read().unwrap_or_else(PoisonError::into_inner)
+    /// Returns the unit of an account in the bank that this process works with.
+    pub(crate) fn of(account: AccountId) -> Self {
+        UnitTable::spoken(|units| units.of(account))
     }
 
-    /// Makes this process read and print amounts in this unit.
-    pub(crate) fn speak(self) {
-        *SPOKEN.write().unwrap_or_else(PoisonError::into_inner) = self;
+    /// Returns the own unit of the bank that this process works with, for texts about no account.
+    pub(crate) fn spoken() -> Self {
+        UnitTable::spoken(UnitTable::own)
     }
 
     /// Returns true if a text may be an amount in some unit.
@@ -131,6 +117,18 @@ impl Unit {
     /// Formats an amount without the name of the unit, for columns: `12.50`.
     pub fn digits(self, amount: Amount) -> Sum {
         Sum { has_name: false, ..self.show(amount) }
+    }
+
+    /// Formats a sum that may be negative, without the name of the unit: `-12.50`.
+    pub(crate) fn signed_digits(self, sum: i128) -> String {
+        let digits = self.decimal(sum.unsigned_abs());
+        if sum < 0 { format!("-{digits}") } else { digits }
+    }
+
+    /// Returns the decimals that ISO 4217 has for this name, if the unit has others.
+    #[cfg(feature = "cli")]
+    pub(crate) fn other_standard_decimals(self) -> Option<u8> {
+        decimals_of(self.name()).filter(|standard| *standard != self.decimals)
     }
 
     /// Returns the decimals of a whole amount: `.00`, or nothing.

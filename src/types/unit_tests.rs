@@ -159,5 +159,5 @@ fn a_dash_or_a_sign_never_makes_another_sum() {
 #[test]
 fn a_turnover_may_be_larger_than_any_amount() {
     assert_eq!(unit("EUR").decimal(22_000_000_000_000_000_005), "220000000000000000.05");
-    assert_eq!(digits_in_unit(-22_000_000_000_000_000_000), "-22000000000000000000");
+    assert_eq!(Unit::NONE.signed_digits(-22_000_000_000_000_000_000), "-22000000000000000000");
 }

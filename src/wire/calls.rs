@@ -112,6 +112,7 @@ impl Ask {
             Self::Payments(_) => ("payments", 6, Right::Known, Name, Lookup),
             Self::Upgrade { .. } => ("upgrade", 4, Right::Members, Name, Question),
             Self::Unit { unit, .. } => ("unit", 5, Right::Members, About(unit), Question),
+            Self::FurtherUnit { further, .. } => ("unit", 6, Right::Members, About(further), Question),
             Self::Supply { to, .. } => ("supply", 5, Right::Supply, About(to), Question),
             Self::Members => ("members", 4, Right::Known, Name, Question),
             Self::Sent { .. } => ("sent", 4, Right::Known, Never, Question),
@@ -120,6 +121,24 @@ impl Ask {
             Self::Add { node, .. } => ("add", 4, Right::Members, About(node), Question),
         };
         CallRow { name, version, right, audit, route }
+    }
+
+    /// Returns the first account that the call names and that `matches`.
+    #[cfg(feature = "node")]
+    pub(crate) fn find_account(&self, matches: impl Fn(&AccountId) -> bool) -> Option<AccountId> {
+        match (self.row().right, self) {
+            (Right::Debit(transfers, _), _) => {
+                transfers.iter().flat_map(|Transfer(_, from, to, _)| [*from, *to]).find(matches)
+            }
+            (Right::Cancel(account) | Right::Open(account) | Right::Freeze(account) | Right::Read(account), _)
+            | (_, &Self::Supply { to: account, .. }) => Some(account).filter(matches),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the call has amounts, which a person may have typed.
+    pub(crate) fn has_amounts(&self) -> bool {
+        matches!(self.row().right, Right::Debit(..) | Right::Supply)
     }
 
     /// Returns the lowest version of the protocol that has this call.

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::access::AccessStatus;
 pub use super::account::{Balance, Hold, HoldPage};
+pub use super::envelope::{CallFrame, ReplyFrame};
 pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
 pub use super::genesis::{GENESIS_PAGE_MAX, GenesisPage};
@@ -25,15 +26,15 @@ pub use super::outcome::Outcome;
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::statement::{Referred, STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 pub use super::status::{Levels, State, Status};
-pub(crate) use super::version::STANDS_IN;
 pub use super::version::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
     TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
 };
+pub(crate) use super::version::{KNOWS_FURTHER_UNITS, STANDS_IN};
 pub use super::welcome::Welcome;
-use crate::codec::{self, DecodeError, Reader};
+use crate::codec::{DecodeError, Reader};
 use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance};
-use crate::types::{AccountId, Amount, Height, Incarnation, NodeId, Seq, TransferId, Unit};
+use crate::types::{AccountId, Amount, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
 /// Limits for the frames of clients.
 pub const CALL_LIMITS: FrameLimits =
@@ -72,17 +73,16 @@ impl Call {
     /// Reads the call in a frame, whose content is not trusted.
     ///
     /// # Errors
-    /// As those of [`codec::decode`].
+    /// As those of [`crate::codec::decode`].
     pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
-        Reader::read(frame, Self::read_transfers).map_or_else(|| codec::decode(frame), Ok)
+        let CallFrame { tag, ask, .. } = CallFrame::from_bytes(frame)?;
+        Ok(Self { tag, ask })
     }
+}
 
+impl Ask {
     /// Reads [`Ask::Transfers`] or [`Ask::Pay`] without serde, which is faster.
-    fn read_transfers(from: &mut Reader<'_>) -> Option<Self> {
-        from.begin(2)?;
-        from.name("tag")?;
-        let tag = from.number()?;
-        from.name("ask")?;
+    pub(super) fn read_transfers(from: &mut Reader<'_>) -> Option<Self> {
         from.begin(1)?;
         let has_deadline = match from.text()? {
             b"transfers" => false,
@@ -110,11 +110,10 @@ impl Call {
             true => from.name("details").and_then(|()| from.rows(6, detail))?,
             false => Vec::new(),
         };
-        let ask = match until_ms {
-            Some(until_ms) => Ask::Pay { wait, within_ms, until_ms, transfers, details },
-            None => Ask::Transfers { wait, within_ms, transfers },
-        };
-        Some(Self { tag, ask })
+        Some(match until_ms {
+            Some(until_ms) => Self::Pay { wait, within_ms, until_ms, transfers, details },
+            None => Self::Transfers { wait, within_ms, transfers },
+        })
     }
 }
 
@@ -310,11 +309,18 @@ pub enum Ask {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
+    /// Adds a unit besides the bank's own, once and for ever. Answered by [`Told::Settled`]. Version 6.
+    FurtherUnit {
+        /// The unit, and the word of its accounts.
+        further: FurtherUnit,
+        /// Time limit in milliseconds.
+        within_ms: u64,
+    },
     /// Creates money until the bank has a total. Answered by [`Told::Settled`]. Version 5.
     Supply {
         /// Account that gets the new money.
         to: AccountId,
-        /// Sum of all balances afterwards.
+        /// Sum of all balances in the unit of the account afterwards.
         total: Amount,
         /// Time limit in milliseconds.
         within_ms: u64,

@@ -15,6 +15,7 @@ pub(crate) mod calls;
 pub mod client;
 #[doc(hidden)]
 pub mod connect;
+mod envelope;
 mod failure;
 pub mod frame;
 mod genesis;

@@ -7,9 +7,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 use super::access::AccessStatus;
 use super::members::PeerStatuses;
 use super::welcome::homes;
-use crate::ledger::Voters;
+use crate::ledger::{Totals, Voters};
 use crate::text;
-use crate::types::{Amount, Ballot, Hash, Height, NodeId, Unit};
+use crate::types::{AccountId, Amount, Ballot, FurtherUnit, Hash, Height, NodeId, Unit, UnitTable};
 
 /// State of a node. An unknown state of a later version is read as [`State::Zombie`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
@@ -115,7 +115,7 @@ impl Status {
     }
 }
 
-/// Format levels, unit and total of the bank.
+/// Format levels, units and totals of the bank.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Levels {
@@ -127,12 +127,15 @@ pub struct Levels {
     /// Level up to which the node raises the chain by itself; 0 if only an operator raises it.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub rises_to: u8,
-    /// Unit of the bank.
+    /// The bank's own unit.
     #[serde(default, skip_serializing_if = "Unit::is_none")]
     pub unit: Unit,
-    /// Sum of all balances.
+    /// Sum of all balances in that unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total: Option<Amount>,
+    /// The further units, each with the sum of its balances if the client may know that. Version 6.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_units: Vec<(FurtherUnit, Option<Amount>)>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
@@ -143,7 +146,25 @@ fn is_zero(level: &u8) -> bool {
 impl Levels {
     /// Returns the levels of a chain with this format level.
     pub fn new(chain: u8, read: BTreeMap<NodeId, u8>) -> Self {
-        Self { chain, read, rises_to: 0, unit: Unit::NONE, total: None }
+        Self { chain, read, rises_to: 0, unit: Unit::NONE, total: None, further_units: Vec::new() }
+    }
+
+    /// Sets the units and their totals.
+    pub fn set_totals(&mut self, totals: &Totals) {
+        (self.unit, self.total) = (totals.units().own(), Some(totals.own()));
+        self.further_units = totals.further().map(|(further, total)| (further, Some(total))).collect();
+    }
+
+    /// Returns all units of the bank.
+    pub fn units(&self) -> UnitTable {
+        let further = self.further_units.iter().map(|(further, _)| *further);
+        UnitTable::new(self.unit).with(further).unwrap_or(UnitTable::new(self.unit))
+    }
+
+    /// Returns the sum of all balances in the unit of an account.
+    pub fn total_for(&self, account: AccountId) -> Option<Amount> {
+        let further = self.further_units.iter().find(|(further, _)| further.covers(account));
+        further.map_or(self.total, |(_, total)| *total)
     }
 
     /// Returns true if the chain has this level, or gets it at the first use of a feature.

@@ -21,7 +21,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 ///   payments in a search by reference; the wall clock as `clock_ms` of a status, except on connections that make
 ///   payments.
 /// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists; any site freezes an account;
-///   balances, holds and statements of an account at all sites.
+///   balances, holds and statements of an account at all sites; further units.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 6;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -39,6 +39,9 @@ pub(crate) const STANDS_IN: u32 = 6;
 
 /// Lowest version with which one node returns the balance, the holds and the statement of an account at all sites.
 pub const KNOWS_ALL_SITES: u32 = 6;
+
+/// Lowest version with which a client knows further units.
+pub(crate) const KNOWS_FURTHER_UNITS: u32 = 6;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

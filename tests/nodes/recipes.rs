@@ -80,6 +80,7 @@ async fn prepaid_cards_and_month_end() {
         "A card that has too little",
         "Lists for the back office",
         "Many cards at once",
+        "Gift cards, points and 40 seats",
     ];
     for (language, block) in recipes.into_iter().flat_map(blocks) {
         if language == "demo" {

@@ -1,8 +1,9 @@
-//! Tests of amounts in the bank's unit, and of money that is created later.
+//! Tests of amounts in the bank's units, and of money that is created later.
 
 use serde_json::{Value, json};
 
 use crate::bank::{Bank, Stores};
+use crate::http::{self, Http};
 use crate::shares::run_json;
 
 #[tokio::test]
@@ -92,4 +93,68 @@ async fn a_report_balances_with_new_money_and_with_a_turnover_above_64_bits() {
     );
     let (_, later) = run_json(&bank, "report --from 2999-01-01 --to 2999-01-01").await;
     assert_eq!(later["lines"].as_array().unwrap().len(), 3, "earlier money needs no line: {later}");
+}
+
+/// Runs a command that succeeds, and returns its output with single blanks.
+async fn text(bank: &Bank, command: &str) -> String {
+    let output = bank.paxbank(&command.split(' ').collect::<Vec<_>>()).await;
+    assert!(output.status.success(), "{command}: {output:?}");
+    let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ") + "\n";
+    String::from_utf8(output.stdout).unwrap().lines().map(words).collect()
+}
+
+async fn assert_prints(bank: &Bank, command: &str, expected: &[&str]) {
+    let printed = text(bank, command).await;
+    assert!(expected.iter().all(|part| printed.contains(part)), "{command}: {expected:?} is not in\n{printed}");
+}
+
+async fn assert_http_names_the_unit(bank: &Bank) {
+    let (http, points) = (Http::of(bank, "A").await, json!({ "name": "PTS", "decimals": 0 }));
+    let pay = |unit| json!({ "from": "pts-shop@A", "to": "pts-bob@B", "amount": 1, "unit": unit });
+    let (status, wrong) = http.post("/v1/transfers", &pay("EUR")).await;
+    assert_eq!((status, &wrong["error"]["code"]), (400, &json!("other_unit")), "{wrong}");
+    let (status, paid) = http.post("/v1/transfers?wait=settled", &pay("PTS")).await;
+    assert_eq!((status, &paid["unit"]), (200, &points), "{paid}");
+    for path in ["/v1/accounts/pts-bob@B", "/v1/accounts/pts-bob@B/entries"] {
+        assert_eq!(http.get(path).await.1["unit"], points, "{path}");
+    }
+    assert_eq!(http.get("/v1/accounts/A").await.1.get("unit"), None);
+    assert_eq!(http.get("/v1/rights").await.1["further_units"][0]["accounts"], "pts-*");
+    let metrics = String::from_utf8(http.curl("/metrics", &[]).output().await.unwrap().stdout).unwrap();
+    for total in ["paxbank_supply_amount{unit=\"EUR\"} 30000", "paxbank_supply_amount{unit=\"PTS\"} 1000"] {
+        assert!(metrics.contains(total), "{metrics}");
+    }
+}
+
+#[tokio::test]
+async fn u3_points_stay_points_in_commands_files_http_and_a_restored_bank() {
+    let mut bank = http::bank(10_000, &["A"]).await;
+    for command in ["unit EUR --yes", "unit PTS:0 --for pts-* --yes", "open pts-shop@A", "open pts-bob@B"] {
+        text(&bank, command).await;
+    }
+    assert_prints(&bank, "supply 1000 --at pts-shop@A", &["There are 1000 PTS in all"]).await;
+    let file = bank.store_directory("A").join("mixed.csv");
+    std::fs::write(&file, "from,to,amount\nA,B,12.50\npts-shop@A,pts-bob@B,20\n").unwrap();
+    assert_prints(&bank, &format!("run {}", file.display()), &["A→B 12.50 EUR", "pts-bob@B 20 PTS"]).await;
+    assert_http_names_the_unit(&bank).await;
+
+    bank.kill("B").await;
+    bank.run("B").await;
+    bank.all_ready().await;
+    let (status, mixed) = run_json(&bank, "transfer pts-bob@B B 5").await;
+    assert_eq!((status, &mixed["reason"]["code"]), (1, &json!("other_unit")), "{mixed}");
+    let (_, lacking) = run_json(&bank, "transfer pts-bob@B pts-shop@A 22").await;
+    assert!(lacking["reason"]["message"].as_str().unwrap().starts_with("21 PTS can be spent"), "{lacking}");
+    assert_prints(&bank, "balance pts-bob@B", &["21 PTS"]).await;
+    assert_prints(&bank, "statement pts-bob@B", &["settled 21 PTS", " 1 21 pts-shop@A"]).await;
+    let sums = ["all 300.00 12.50 12.50 300.00 EUR", "(new money) 1000 0 1000 0 PTS", "all 1000 1021 1021 1000 PTS"];
+    assert_prints(&bank, "report --from 2020-01-01 --to 2999-01-01", &sums).await;
+    assert_prints(&bank, "verify", &["300.00 EUR, 1000 PTS in all"]).await;
+
+    let [export, genesis] = ["bank.jsonl", "genesis.toml"].map(|name| bank.store_directory("A").join(name));
+    text(&bank, &format!("export {}", export.display())).await;
+    let restore = format!("restore {} --out {}", export.display(), genesis.display());
+    assert_prints(&bank, &restore, &["300.00 EUR, 1000 PTS in all"]).await;
+    let restored = paxos_banking::genesis_file::read(&genesis).unwrap();
+    assert_eq!(restored.totals().to_string(), "300.00 EUR, 1000 PTS");
 }

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{Actor, Addr, Context, Handler};
+use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::{StopWaiting, SubmitOrder};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::history::BalanceRead;
@@ -271,7 +272,7 @@ impl Client {
             order: Order::Transfers(requests, Deadline::NEVER),
             reply_to: reply_to.clone(),
         };
-        let Ok(Ok(())) = timeout(TIMEOUT, ports.orders.send(submit)).await else {
+        let Ok(Ok(())) = timeout(TIMEOUT, ports.orders.send(SubmitChecked { submit, units_known: 0 })).await else {
             // The node did not accept the call in time. The client withdraws it, so no answer is due.
             let mut record = self.context.record.borrow_mut();
             record.answers.unanswered.retain(|number, _| !numbers.contains(number));

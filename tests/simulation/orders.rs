@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use actix::{Actor, Context, Handler};
+use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::SubmitOrder;
 use paxos_banking::ledger::{AccountState, Answer, Answers, Deadline, Described, Details, Order, Past, Request, Wait};
 use paxos_banking::types::{AccountId, Amount, TransferId};
@@ -63,7 +64,7 @@ pub async fn submit(access: &Access, mut orders: Vec<Described>) -> Option<Vec<A
         loop {
             let (reply_to, answers) = collect_answers(orders.len());
             let call = SubmitOrder { tag: 0, order: Order::Payments(orders.clone()), reply_to };
-            access.service.ports.orders.send(call).await.ok()?;
+            access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0 }).await.ok()?;
             let answers = answers.await.ok()?;
             let lacks_money = orders.len() > 1 && answers.iter().all(|answer| *answer == Answer::Pending);
             if !lacks_money || orders[0].past.not_heard.is_some() {
@@ -83,6 +84,6 @@ pub async fn submit(access: &Access, mut orders: Vec<Described>) -> Option<Vec<A
 pub async fn set_state(access: &Access, id: TransferId, account: AccountId, state: AccountState) -> Option<Answer> {
     let (reply_to, answers) = collect_answers(1);
     let call = SubmitOrder { tag: 0, order: Order::Set { id, account, state, wait: Wait::Local }, reply_to };
-    access.service.ports.orders.send(call).await.ok()?;
+    access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0 }).await.ok()?;
     timeout(TIMEOUT, answers).await.ok()?.ok()?.pop()
 }

@@ -11,3 +11,4 @@ mod clients;
 mod levels;
 mod peers;
 mod runs;
+mod units;

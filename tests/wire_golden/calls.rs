@@ -10,18 +10,18 @@ use paxos_banking::ledger::{
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
-    AccountsPage, AccountsQuery, Ask, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, Failure,
-    FailureCode, GenesisPage, HoldPage, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Outcome,
-    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, SentMessage, State, StatementEntry,
-    StatementPage, StatementQuery, Status, Told, Transfer, Welcome, newest_in,
+    AccountsPage, AccountsQuery, Ask, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallFrame,
+    Failure, FailureCode, GenesisPage, HoldPage, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Outcome,
+    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyFrame, SentMessage, State,
+    StatementEntry, StatementPage, StatementQuery, Status, Told, Transfer, Welcome, newest_in,
 };
 use paxos_banking::wire::frame::frame_of;
 
 use crate::example::{Example, every_variant};
-use crate::values::{account, ballot, block_1, extras, genesis, held, hold, id, node, opening, transfer};
+use crate::values::{account, ballot, block_1, extras, genesis, held, hold, id, node, opening, points, transfer};
 
 pub fn examples() -> Vec<Example> {
-    [asks(), replies(), whole_statement(), names(), outcomes(), reasons(), verdicts(), operations()]
+    [asks(), envelopes(), replies(), whole_statement(), names(), outcomes(), reasons(), verdicts(), operations()]
         .into_iter()
         .flatten()
         .collect()
@@ -84,6 +84,7 @@ fn asks() -> Vec<Example> {
         Payments: "call.payments" => Ask::Payments(Box::new(payments_query())),
         Upgrade: "call.upgrade" => Ask::Upgrade { without: [node("C")].into(), within_ms: 10_000 },
         Unit: "call.unit" => Ask::Unit { unit: "EUR:2".parse().unwrap(), within_ms: 10_000 },
+        FurtherUnit: "call.further_unit" => Ask::FurtherUnit { further: points(), within_ms: 10_000 },
         Set: "call.set" => Ask::Set {
             id: id('V'), account: account("x@A"), state: AccountState::Frozen, wait: Wait::Settled, within_ms: 5_000,
         },
@@ -97,6 +98,18 @@ fn asks() -> Vec<Example> {
         Remove: "call.remove" => Ask::Remove { node: node("C"), heir: node("B"), within_ms: 10_000 },
         Add: "call.add" => Ask::Add { node: node("D"), store: Incarnation(u64::MAX), within_ms: 10_000 },
     })
+}
+
+/// Returns a call and a reply with the fields about further units.
+fn envelopes() -> Vec<Example> {
+    let transfers = vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))];
+    let call = CallFrame::new(7, Ask::Transfers { wait: Wait::Local, within_ms: 5_000, transfers }, Some(1));
+    let typed = Example::read_by("call.typed", frame_of(&call), move |bytes| {
+        assert_eq!(CallFrame::from_bytes(&bytes[4..]).unwrap(), call);
+        assert_eq!(codec::decode::<CallFrame>(&bytes[4..]).unwrap(), call);
+    });
+    let told = Told::Settled { height: Height(1), not_heard: [].into() };
+    vec![typed, Example::frame("reply.further_units", ReplyFrame::new(7, told, vec![points()]))]
 }
 
 fn approval(height: Option<u64>) -> Approval {

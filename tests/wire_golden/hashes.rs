@@ -7,7 +7,8 @@ use crate::by_hand::Hashed;
 use crate::example::Example;
 use crate::values::{
     add, bank_1, bank_after_add, bank_after_raise, bank_after_remove, bank_after_replace, bank_with_hold,
-    bank_with_unit, block_1, block_2, described, genesis, holding, id, in_euros, raise, remove, replace, supply, unit,
+    bank_with_seats, bank_with_unit, block_1, block_2, described, genesis, holding, id, in_euros, raise, remove,
+    replace, seats, supply, unit, with_points,
 };
 
 pub fn examples() -> Vec<Example> {
@@ -33,6 +34,9 @@ pub fn examples() -> Vec<Example> {
         ("hash.hold", holding_block(), *holding().hash().as_bytes()),
         ("hash.held", held_state(), *bank_with_hold().state().as_bytes()),
         ("hash.supply", supplying_block(), *supply().hash().as_bytes()),
+        ("hash.points", points(), *with_points().id().as_bytes()),
+        ("hash.seats", seats_block(), *seats().hash().as_bytes()),
+        ("hash.seated", seated_state(), *bank_with_seats().state().as_bytes()),
     ];
     let mut examples = Vec::new();
     for (name, input, hash) in known {
@@ -195,6 +199,33 @@ fn named_state() -> Hashed {
 fn euros() -> Hashed {
     let mut hashed = Hashed::new("paxos-banking genesis 2");
     hashed.text("EUR").number(2).0.extend(&cluster().0[8 + "paxos-banking genesis 1".len()..]);
+    hashed
+}
+
+fn points() -> Hashed {
+    let mut hashed = Hashed::new("paxos-banking genesis 3");
+    hashed.text("EUR").number(2).number(1).text("pts").text("PTS").number(0);
+    hashed.0.extend(&cluster().0[8 + "paxos-banking genesis 1".len()..]);
+    hashed
+}
+
+fn points_state_0() -> Hashed {
+    let mut hashed = Hashed::new("paxos-banking state 1");
+    hashed.hash(&points().finish());
+    hashed
+}
+
+fn seats_block() -> Hashed {
+    let mut hashed = Hashed::new("paxos-banking block 2");
+    hashed.number(1).hash(&points().finish()).hash(&points_state_0().finish()).number(0);
+    hashed.text("further unit").text("seat").text("seats").number(0);
+    hashed
+}
+
+fn seated_state() -> Hashed {
+    let mut hashed = Hashed::new("paxos-banking effects 2");
+    hashed.number(4).hash(&points_state_0().finish()).number(1).number(0).number(0);
+    hashed.text("seat").text("seats").number(0);
     hashed
 }
 

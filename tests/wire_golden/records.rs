@@ -14,8 +14,8 @@ use paxos_banking::types::{Amount, Hash, Height, Incarnation, Seq, TransferId};
 
 use crate::example::{Example, every_variant};
 use crate::values::{
-    account, add, ballot, bank_with_hold, block_1, block_2, described, epoch, extras, genesis, holding, id, in_euros,
-    node, raise, remove, replace, supply, transfer, unit,
+    account, add, ballot, bank_with_hold, bank_with_seats, block_1, block_2, described, epoch, extras, genesis,
+    holding, id, in_euros, node, raise, remove, replace, seats, supply, transfer, unit, with_points,
 };
 
 pub fn examples() -> Vec<Example> {
@@ -46,6 +46,8 @@ pub fn examples() -> Vec<Example> {
         ("record.block.unit", "chain/2", unit()),
         ("record.block.hold", "chain/1", holding()),
         ("record.block.supply", "chain/2", supply()),
+        // A block of format level 4.
+        ("record.block.seats", "chain/1", seats()),
     ];
     for (name, key, block) in blocks {
         let encode = |block: &Block| record::block(key, block);
@@ -62,6 +64,12 @@ pub fn examples() -> Vec<Example> {
     let encode = |part: &Checkpoint| record::checkpoint("state/1", part);
     let part = Checkpoint::joined(parts).unwrap();
     examples.push(Example::stored("record.checkpoint.hold", "state/1", Kind::Checkpoint, part, encode));
+    let encode = |genesis: &Genesis| record::genesis("chain/0", genesis);
+    examples.push(Example::stored("record.genesis.points", "chain/0", Kind::Genesis, with_points(), encode));
+    let bank = bank_with_seats();
+    let parts = Checkpoint::parts(&bank, &Memory::new(100), &SettledAt::default(), (Seq(0), Height(0)), 100);
+    let (part, encode) = (Checkpoint::joined(parts).unwrap(), |part: &Checkpoint| record::checkpoint("state/1", part));
+    examples.push(Example::stored("record.checkpoint.seats", "state/1", Kind::Checkpoint, part, encode));
     // Two kinds are used for two records each.
     let settled = BlocksFileEnd { height: 300, last: 70_000, end: 73_728 };
     examples.push(Example::record("record.settled", BlocksFileEnd::KEY, Kind::WalState, settled));

@@ -6,7 +6,9 @@ use paxos_banking::ledger::{
     Action, Addition, Bank, Block, Change, Details, Extras, Genesis, Held, HoldId, Operation, Removal, Replacement,
     Run, Supply,
 };
-use paxos_banking::types::{AccountId, Amount, Ballot, Epoch, Height, Incarnation, NodeId, Seq, TransferId};
+use paxos_banking::types::{
+    AccountId, Amount, Ballot, Epoch, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId,
+};
 
 pub fn node(name: &str) -> NodeId {
     name.parse().unwrap()
@@ -187,6 +189,30 @@ pub fn unit() -> Block {
 pub fn bank_with_unit() -> Bank {
     let mut bank = bank_at_level_3();
     bank.advance(bank.check(&unit()).unwrap());
+    bank
+}
+
+/// Returns the further unit of the accounts `pts-*`.
+pub fn points() -> FurtherUnit {
+    FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap())
+}
+
+/// Returns the genesis of a fifth bank, which has euros and points.
+pub fn with_points() -> Genesis {
+    let (euros, units) = (in_euros(), in_euros().units().clone().with([points()]).unwrap());
+    Genesis::with_units(euros.nodes().clone(), euros.opening().clone(), &units).unwrap()
+}
+
+/// Returns block 1 of the fifth bank, which adds seats.
+pub fn seats() -> Block {
+    let (genesis, seats) = (with_points(), FurtherUnit::new("seat".parse().unwrap(), "seats:0".parse().unwrap()));
+    Block::of_change(Height(1), genesis.id(), genesis.state_hash(), Change::FurtherUnit(seats)).unwrap()
+}
+
+/// Returns the fifth bank after block 1.
+pub fn bank_with_seats() -> Bank {
+    let mut bank = Bank::new(&with_points());
+    bank.advance(bank.check(&seats()).unwrap());
     bank
 }
 

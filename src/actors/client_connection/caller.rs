@@ -10,7 +10,7 @@ use crate::access::tls::Shown;
 use crate::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
 use crate::ledger::{Details, Found, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, ClientName};
-use crate::wire::client::{Ask, Failure, FailureCode, Hold, Status, Told, client_protocol_for};
+use crate::wire::client::{Ask, Failure, FailureCode, Hold, KNOWS_FURTHER_UNITS, Status, Told, client_protocol_for};
 
 /// The client of a connection.
 #[derive(Clone)]
@@ -41,9 +41,16 @@ pub(super) enum Reads {
     Some(Arc<Credentials>, ClientName, OrdinaryAccounts),
     /// The client is no longer known, and can read nothing.
     Nothing,
+    /// The client's program knows no further units, so lists leave out their accounts (U7).
+    OwnUnitOnly(Box<Self>, OrdinaryAccounts),
 }
 
 impl Reads {
+    /// Limits the access to the accounts whose amounts a program of this version shows correctly.
+    pub(super) fn for_version(self, client_version: u32, ordinary: &OrdinaryAccounts) -> Self {
+        if client_version >= KNOWS_FURTHER_UNITS { self } else { Self::OwnUnitOnly(Box::new(self), ordinary.clone()) }
+    }
+
     /// Returns the visible part of a trace, or `None` if the client can read neither account.
     ///
     /// The reason of a refusal reveals the payer's balance, so it needs access to the payer.
@@ -56,7 +63,8 @@ impl Reads {
     }
 
     pub(super) fn may_read(&self, account: AccountId) -> bool {
-        self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
+        let is_unknown = matches!(self, Self::OwnUnitOnly(_, ordinary) if ordinary.units().position_of(account) > 0);
+        !is_unknown && self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
     }
 
     pub(super) fn may_read_hold(&self, hold: &Hold) -> bool {
@@ -67,6 +75,7 @@ impl Reads {
         match self {
             Self::All => true,
             Self::Nothing => false,
+            Self::OwnUnitOnly(reads, _) => reads.is_granted(allows),
             Self::Some(credentials, name, ordinary) => {
                 let grants = credentials.rights().ok().and_then(|rights| rights.clients.get(name));
                 grants.is_some_and(|grants| allows(grants, ordinary))
@@ -88,8 +97,11 @@ impl Reads {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());
             }
-            Told::Status(Status { levels: Some(levels), .. }) => {
-                levels.total.take_if(|_| !self.is_granted(|grants, _| grants.may_read_all() || grants.supply));
+            Told::Status(Status { levels: Some(levels), .. })
+                if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) =>
+            {
+                levels.total = None;
+                levels.further_units.iter_mut().for_each(|(_, total)| *total = None);
             }
             Told::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
             Told::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),

@@ -12,12 +12,14 @@ use super::audit::{CallAudit, IntroducedClient};
 use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
+use super::units::check_units_are_known;
 use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
 use crate::ledger::Wait;
 use crate::wire::FrameError;
 use crate::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, Failure, FailureCode, TRANSFERS_MAX, common_version,
+    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
+    common_version,
 };
 
 impl ClientConnection {
@@ -50,14 +52,15 @@ impl ClientConnection {
 
     /// Checks the client's rights, and passes the call on as a question or an order. `room` is the call's share of the
     /// window. Returns false if no more calls are read from this client.
-    fn handle_call(&mut self, Call { tag, ask }: Call, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
+    fn handle_call(&mut self, call: CallFrame, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
+        let CallFrame { tag, ask, units_known } = call;
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());
             self.introduced = IntroducedClient::of(&self.caller, self.from);
         }
         self.audit = self.introduced.clone().and_then(|identity| CallAudit::of(identity, &ask));
         if self.pulse.greeted()
-            && let Err(denied) = self.caller.admit(&ask)
+            && let Err(denied) = self.admit(&ask, units_known)
         {
             self.refuse(tag, Some(room), denied, ctx);
             return true;
@@ -89,6 +92,12 @@ impl ClientConnection {
         true
     }
 
+    /// Checks that the client knows the units of the call's accounts, and that it has the right to the call.
+    fn admit(&self, ask: &Ask, units_known: Option<u8>) -> Result<(), Failure> {
+        check_units_are_known(&self.service.ports.ordinary.units(), ask, self.pulse.newest_version(), units_known)?;
+        self.caller.admit(ask)
+    }
+
     /// Returns why this call ends the connection: the client is unknown, or does not begin with a fitting `Hello`.
     fn reason_to_close(&self, ask: &Ask) -> Option<Failure> {
         match ask {
@@ -114,7 +123,8 @@ impl ClientConnection {
         }
         // The queue has room for all questions in the window.
         self.questions.as_ref().is_some_and(|questions| {
-            let (client_version, reads) = (self.pulse.newest_version(), self.caller.reads());
+            let client_version = self.pulse.newest_version();
+            let reads = self.caller.reads().for_version(client_version, &self.service.ports.ordinary);
             let has_sent_orders = self.last_slot > 0;
             questions.try_send(ClientQuestion { tag, ask, client_version, has_sent_orders, reads, _room: room }).is_ok()
         })
@@ -141,6 +151,7 @@ impl ClientConnection {
             until,
             group: None,
             gathering: None,
+            units_known: self.service.ports.ordinary.units().further().len(),
             _room: room,
         };
         self.calls.insert(slot, call);

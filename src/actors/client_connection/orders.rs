@@ -14,6 +14,7 @@ use super::questions::await_reply;
 use super::up_to::read_up_to;
 use super::{ClientConnection, Service, WITHIN_MAX, failure, request_number, stopped, within};
 use crate::actors::index::{ReadPast, Statements};
+use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::{Collected, SubmitOrder};
 use crate::index::{PastQuery, Question};
 use crate::ledger::entry::EXPIRY_ID;
@@ -141,12 +142,10 @@ impl ClientConnection {
     /// Sends an order to the Ledger, or ends its call with the failure.
     fn submit(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
         let ledger = &self.service.ports.orders;
+        let units_known = self.calls.get(&slot).map_or(0, |call| call.units_known);
         let sent = order.and_then(|order| {
-            match ledger.try_send(SubmitOrder {
-                tag: request_number(slot, 0),
-                order,
-                reply_to: ctx.address().recipient(),
-            }) {
+            let submit = SubmitOrder { tag: request_number(slot, 0), order, reply_to: ctx.address().recipient() };
+            match ledger.try_send(SubmitChecked { submit, units_known }) {
                 Ok(()) => {}
                 // Sent even if the mailbox is full, because the window limits the open calls of each client.
                 Err(SendError::Full(submit)) => ledger.do_send(submit),

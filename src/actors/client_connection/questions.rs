@@ -11,6 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::caller::Reads;
+use super::units::ReplyEncoder;
 use super::{Service, failure, stopped, within};
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
@@ -30,10 +31,9 @@ use crate::types::{AccountId, Height, Seq, TransferId};
 use crate::wire::calls::Route;
 use crate::wire::client::{
     Ask, CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Failure, FailureCode, GenesisPage,
-    LOG_PAGE_MAX, Levels, LogEntry, Reply, State, StatementQuery, Status, TELLS_WALL_CLOCK, Told, Welcome,
+    LOG_PAGE_MAX, Levels, LogEntry, State, StatementQuery, Status, TELLS_WALL_CLOCK, Told, Welcome,
     client_protocol_for,
 };
-use crate::wire::frame::frame_of;
 use crate::wire::wall_clock_ms;
 
 /// A question of a client.
@@ -69,6 +69,7 @@ pub(super) struct Answerer {
 
 impl Answerer {
     pub(super) async fn run(mut self) {
+        let mut encoder = ReplyEncoder::new(self.service.ports.ordinary.clone());
         while let Some(ClientQuestion { tag, ask, client_version, has_sent_orders, reads, _room }) =
             self.asked.recv().await
         {
@@ -85,8 +86,8 @@ impl Answerer {
                 Ask::Accounts(query) => self.accounts(query, reads.clone()).await,
                 Ask::Payments(query) => self.payments(query, reads.clone()).await,
                 Ask::Trace { id } => self.trace(id, &reads, client_version).await,
-                ask @ (Ask::Log { .. } | Ask::Chain { .. }) => {
-                    match self.service.check_client_reads_chain(client_version).await {
+                ask @ (Ask::Log { .. } | Ask::Chain { .. } | Ask::Genesis { .. }) => {
+                    match self.service.check_client_reads(&ask, client_version).await {
                         Ok(()) => self.service.answer(ask).await,
                         Err(failure) => Err(failure),
                     }
@@ -101,7 +102,7 @@ impl Answerer {
             if let Told::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
-            if self.replies.send(frame_of(&Reply { tag, told: response })).await.is_err() {
+            if self.replies.send(encoder.frame(tag, response, client_version)).await.is_err() {
                 return;
             }
         }
@@ -208,6 +209,7 @@ impl Service {
                 self.upgrade(&without, within(within_ms), CLIENT_PROTOCOL_NEWEST).await
             }
             Ask::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
+            Ask::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
             Ask::Supply { to, total, within_ms } => self.supply(to, total, within(within_ms)).await,
             Ask::Members => self.members().await,
             Ask::Sent { after } => match &self.ports.network {

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use actix::Recipient;
 
 use super::ChainSearches;
+use crate::access::OrdinaryAccounts;
 use crate::actors::board::ReadStatus;
+use crate::actors::ledger::{AddUnit, SubmitChecked};
 use crate::actors::message::{
     ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
-    ReadMembers, ReadTrace, ReadWholeBalance, StopWaiting, SubmitOrder,
+    ReadMembers, ReadTrace, ReadWholeBalance, StopWaiting,
 };
 use crate::actors::network::ReadSent;
 use crate::actors::steady::SteadyClock;
@@ -18,7 +20,7 @@ use crate::types::{Incarnation, NodeId};
 /// Addresses of the roles (actors) of a node, and its constants.
 #[expect(missing_docs, reason = "each field takes the message of its type")]
 pub struct ClientPorts {
-    pub orders: Recipient<SubmitOrder>,
+    pub orders: Recipient<SubmitChecked>,
     pub holds: Recipient<ReadHolds>,
     pub listed: Recipient<ReadListed>,
     pub holds_after: Recipient<ReadHoldsAfter>,
@@ -29,6 +31,9 @@ pub struct ClientPorts {
     pub trace: Recipient<ReadTrace>,
     pub collect: Recipient<Collect>,
     pub change: Recipient<ChangeBank>,
+    pub add_unit: Recipient<AddUnit>,
+    /// The units of the bank, which the Ledger keeps up to date.
+    pub ordinary: OrdinaryAccounts,
     /// The Ledger, which knows the nodes of the bank.
     pub members: Recipient<ReadMembers>,
     /// Incarnation (identity) of the node's own store.

@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
 use super::{Connection, OUTCOMES_MAX, Pulse, QUESTION, WriterEnded, Written};
-use crate::wire::client::{Ask, CALL_LIMITS, Call, TRANSFERS_MAX, newest_in, token_in};
+use crate::wire::client::{Ask, CALL_LIMITS, CallFrame, TRANSFERS_MAX, newest_in, token_in};
 use crate::wire::frame::{READ_BYTES, read_frame};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 use crate::wire::{FrameError, FrameLimits};
@@ -21,7 +21,7 @@ const STALLED: Duration = Duration::from_secs(30);
 pub(super) const HELLO_WITHIN: Duration = Duration::from_secs(10);
 
 /// A call with its permit from the window, or the reason why none could be read.
-pub(super) type ReadResult = Result<(Call, OwnedSemaphorePermit), FrameError>;
+pub(super) type ReadResult = Result<(CallFrame, OwnedSemaphorePermit), FrameError>;
 
 /// Reads calls in order, as long as the window has room.
 pub(super) struct CallReader {
@@ -43,7 +43,7 @@ impl CallReader {
     async fn read(&mut self) -> ReadResult {
         let idle = if self.pulse.greeted() { CALL_LIMITS.idle } else { HELLO_WITHIN };
         let frame = read_frame(&mut self.from, &FrameLimits { idle, ..CALL_LIMITS }).await?;
-        let call = Call::from_bytes(&frame)?;
+        let call = CallFrame::from_bytes(&frame)?;
         self.pulse.record_activity();
         if let Ask::Hello { version } = call.ask {
             self.pulse.set_newest_version(newest_in(&frame).unwrap_or(version));

@@ -1,19 +1,22 @@
-//! Calls about the bank as a whole: its format level, its unit, and the total amount of money.
+//! Calls about the bank as a whole: its format level, its units, and the total of each.
 //!
 //! The format level is raised by an operator, or by the first use of a new feature.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use super::members::POLL_INTERVAL;
-use super::{Service, failure};
+use super::questions::await_reply;
+use super::{Service, failure, stopped};
+use crate::actors::ledger::AddUnit;
 use crate::actors::message::{AccountView, Collected, Wish};
 use crate::ledger::level::program_for;
-use crate::ledger::{AccountState, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_UNIT};
-use crate::types::{AccountId, Amount, Height, NodeId, Unit};
-use crate::wire::client::{Failure, FailureCode, Levels, Status, Told, client_protocol_for};
+use crate::ledger::{AccountState, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_UNIT};
+use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit, UnitTableError};
+use crate::wire::client::{Ask, Failure, FailureCode, Levels, Status, Told, client_protocol_for};
 
 /// Time limit for raising the format level at the first use of a feature.
 const RAISED_WITHIN: Duration = Duration::from_secs(5);
@@ -123,9 +126,13 @@ impl Service {
         self.check_ready().await?;
         self.ensure_level(LEVEL_WITH_UNIT, "a unit").await?;
         let Collected { height, not_heard } = self.change_or_drain(Wish::Unit(unit), within).await?;
-        match self.levels_at(height).await?.unit {
+        let units = self.levels_at(height).await?.units();
+        match units.own() {
             named if named == unit => Ok(Told::Settled { height, not_heard }),
-            Unit::NONE => Err(self.settlement_timeout().await?),
+            Unit::NONE => {
+                units.with_own(unit).map_err(|error| impossible_unit(&error))?;
+                Err(self.settlement_timeout().await?)
+            }
             named => {
                 let message = format!("this bank counts in {named}, and its unit cannot be changed");
                 Err(failure(FailureCode::BadCall, message))
@@ -133,7 +140,37 @@ impl Service {
         }
     }
 
-    /// Creates money until the bank has `total`.
+    /// Adds a unit besides the bank's own (U1). Repeating the call has no effect.
+    pub(super) async fn add_unit(&self, further: FurtherUnit, within: Duration) -> Result<Told, Failure> {
+        self.check_ready().await?;
+        self.ensure_level(LEVEL_FOURTH, "further units").await?;
+        let until = Instant::now() + within;
+        let mut collected = Collected { height: self.status().await?.height, not_heard: BTreeSet::new() };
+        // Another operator may take the word, or a client may open an account with it, while this node proposes.
+        loop {
+            let Collected { height, not_heard } = collected;
+            let units = self.levels_at(height).await?.units();
+            if units.further().contains(&further) {
+                // The block may be newer than `height`.
+                let height = self.board_status().await?.height;
+                return Ok(Told::Settled { height, not_heard });
+            }
+            units.with([further]).map_err(|error| impossible_unit(&error))?;
+            let within = until.saturating_duration_since(Instant::now());
+            if within.is_zero() {
+                return Err(self.settlement_timeout().await?);
+            }
+            let (reply_to, changed) = oneshot::channel();
+            let existing = self.ports.add_unit.send(AddUnit { further, within, reply_to }).await;
+            if let Some(account) = existing.map_err(|_| stopped())? {
+                let message = format!("{account} exists, and no account can change its unit; choose another word");
+                return Err(failure(FailureCode::BadCall, message));
+            }
+            collected = self.explain_timeout(await_reply(changed, within).await).await?;
+        }
+    }
+
+    /// Creates money until the bank has `total` in the unit of `to`.
     pub(super) async fn supply(&self, to: AccountId, total: Amount, within: Duration) -> Result<Told, Failure> {
         self.check_ready().await?;
         let AccountView { settled, state, .. } = self.account(to).await?;
@@ -148,9 +185,11 @@ impl Service {
         }
         self.ensure_level(LEVEL_WITH_UNIT, "more money").await?;
         let Collected { height, not_heard } = self.change_or_drain(Wish::Supply(to, total), within).await?;
-        match self.levels_at(height).await? {
-            Levels { total: Some(actual), .. } if actual == total => Ok(Told::Settled { height, not_heard }),
-            Levels { total: Some(actual), unit, .. } if actual > total => {
+        let levels = self.levels_at(height).await?;
+        match levels.total_for(to) {
+            Some(actual) if actual == total => Ok(Told::Settled { height, not_heard }),
+            Some(actual) if actual > total => {
+                let unit = levels.units().of(to);
                 let (actual, total) = (unit.show(actual), unit.show(total));
                 let message = format!(
                     "the total is already {actual}, which is more than {total}; to take money out, pay it into an \
@@ -162,7 +201,7 @@ impl Service {
         }
     }
 
-    /// Returns the levels, the unit and the total, as soon as this node reports at least that height.
+    /// Returns the levels, the units and the totals, as soon as this node reports at least that height.
     async fn levels_at(&self, height: Height) -> Result<Levels, Failure> {
         loop {
             let status = self.status().await?;
@@ -199,12 +238,16 @@ impl Service {
         })
     }
 
-    /// Checks that the client can read all entries of the chain. An older program would take unknown ones for damage.
-    pub(super) async fn check_client_reads_chain(&self, client_version: u32) -> Result<(), Failure> {
+    /// Checks that the client can read the genesis, or all entries of the chain. An older program would take what it
+    /// does not know for damage.
+    pub(super) async fn check_client_reads(&self, ask: &Ask, client_version: u32) -> Result<(), Failure> {
         if client_version >= client_protocol_for(LEVEL_NEWEST) {
             return Ok(());
         }
-        let chain = levels(&self.status().await?)?.chain;
+        let chain = match ask {
+            Ask::Genesis { .. } if self.genesis.units().further().is_empty() => return Ok(()),
+            _ => levels(&self.status().await?)?.chain,
+        };
         if client_version >= client_protocol_for(chain) {
             return Ok(());
         }
@@ -215,6 +258,10 @@ impl Service {
         );
         Err(failure(FailureCode::Version, message))
     }
+}
+
+fn impossible_unit(error: &UnitTableError) -> Failure {
+    failure(FailureCode::BadCall, error.to_string())
 }
 
 fn levels(status: &Status) -> Result<&Levels, Failure> {

@@ -23,7 +23,8 @@ impl Handler<KeepOrdinary> for LedgerActor {
 }
 
 impl LedgerActor {
-    /// Updates the set, and the bank's unit that is kept with it. `known` counts the accounts that were looked at before.
+    /// Updates the set, and the bank's units that are kept with it. `known` counts the accounts that were looked at
+    /// before.
     pub(super) fn update_ordinary(&mut self) {
         if let Some((accounts, known)) = &mut self.ordinary {
             *known = accounts.update(self.core.bank(), *known);

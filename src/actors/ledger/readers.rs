@@ -1,6 +1,7 @@
 //! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3).
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use actix::{AsyncContext as _, Context, Handler};
 use tokio::sync::oneshot;
@@ -13,7 +14,7 @@ use crate::actors::message::{
 use crate::actors::task::next_turn;
 use crate::effect::Effect;
 use crate::ledger::home::Tracing;
-use crate::ledger::{Action, Change, Found, Ticket};
+use crate::ledger::{Action, Change, Found, Home, HomeAction, Ticket};
 use crate::types::Amount;
 use crate::wire::client::{AccountsPage, ListedAccount};
 
@@ -150,9 +151,10 @@ impl Handler<ReadUnsettled> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ReadUnsettled(reply_to): ReadUnsettled, _: &mut Context<Self>) {
+        let units = self.core.bank().units();
         let amounts = self.core.log().filter_map(|operation| match operation.action {
-            Action::Transfer { amount, .. } => Some(u128::from(amount.units())),
-            Action::Open { .. } | Action::Hold { .. } | Action::Set { .. } => None,
+            Action::Transfer { from, amount, .. } if units.position_of(from) == 0 => Some(u128::from(amount.units())),
+            Action::Transfer { .. } | Action::Open { .. } | Action::Hold { .. } | Action::Set { .. } => None,
         });
         let sum = amounts.sum();
         self.reply_to_reader(reply_to, sum, 1);
@@ -195,17 +197,30 @@ impl Handler<ChangeBank> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, ChangeBank { wish, within, reply_to }: ChangeBank, ctx: &mut Context<Self>) {
+        self.request_change(within, reply_to, ctx, |core, ticket| match wish {
+            Wish::Drain => core.drain(ticket),
+            Wish::Level(level) => core.change(ticket, Change::Level(level)),
+            Wish::Unit(unit) => core.change(ticket, Change::Unit(unit)),
+            Wish::Supply(to, total) => core.supply(ticket, to, total),
+            Wish::Store { node, incarnation, known } => core.replace(ticket, (node, incarnation), known),
+            Wish::Node { node, incarnation, known } => core.add(ticket, (node, incarnation), known),
+            Wish::Leave { node, heir, known } => core.remove(ticket, (node, heir), known),
+        });
+    }
+}
+
+impl LedgerActor {
+    /// Requests a change of the bank with `request`, and answers when its collection ends.
+    pub(super) fn request_change(
+        &mut self,
+        within: Duration,
+        reply_to: oneshot::Sender<Collected>,
+        ctx: &mut Context<Self>,
+        request: impl FnOnce(&mut Home, Ticket) -> Vec<Effect<HomeAction>>,
+    ) {
         let Some(ticket) = self.wait_for_collection(reply_to) else { return };
         self.keep_time();
-        let effects = match wish {
-            Wish::Drain => self.core.drain(ticket),
-            Wish::Level(level) => self.core.change(ticket, Change::Level(level)),
-            Wish::Unit(unit) => self.core.change(ticket, Change::Unit(unit)),
-            Wish::Supply(to, total) => self.core.supply(ticket, to, total),
-            Wish::Store { node, incarnation, known } => self.core.replace(ticket, (node, incarnation), known),
-            Wish::Node { node, incarnation, known } => self.core.add(ticket, (node, incarnation), known),
-            Wish::Leave { node, heir, known } => self.core.remove(ticket, (node, heir), known),
-        };
+        let effects = request(&mut self.core, ticket);
         self.run(effects, ctx);
         // A change that was not made in time is given up, so that it surprises nobody later.
         ctx.run_later(within, move |actor, _| {
@@ -213,9 +228,7 @@ impl Handler<ChangeBank> for LedgerActor {
             actor.core.stop_collecting(ticket);
         });
     }
-}
 
-impl LedgerActor {
     /// Forgets clients that have disconnected. So a drain that nobody waits for ends.
     pub(super) fn forget_disconnected(&mut self) {
         let gone = self.readers.collecting.iter().filter(|(_, waiting)| waiting.is_closed());

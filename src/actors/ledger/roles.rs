@@ -8,7 +8,7 @@ use tracing::debug;
 use super::{HeldAction, LedgerActor};
 use crate::effect::{Effect, Urgency, WaitsFor};
 use crate::ledger::home::own_entries_wait_for;
-use crate::ledger::{Block, Logs};
+use crate::ledger::{Block, Change, Logs};
 use crate::paxos::{CollectionOutcome, KnownOfYou};
 use crate::roles::{RoleMessage, ToLedger};
 use crate::types::{Amount, CollectionNumber, NodeId};
@@ -70,6 +70,9 @@ impl LedgerActor {
     fn apply(&mut self, block: &Arc<Block>, urgency: Urgency, ctx: &mut Context<Self>) {
         let urgency = if block.height() <= self.asked_above { Urgency::Now } else { urgency };
         self.keep_time();
+        if matches!(block.change(), Some(Change::FurtherUnit(_))) {
+            self.decide_before_new_unit(ctx);
+        }
         let effects = self.core.apply(block);
         self.carry_out(effects, urgency, ctx);
     }

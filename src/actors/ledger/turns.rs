@@ -207,6 +207,12 @@ impl Turns {
         taken
     }
 
+    /// Removes and returns all undecided requests, out of turn.
+    pub(super) fn take_all(&mut self) -> Vec<Undecided> {
+        self.undecided = 0;
+        self.clients.iter_mut().flat_map(|client| client.batches.drain(..)).collect()
+    }
+
     /// Removes and returns the requests for this turn, in the order in which to decide them.
     pub(super) fn take(&mut self) -> Vec<Undecided> {
         let mut turn = Vec::new();

@@ -122,7 +122,8 @@ pub struct ReadLog {
     pub reply_to: oneshot::Sender<(Vec<Entry>, Extras)>,
 }
 
-/// Asks the Ledger for the sum of all unsettled payments of this node. A busy Ledger drops the sender.
+/// Asks the Ledger for the sum of this node's unsettled payments in the bank's own unit. A busy Ledger drops the
+/// sender.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub struct ReadUnsettled(pub oneshot::Sender<u128>);

@@ -8,8 +8,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::{AccountsQuery, Heard, ListedAccount};
 use crate::json;
-use crate::types::AccountId;
-use crate::types::unit::digits_in_unit;
+use crate::types::{AccountId, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
   paxbank accounts
@@ -72,8 +71,12 @@ impl ListAccounts {
 }
 
 fn line(ListedAccount { account, state, total, held }: &ListedAccount) -> String {
-    let [total, held] = [total, held].map(|amount| digits_in_unit(amount.units().into()));
-    row([&account.to_string(), state.name(), &total, &held])
+    let [total, held] = [total, held].map(|amount| Unit::of(*account).digits(*amount).to_string());
+    let row = row([&account.to_string(), state.name(), &total, &held]);
+    match UnitTable::spoken(|units| units.further_of(*account)) {
+        Some(unit) => format!("{row}  {}", unit.name()),
+        None => row,
+    }
 }
 
 fn row([account, state, total, held]: [&str; 4]) -> String {

@@ -8,7 +8,7 @@ use crate::types::{AccountId, Amount, TransferId, Unit};
 /// Returns the command that holds money again.
 pub(super) fn hold_command(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> String {
     let (amount, until, note) =
-        (Unit::spoken().digits(*amount), json::time(*until_ms), option("note", note.as_deref()));
+        (Unit::of(from).digits(*amount), json::time(*until_ms), option("note", note.as_deref()));
     format!("paxbank hold {from} {to} {amount} --until {until}{note}")
 }
 
@@ -19,7 +19,7 @@ pub(super) fn charge_command(
     Details { reference, note, .. }: &Details,
 ) -> String {
     let options = option("reference", reference.as_deref()) + &option("note", note.as_deref());
-    format!("paxbank transfer {from} {to} {} --from-hold {hold}{options}", Unit::spoken().digits(amount))
+    format!("paxbank transfer {from} {to} {} --from-hold {hold}{options}", Unit::of(from).digits(amount))
 }
 
 /// Returns an option with its text quoted for a shell, or an empty string if there is no text.

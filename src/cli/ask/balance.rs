@@ -10,8 +10,7 @@ use crate::cli::{Failure, Finished, Report};
 use crate::client::{Client, Heard, PastBalance, ReadLevel, WholeBalance};
 use crate::json;
 use crate::render::{balance_text, nodes_text};
-use crate::types::unit::in_unit;
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, Unit};
 
 const EXAMPLES: &str = "Examples:
   paxbank balance A                   what it can spend now, what is held, and its money at each site
@@ -95,7 +94,7 @@ fn text(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> String {
     let mut text = match (read, can_spend) {
         // The balance that the user asked for comes first.
         (ReadLevel::Settled, Some(can_spend)) => {
-            let [settled, can_spend] = [settled, can_spend].map(in_unit);
+            let [settled, can_spend] = [settled, can_spend].map(|amount| Unit::of(account).show(amount));
             format!("{account}  settled {settled} at height {height}; can spend {can_spend} (from node {node})")
         }
         _ => balance_text(account, can_spend, settled, height, *node),
@@ -111,20 +110,20 @@ fn text(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> String {
 
 /// Returns the total and the sites, if they add something: `; 30 in all, 4 of it held: 25 at A, 5 at B as of block 7`.
 fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson) -> String {
-    let sites = || form.sites.iter();
+    let (unit, sites) = (Unit::of(balance.account), || form.sites.iter());
     let is_outdated = read != ReadLevel::Settled && sites().any(|site| site.as_of.is_some());
     let has_sites = sites().count() > 1 || is_outdated;
     let mut text = String::new();
     if has_sites || balance.held > Amount::ZERO || (!balance.state.is_open() && balance.total != balance.settled()) {
-        text.push_str(&format!("; {} in all", in_unit(balance.total)));
+        text.push_str(&format!("; {} in all", unit.show(balance.total)));
     }
     if balance.held > Amount::ZERO {
-        text.push_str(&format!(", {} of it held", in_unit(balance.held)));
+        text.push_str(&format!(", {} of it held", unit.show(balance.held)));
     }
     if has_sites {
         let amounts = sites().map(|site| {
             let as_of = site.as_of.map(|height| format!(" as of block {height}")).unwrap_or_default();
-            format!("{} at {}{as_of}", in_unit(site.amount), site.site)
+            format!("{} at {}{as_of}", unit.show(site.amount), site.site)
         });
         text.push_str(&format!(": {}", amounts.collect::<Vec<_>>().join(", ")));
     }
@@ -136,12 +135,14 @@ fn past_report(heard: &Heard<PastBalance>, at: &Moment) -> Report {
     let PastBalance { account, settled, uncovered, height, .. } = told;
     let mut human = format!(
         "{account}  settled {} at the end of {}, by the chain up to height {height} (from node {node})",
-        in_unit(*settled),
+        Unit::of(*account).show(*settled),
         at.text
     );
     if uncovered.units() > 0 {
-        human
-            .push_str(&format!("; {} of what it had paid came in later, by the times of the ids", in_unit(*uncovered)));
+        human.push_str(&format!(
+            "; {} of what it had paid came in later, by the times of the ids",
+            Unit::of(*account).show(*uncovered)
+        ));
     }
     Report { human, json: json::value(&json::BalanceJson::past(heard, &at.text)) }
 }

@@ -79,7 +79,7 @@ fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
     let advice = left.map_or_else(
         || "this one is refunded".to_owned(),
         |left| {
-            let (typed, account) = (Unit::spoken().digits(left), paid.from.purse());
+            let (typed, account) = (Unit::of(paid.from).digits(left), paid.from.purse());
             format!("to refund this one: paxbank transfer {} {account} {typed} --for {}", paid.to, paid.id)
         },
     );

@@ -18,8 +18,7 @@ use crate::ledger::{Action, Details, Wait};
 use crate::render::{account_text, action_text_of, details_text, nodes_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
-use crate::types::unit::in_unit;
-use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
@@ -88,7 +87,7 @@ impl HoldMoney {
             return Err(Failure::usage("--until is in the past; give a later day"));
         }
         let mut signals = Signals::new()?;
-        let amount = self.amount.read(&client, self.deadline.deadline, signals.next()).await?;
+        let amount = self.amount.read(&client, self.from, self.deadline.deadline, signals.next()).await?;
         if amount == Amount::ZERO {
             return Err(Failure::usage("a hold keeps more than 0; to end one: paxbank release"));
         }
@@ -188,7 +187,12 @@ pub(in crate::cli) struct ShowHolds {
 pub(super) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zone: &Zone) -> String {
     let note = note.as_deref().map(|note| format!(" ({})", printable(note))).unwrap_or_default();
     let until = format!("{} ({})", zone.text(*until_ms), zone.name());
-    format!("{} holds {} for {} until {until}{note}  id {id}", account_text(*from), in_unit(*amount), to.purse())
+    format!(
+        "{} holds {} for {} until {until}{note}  id {id}",
+        account_text(*from),
+        Unit::of(*from).show(*amount),
+        to.purse()
+    )
 }
 
 impl ShowHolds {

@@ -14,8 +14,7 @@ use super::verify::VerifyError;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::{Client, ClientError, ClientOptions};
-use crate::render::{balances_text, set_amount, set_balances};
-use crate::types::unit::in_unit;
+use crate::render::{balances_text, set_balances, set_totals};
 use crate::types::{Hash, Height, NodeId};
 
 const EXAMPLES: &str = "Examples:
@@ -162,17 +161,17 @@ impl Relation {
 fn finished(name: &str, archive: &Archive, compared: Option<&Compared>) -> Finished {
     let Archive { genesis, replay, entries, .. } = archive;
     let bank = replay.bank();
-    bank.unit().speak();
+    bank.units().speak();
     let (height, tip, id) = (bank.height(), bank.tip(), genesis.id());
     let mut lines = vec![
         format!("{name}: intact, {height} blocks with {entries} entries, tip {}", tip.short()),
         format!("bank {id}"),
-        format!("settled: {}; {} in all", balances_text(bank.balances().iter()), in_unit(bank.total())),
+        format!("settled: {}; {} in all", balances_text(bank.balances().iter()), bank.totals()),
     ];
     let mut json = json!({
         "file": name, "cluster": id, "height": height, "tip": tip, "entries": entries,
     });
-    set_amount(&mut json, "total", bank.total());
+    set_totals(&mut json, bank.totals());
     set_balances(&mut json, "settled", bank.balances().iter());
     let mut status = 0;
     if let Some(compared) = compared {

@@ -16,7 +16,7 @@ use crate::client::{Client, ClientError, Heard};
 use crate::json;
 use crate::ledger::{self, Action, Bank, Details, Entry, Held, Run};
 use crate::store::StoreAddress;
-use crate::types::{Amount, Height, Incarnation, NodeId, Seq};
+use crate::types::{Amount, Height, Incarnation, NodeId, Seq, Unit};
 use crate::wire::client::MemberStatus;
 
 const EXAMPLES: &str = "Examples:
@@ -366,7 +366,7 @@ fn line_of(entry: &Entry, details: Option<&Details>) -> String {
             Dialect::Programs.row([
                 from.to_string().into(),
                 to.to_string().into(),
-                Dialect::Programs.sum(amount.units().into()),
+                Dialect::Programs.sum(Unit::of(from), amount.units().into()),
                 reference,
                 note,
                 refund_of.into(),

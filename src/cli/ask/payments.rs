@@ -14,7 +14,7 @@ use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::{Client, Heard, ListedPayment, PaymentCursor, PaymentsQuery};
 use crate::json;
 use crate::render::{details_text, transfer_text};
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, Unit};
 
 const EXAMPLES: &str = "Examples:
   paxbank payments --from 2026-11-01 --to 2026-11-30 --payee shop@B
@@ -24,6 +24,8 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 The payments meet all conditions. They are in the order of the chain, the newest first, and only those whose payer or
 payee the client may read. The time of a payment is when its site approved it. Days are in UTC, or in --zone.
+
+Amounts are in the unit of the account that a condition names, and otherwise in the bank's own.
 
 A payment is listed once a block has settled it. To find an unsettled one by its reference, use paxbank find.
 
@@ -77,6 +79,16 @@ pub(in crate::cli) struct ListPayments {
 }
 
 impl ListPayments {
+    fn named_account(&self) -> Option<AccountId> {
+        self.account.or(self.payer).or(self.payee)
+    }
+
+    /// Returns false for a payment in another unit than that of the given amounts. Nodes compare only the numbers.
+    fn fits_unit(&self, listed: &ListedPayment) -> bool {
+        let has_amount = self.amount.is_some() || self.min_amount.is_some() || self.max_amount.is_some();
+        !has_amount || Unit::of(listed.from) == self.named_account().map_or_else(Unit::spoken, Unit::of)
+    }
+
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
         let (client, within, mut limit) = (self.nodes.client()?, self.deadline.deadline, self.limit);
         let mut query = self.query(&client).await?;
@@ -84,6 +96,7 @@ impl ListPayments {
         let layout = Layout::from(output);
         let mut listing = Listing::begin(layout, &[("height", json!(page.height)), ("node", json!(node))], "payments");
         loop {
+            page.payments.retain(|listed| self.fits_unit(listed));
             for listed in &page.payments {
                 listing.item(|| line(listed, &self.zone), || json::value(&json::ListedPaymentJson::from(listed)));
             }
@@ -108,7 +121,7 @@ impl ListPayments {
         let period = self.zone.period(self.from.as_ref(), self.to.as_ref())?;
         let all = PaymentsQuery::default();
         let read = async |bound: &Option<TypedAmount>, default: Amount| match bound.as_ref().or(self.amount.as_ref()) {
-            Some(amount) => amount.read(client, self.deadline.deadline, pending::<()>()).await,
+            Some(amount) => amount.read(client, self.named_account(), self.deadline.deadline, pending::<()>()).await,
             None => Ok(default),
         };
         Ok(PaymentsQuery {

@@ -12,10 +12,9 @@ use crate::cli::csv::Dialect;
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::State;
-use crate::json;
+use crate::json::{self, UnitJson};
 use crate::ledger::{Action, Block, Change, Genesis};
-use crate::types::unit::digits_in_unit;
-use crate::types::{AccountId, Amount, Height};
+use crate::types::{AccountId, Amount, Height, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
   paxbank report --from 2026-11-01 --to 2026-11-30
@@ -27,6 +26,8 @@ Each line has the balance before the period, what came in, what went out, and th
 of the account has them. The whole chain is read for that. An account that several sites can spend has one line,
 without the transfers between its sites. Accounts without a balance or payments are left out. Money that supply made
 in the period comes out of the line (new money).
+
+Each unit of the bank has its own lines and sums, and they name it.
 
 Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
 
@@ -83,8 +84,11 @@ impl PeriodSums {
         [self.before, self.credits, self.debits, self.before + self.credits - self.debits]
     }
 
-    fn json(self, key: &str, line: &str) -> Value {
+    fn json(self, key: &str, line: &str, further_unit: Option<Unit>) -> Value {
         let mut json = json!({ key: line });
+        if let Some(unit) = further_unit {
+            json["unit"] = json!(UnitJson::new(unit));
+        }
         for (column, figure) in COLUMNS.into_iter().zip(self.figures()) {
             [json[column], json[format!("{column}_text")]] = json::sum(figure);
         }
@@ -108,22 +112,22 @@ struct PeriodTally {
     by_account: BTreeMap<AccountId, PeriodSums>,
     /// All accounts of the bank.
     opened: BTreeSet<AccountId>,
-    /// The money that was created in the period.
-    created: i128,
+    /// The money that was created in the period, by the account that got it.
+    created: BTreeMap<AccountId, i128>,
 }
 
 impl PeriodTally {
     fn new(genesis: &Genesis, period_ms: Range<u64>) -> Self {
         let sums = |opening: Amount| PeriodSums { before: opening.units().into(), ..PeriodSums::default() };
         let by_account = genesis.opening().iter().map(|(account, opening)| (*account, sums(*opening))).collect();
-        Self { period_ms, by_account, opened: genesis.opening().keys().copied().collect(), created: 0 }
+        Self { period_ms, by_account, opened: genesis.opening().keys().copied().collect(), created: BTreeMap::new() }
     }
 
     fn add(&mut self, block: &Block) {
         if let Some(Change::Supply(more)) = block.change() {
             let (time_ms, amount) = (more.id.unix_ms(), i128::from(more.added().units()));
             self.book(more.to, time_ms, amount);
-            self.created += if self.period_ms.contains(&time_ms) { amount } else { 0 };
+            *self.created.entry(more.to).or_default() += if self.period_ms.contains(&time_ms) { amount } else { 0 };
         }
         for (entry, time_ms, _) in block.entries() {
             let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
@@ -155,10 +159,10 @@ impl PeriodTally {
         Some(account.purse()).filter(|whole| self.opened.contains(whole)).unwrap_or(account)
     }
 
-    /// Returns the lines that have any sums, with their names.
-    fn lines(&self, grouping: ReportGrouping) -> Vec<(String, PeriodSums)> {
+    /// Returns the lines of one of these units that have any sums, with their names.
+    fn lines(&self, grouping: ReportGrouping, units: &UnitTable, unit: Unit) -> Vec<(String, PeriodSums)> {
         let mut by_name: BTreeMap<String, PeriodSums> = BTreeMap::new();
-        for (account, sums) in &self.by_account {
+        for (account, sums) in self.by_account.iter().filter(|(account, _)| units.of(**account) == unit) {
             let account = self.purse_of(*account);
             let name = match grouping {
                 ReportGrouping::Account => format!("{}@{}", account.name(), account.home()),
@@ -167,7 +171,8 @@ impl PeriodTally {
             by_name.entry(name).or_default().add(*sums);
         }
         // New money is paid out of a line of its own, so that each credit has its debit.
-        let created = PeriodSums { before: self.created, credits: 0, debits: self.created };
+        let created = self.created.iter().filter(|(account, _)| units.of(**account) == unit).map(|(_, sum)| sum).sum();
+        let created = PeriodSums { before: created, credits: 0, debits: created };
         by_name.into_iter().chain([(NEW_MONEY.to_owned(), created)]).filter(|(_, sums)| !sums.is_empty()).collect()
     }
 }
@@ -184,7 +189,7 @@ impl MakeReport {
             return Err(Failure::usage(message));
         }
         let (tally, height) = self.read_chain(from_ms..to_ms).await?;
-        Ok(self.print(tally.lines(self.by), height, output))
+        Ok(self.print(&tally, &UnitTable::spoken(UnitTable::clone), height, output))
     }
 
     /// Returns the sums of the period, and the height of the chain that they include.
@@ -207,40 +212,53 @@ impl MakeReport {
         Ok((tally, height))
     }
 
-    fn print(&self, lines: Vec<(String, PeriodSums)>, height: Height, output: Output) -> Finished {
+    fn print(&self, tally: &PeriodTally, units: &UnitTable, height: Height, output: Output) -> Finished {
         let name = if self.by == ReportGrouping::Site { "site" } else { "account" };
         let head = [("from", json!(self.from.text)), ("to", json!(self.to.text)), ("height", json!(height))];
         let mut listing = Listing::begin(output.into(), &head, "lines");
         let period =
             format!("{} to {}, {}, by the chain up to height {height}", self.from.text, self.to.text, self.zone.name());
+        let has_several = !units.further().is_empty();
         if output == Output::Human {
             let [before, credits, debits, after] = COLUMNS;
             match self.csv {
                 Some(dialect) => {
                     remark(period);
-                    listing.item(|| dialect.header([name, before, credits, debits, after]), || Value::Null);
+                    let header = || match has_several {
+                        true => dialect.header([name, before, credits, debits, after, "unit"]),
+                        false => dialect.header([name, before, credits, debits, after]),
+                    };
+                    listing.item(header, || Value::Null);
                 }
                 None => listing.item(|| format!("{period}\n{}", text(name, COLUMNS)), || Value::Null),
             }
         }
-        let mut total = PeriodSums::default();
-        for (line, sums) in lines {
-            total.add(sums);
-            listing.item(|| self.row(&line, sums), || sums.json(name, &line));
-        }
-        if output == Output::Human && self.csv.is_none() {
-            listing.item(|| self.row("all", total), || Value::Null);
+        for unit in units.iter() {
+            let (mut total, further) = (PeriodSums::default(), Some(unit).filter(|unit| *unit != units.own()));
+            for (line, sums) in tally.lines(self.by, units, unit) {
+                total.add(sums);
+                listing.item(|| self.row(&line, sums, unit, has_several), || sums.json(name, &line, further));
+            }
+            if output == Output::Human && self.csv.is_none() {
+                listing.item(|| self.row("all", total, unit, has_several), || Value::Null);
+            }
         }
         listing.end("")
     }
 
-    fn row(&self, line: &str, sums: PeriodSums) -> String {
+    fn row(&self, line: &str, sums: PeriodSums, unit: Unit, names_unit: bool) -> String {
         match self.csv {
             Some(dialect) => {
-                let [before, credits, debits, after] = sums.figures().map(|figure| dialect.sum(figure));
-                dialect.row([dialect.text(line), before, credits, debits, after])
+                let [before, credits, debits, after] = sums.figures().map(|figure| dialect.sum(unit, figure));
+                match names_unit {
+                    true => dialect.row([dialect.text(line), before, credits, debits, after, unit.name().into()]),
+                    false => dialect.row([dialect.text(line), before, credits, debits, after]),
+                }
             }
-            None => text(line, sums.figures().map(digits_in_unit).each_ref().map(String::as_str)),
+            None => {
+                let row = text(line, sums.figures().map(|sum| unit.signed_digits(sum)).each_ref().map(String::as_str));
+                if names_unit && !unit.is_none() { format!("{row}  {}", unit.name()) } else { row }
+            }
         }
     }
 }

@@ -15,11 +15,9 @@ use crate::cli::check::audits;
 use crate::cli::{Failure, Finished, RedisLogin, Report};
 use crate::durable::create_new;
 use crate::genesis_file::beginning;
-use crate::json::Digits;
 use crate::ledger::{AccountState, Action, Bank, Details, Entry, Extras, Genesis, Held, HoldId, Operation};
-use crate::render::entry_text;
+use crate::render::{entry_text, set_totals};
 use crate::store::{Audit, StoreAddress};
-use crate::types::unit::in_unit;
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
 use crate::wire::wall_clock_ms;
 
@@ -140,10 +138,9 @@ impl Restore {
             return Err(Failure::usage(message));
         }
         restored.rehome_accounts(&longest.bank, &nodes);
-        let genesis = Genesis::new(nodes, restored.balances.clone());
-        let unit = longest.bank.unit();
-        unit.speak();
-        let genesis = genesis.map_err(|error| Failure::damage(error.to_string()))?.in_unit(unit);
+        longest.bank.units().speak();
+        let genesis = Genesis::with_units(nodes, restored.balances.clone(), longest.bank.units());
+        let genesis = genesis.map_err(|error| Failure::damage(error.to_string()))?;
         let text = toml(longest, &restored, &genesis);
         create_new(&self.out, &text)
             .map_err(|error| Failure::usage(format!("{} cannot be written: {error}", self.out.display())))?;
@@ -177,7 +174,7 @@ impl Restored {
             self.balances.keys().filter(|account| !nodes.contains(&account.home())).copied().collect();
         for account in homeless {
             let (name, gone, home) = (account.name(), account.home(), bank.home_of(account));
-            // Long names are cut to make room for the suffix.
+            // Long names are cut to make room for the suffix. They keep the word of their unit (U1).
             let others = (1..).map(|number| format!("{name:.10}.{gone}.{number}"));
             let names = [name.to_owned(), format!("{name:.15}.{gone}")].into_iter().chain(others);
             let free =
@@ -346,11 +343,11 @@ fn toml(longest: &RestoreSource, restored: &Restored, genesis: &Genesis) -> Stri
     for remark in remarks(longest, restored) {
         text += &format!("# {remark}\n");
     }
-    text += &format!("\n{}", beginning(genesis.nodes(), genesis.unit()));
+    text += &format!("\n{}", beginning(genesis.nodes(), genesis.units()));
     let before: BTreeMap<_, _> = restored.renamed.iter().map(|(before, now)| (now, before)).collect();
     for (account, amount) in genesis.opening() {
         let before = before.get(account).map(|before| format!(" # {before}")).unwrap_or_default();
-        let _ = writeln!(text, "\"{account}\" = {}{before}", genesis.unit().digits(*amount));
+        let _ = writeln!(text, "\"{account}\" = {}{before}", genesis.units().of(*account).digits(*amount));
     }
     text
 }
@@ -359,17 +356,17 @@ fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file:
     let human = format!(
         "{file}: {} accounts with {} in all\n{}",
         genesis.opening().len(),
-        in_unit(genesis.total()),
+        genesis.totals(),
         remarks(longest, restored).join("\n")
     );
-    let json = json!({
+    let mut json = json!({
         "file": file, "cluster": genesis.id(), "continues": longest.genesis.id(), "height": longest.bank.height(),
-        "tip": longest.bank.tip(), "accounts": genesis.opening().len(), "total": genesis.total(),
-        "total_text": Digits(genesis.total()),
+        "tip": longest.bank.tip(), "accounts": genesis.opening().len(),
         "added": restored.applied_count(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
         "behind": restored.behind,
         "renamed": restored.renamed.iter().map(|(before, now)| (before.to_string(), json!(now))).collect::<serde_json::Map<_, _>>(),
     });
+    set_totals(&mut json, genesis.totals());
     Report { human, json }
 }
 

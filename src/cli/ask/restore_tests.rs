@@ -1,6 +1,6 @@
 use super::*;
 use crate::ledger::{Block, Change, LEVEL_NEWEST, Operation, Removal};
-use crate::types::Height;
+use crate::types::{FurtherUnit, Height, UnitTable};
 
 fn entry(origin: &str, seq: u64, action: Action) -> Entry {
     Entry {
@@ -67,6 +67,25 @@ fn accounts_of_a_removed_node_move_to_its_heir_under_unused_names() {
         assert_eq!(balances.get(account), Some(&units), "{balances:?}");
     }
     assert_eq!(restored.renamed.len(), 3);
+}
+
+#[test]
+fn u1_an_account_keeps_its_unit_if_its_name_is_shortened() {
+    let node = |name: &str| name.parse::<NodeId>().unwrap();
+    let further = FurtherUnit::new("loyalty8".parse().unwrap(), "PTS:0".parse().unwrap());
+    let units = UnitTable::default().with([further]).unwrap();
+    let names = ["loyalty8-customer-123@C", "loyalty8-customer-123@B", "loyalty8-custom.C@B"];
+    let opening = names.map(|name| (name.parse::<AccountId>().unwrap(), Amount::new(7)));
+    let mut bank = Bank::new(&Genesis::with_units(["A", "B", "C"].map(node), opening, &units).unwrap());
+    let removal = Change::Remove(Removal::new(node("C"), node("B"), 7.into(), BTreeMap::new()));
+    let block = Block::of_change(Height(1), bank.tip(), bank.state(), removal).unwrap();
+    bank.advance(bank.check(&block).unwrap());
+    let (mut restored, nodes) = (restore(&[], &bank), ["A", "B", "D"].map(node));
+    restored.rehome_accounts(&bank, &nodes.into());
+    assert_eq!(restored.renamed.values().map(ToString::to_string).collect::<Vec<_>>(), ["loyalty8-c.C.1@B"]);
+    let genesis = Genesis::with_units(nodes, restored.balances.clone(), bank.units()).unwrap();
+    let read = crate::genesis_file::parse("genesis.toml".as_ref(), &toml(&source(None), &restored, &genesis)).unwrap();
+    assert_eq!(read.totals(), bank.totals());
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::cli::{Failure, remark};
 use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
 use crate::ledger::Action;
 use crate::render::account_arguments;
-use crate::types::{Amount, AmountError, TransferId, Unit};
+use crate::types::{AccountId, Amount, AmountError, TransferId, Unit};
 
 /// Place where a command is typed. The advice on how to ask again depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +70,7 @@ impl Sending<'_> {
     }
 }
 
-/// An amount as the user typed it. The unit of the bank determines its value.
+/// An amount as the user typed it. The unit of its account determines its value.
 #[derive(Clone, Debug)]
 pub(super) struct TypedAmount(String);
 
@@ -86,19 +86,26 @@ pub(super) fn parse_amount(text: &str) -> Result<TypedAmount, String> {
 }
 
 impl TypedAmount {
-    /// Converts the text to an amount in the unit of the bank. Nothing is sent before the unit is known.
+    /// Converts the text to an amount in the unit of an account, or in the bank's own. Nothing is sent before the unit
+    /// is known.
     pub(super) async fn read<T>(
         &self,
         client: &Client,
+        account: impl Into<Option<AccountId>>,
         within: Duration,
         stop: impl Future<Output = T>,
     ) -> Result<Amount, Failure> {
-        let unit = tokio::select! {
+        let units = tokio::select! {
             biased;
-            unit = client.unit(within) => unit,
+            units = client.units_for_parsing(within) => units,
             _ = stop => return Err(interrupted_early()),
         };
-        unit.map_err(nothing_sent)?.read(&self.0).map_err(|error| Failure::usage(error.to_string()))
+        let units = units.map_err(nothing_sent)?;
+        account
+            .into()
+            .map_or(units.own(), |account| units.of(account))
+            .read(&self.0)
+            .map_err(|error| Failure::usage(error.to_string()))
     }
 }
 

@@ -118,7 +118,7 @@ impl Executor for BankExecutor {
     }
 
     async fn learn_unit(&mut self) -> Result<(), Failure> {
-        self.client.unit(self.within).await.map(drop).map_err(nothing_sent)
+        self.client.units_for_parsing(self.within).await.map(drop).map_err(nothing_sent)
     }
 
     fn runs_without_input(&self) -> bool {

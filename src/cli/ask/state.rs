@@ -10,8 +10,7 @@ use crate::cli::{Failure, Finished};
 use crate::json::{OutcomeJson, ReachJson};
 use crate::ledger::{AccountState, Action};
 use crate::render::{action_text_of, nodes_text};
-use crate::types::unit::in_unit;
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountId, NodeId, TransferId, Unit};
 
 const EXAMPLES: &str = "Examples:
   paxbank freeze card1042@A           the card is lost: nothing is paid out of it
@@ -64,7 +63,8 @@ impl SetState {
         let sending = Sending { client: &client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
         let send = |id, within| client.set_state_of(id, (account, part), state, wait, within);
         let (id, result) = sending.run(send, signals.next()).await?;
-        let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt).reach).unwrap_or_default();
+        let reach =
+            result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, Unit::of(account)).reach).unwrap_or_default();
         let mut finished = finished(&what, (id, account, None), wait, result, Typed::CommandLine)?;
         if let (Some(report), Some(remark)) = (&mut finished.report, reach_text(&reach, account, state)) {
             report.human.push_str(&format!("\n{remark}"));
@@ -82,7 +82,7 @@ fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Opt
         (Some(site), _) if state == AccountState::Frozen => {
             let money = reach
                 .can_still_pay
-                .map_or_else(|| "the money that is there".to_owned(), |sum| in_unit(sum).to_string());
+                .map_or_else(|| "the money that is there".to_owned(), |sum| Unit::of(account).show(sum).to_string());
             format!(
                 "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid. At a site that \
                  runs and is cut off: paxbank freeze {account} --at {site}"

@@ -14,8 +14,7 @@ use crate::client::{Heard, Hold, StatementEntry, StatementPage};
 use crate::json;
 use crate::ledger::Details;
 use crate::render::details_text;
-use crate::types::unit::{digits_in_unit, in_unit};
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, Unit};
 use crate::wire::client::HOLDS_TOLD_MAX;
 
 const EXAMPLES: &str = "Examples:
@@ -87,8 +86,8 @@ impl ShowStatement {
         holds.retain(|hold| hold.from.purse() == self.account.purse());
         let mut listing = self.begin(&statement.head, &holds, output.into());
         let row = |entry: &StatementEntry, balance: RunningBalance| match self.csv {
-            Some(dialect) => csv_row(entry, balance, &self.zone, dialect),
-            None => line(entry, balance, &self.zone),
+            Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.zone, dialect),
+            None => line(entry, balance, Unit::of(self.account), &self.zone),
         };
         let mut balance = RunningBalance::of(statement.head.told.settled, statement.head.told.uncovered);
         while listing.is_read() {
@@ -121,7 +120,7 @@ impl ShowStatement {
     fn begin(&self, Heard { node, told }: &Heard<StatementPage>, holds: &[Hold], layout: Layout) -> Listing {
         let (height, settled) = (told.height, told.settled.unwrap_or_default());
         let day = |moment: &Option<Moment>| json!(moment.as_ref().map(|moment| &moment.text));
-        let head = [
+        let mut head = vec![
             ("account", json!(self.account)),
             ("from", day(&self.from)),
             ("to", day(&self.to)),
@@ -131,6 +130,7 @@ impl ShowStatement {
             ("settled_text", json!(settled.to_string())),
             ("holds", json!(holds.iter().map(json::HoldJson::from).collect::<Vec<_>>())),
         ];
+        head.extend(json::UnitJson::further_of(self.account).map(|unit| ("unit", json!(unit))));
         let mut listing = Listing::begin(layout, &head, "entries");
         if layout == Layout::Text {
             let end = self.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
@@ -138,7 +138,7 @@ impl ShowStatement {
             let heading = format!(
                 "{}  settled {}{end}, by the chain up to height {height} (from node {node}){held}",
                 self.account,
-                in_unit(settled)
+                Unit::of(self.account).show(settled)
             );
             if let Some(dialect) = self.csv {
                 // In the table, this text would look like a row.
@@ -178,7 +178,7 @@ impl RunningBalance {
 const CSV_COLUMNS: [&str; 10] =
     ["time_utc", "credit", "debit", "balance", "other", "id", "height", "reference", "note", "refund_of"];
 
-fn csv_row(entry: &StatementEntry, balance: RunningBalance, zone: &Zone, dialect: Dialect) -> String {
+fn csv_row(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone, dialect: Dialect) -> String {
     let StatementEntry { height, time_ms, id, other, credit, debit, details, .. } = entry;
     let number = |number: &dyn ToString| Cow::<str>::Owned(number.to_string());
     let Details { reference, note, refund_of, .. } = details.clone().unwrap_or_default();
@@ -190,9 +190,9 @@ fn csv_row(entry: &StatementEntry, balance: RunningBalance, zone: &Zone, dialect
     let id = id.map(|id| id.to_string()).unwrap_or_default();
     dialect.row([
         time_ms.map(|time_ms| zone.text(time_ms)).unwrap_or_default().into(),
-        dialect.sum(credit.units().into()),
-        dialect.sum(debit.units().into()),
-        dialect.sum(balance.0),
+        dialect.sum(unit, credit.units().into()),
+        dialect.sum(unit, debit.units().into()),
+        dialect.sum(unit, balance.0),
         dialect.text(&other),
         dialect.text(&id),
         number(height),
@@ -213,14 +213,14 @@ fn table_header(zone: &Zone) -> String {
     )
 }
 
-fn line(entry: &StatementEntry, balance: RunningBalance, zone: &Zone) -> String {
+fn line(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone) -> String {
     let StatementEntry { time_ms, id, other, credit, debit, details, .. } = entry;
     let time = time_ms.map_or_else(|| "genesis".to_owned(), |time_ms| zone.text(time_ms));
     let [credit, debit] = [credit, debit].map(|amount| match amount.units() {
         0 => String::new(),
-        units => digits_in_unit(units.into()),
+        units => unit.signed_digits(units.into()),
     });
-    let balance = digits_in_unit(balance.0);
+    let balance = unit.signed_digits(balance.0);
     let other = match other {
         Some(other) => other.purse().to_string(),
         None if entry.id.is_some() && entry.credit > Amount::ZERO => "(new money)".to_owned(),

@@ -8,16 +8,17 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::Heard;
-use crate::types::AccountId;
-use crate::types::unit::in_unit;
+use crate::json::UnitJson;
+use crate::types::{AccountId, Unit};
 
 const EXAMPLES: &str = "Examples:
   paxbank supply 2000000 --at treasury@A       so that there are 2000000 in all
-  paxbank supply 2000000.00 --at treasury@A    in a bank that counts in EUR:2";
+  paxbank supply 2000000.00 --at treasury@A    in a bank that counts in EUR:2
+  paxbank supply 40 --at seat-hall@A           so that there are 40 in the unit of this account";
 
 const NOTES: &str = "\
-TOTAL is the amount of money in the bank afterwards: the account gets the difference. Running it twice changes
-nothing. To take money out, pay it into an account that nobody spends from.
+TOTAL is how much the bank has afterwards, in the unit of the account: the account gets the difference. Running it
+twice changes nothing. To take money out, pay it into an account that nobody spends from.
 
 paxbank verify shows the total, and the statement of the account shows what it got.
 
@@ -43,10 +44,14 @@ pub(in crate::cli) struct MakeMoney {
 impl MakeMoney {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
-        let total = self.total.read(&client, within, Signals::new()?.next()).await?;
+        let total = self.total.read(&client, self.at, within, Signals::new()?.next()).await?;
         let Heard { node, told: height } = client.supply(self.at, total, within).await?;
-        let human = format!("There are {} in all (from node {node} at height {height}).", in_unit(total));
-        let json = json!({ "total": total, "total_text": total.to_string(), "account": self.at, "height": height, "node": node });
+        let human =
+            format!("There are {} in all (from node {node} at height {height}).", Unit::of(self.at).show(total));
+        let mut json = json!({ "total": total, "total_text": total.to_string(), "account": self.at, "height": height, "node": node });
+        if let Some(unit) = UnitJson::further_of(self.at) {
+            json["unit"] = json!(unit);
+        }
         Ok(Report { human, json }.into())
     }
 }

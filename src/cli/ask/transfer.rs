@@ -12,7 +12,7 @@ use crate::ledger::{Details, Reason, Wait};
 use crate::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountId, NodeId, TransferId, Unit};
 use clap::Args;
 
 const EXAMPLES: &str = "Examples:
@@ -110,7 +110,7 @@ impl MakeTransfer {
         let details = Details::new(&self.reference, &self.note, self.refund_of);
         let details = details.map_err(|error| Failure::usage(error.to_string()))?;
         let mut signals = Signals::new()?;
-        let amount = self.amount.read(&client, self.deadline.deadline, signals.next()).await?;
+        let amount = self.amount.read(&client, from, self.deadline.deadline, signals.next()).await?;
         let (typed, mut details) = (Triplet { from, to, amount }, details);
         if let Some(hold) = self.from_hold {
             if details.reference.is_some() {
@@ -221,7 +221,7 @@ pub(super) fn finished(
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
         Failure { message: home + &failure.message, ..failure }
     })?;
-    let mut outcome = json::OutcomeJson::of(id, receipt).waited_for(wait);
+    let mut outcome = json::OutcomeJson::of(id, receipt, Unit::of(from)).waited_for(wait);
     let mut text = sentence(&outcome);
     let payer = account_arguments(from);
     let again = match (typed, site) {

@@ -96,8 +96,10 @@ fn texts(accounts: &[Accounts]) -> Vec<String> {
 fn sentence(grants: &Grants) -> String {
     let Grants { read, debit, most, settle, members, supply, freeze, .. } = grants;
     let (open, freezes) = (grants.may_open(), grants.may_freeze());
-    let most = grants.written_most().map(str::to_owned).or(most.map(|most| most.to_string()));
-    let most = most.map(|most| format!(", at most {most} at a time")).unwrap_or_default();
+    let written = grants.written_most();
+    let parts = most.filter(|parts| parts.units() > 0 || written.is_empty()).map(|parts| parts.to_string());
+    let limits: Vec<&str> = parts.as_deref().into_iter().chain(written.iter().map(AsRef::as_ref)).collect();
+    let most = if limits.is_empty() { String::new() } else { format!(", at most {} at a time", limits.join(" or ")) };
     let mut parts = Vec::new();
     let lists = [
         ("read", read, ""),
@@ -140,8 +142,10 @@ fn json_of(grants: &Grants) -> Value {
         "members": members, "supply": supply, "freeze": freeze, "tokens": tokens.len(), "except": texts(grants.except()),
     });
     set_amount(&mut json, "most", *most);
-    if let Some(written) = grants.written_most() {
-        json["most_in_unit"] = json!(written);
+    match grants.written_most() {
+        [] => {}
+        [written] => json["most_in_unit"] = json!(written),
+        written => json["most_in_units"] = json!(written),
     }
     json
 }

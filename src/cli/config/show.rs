@@ -129,8 +129,7 @@ impl ShowConfig {
             // Nodes with the same id belong to the same bank.
             let bank = genesis_file::read(Path::new(file)).map_err(|error| Failure::usage(error.to_string()))?;
             let (id, accounts, total) = (bank.id(), bank.opening().len(), bank.total());
-            let line =
-                write!(report.human, "\n\n{file}: bank {id}, {accounts} accounts, {} in all", bank.unit().show(total));
+            let line = write!(report.human, "\n\n{file}: bank {id}, {accounts} accounts, {} in all", bank.totals());
             line.expect("writing to a String does not fail");
             report.json["bank"] = json!({ "id": id, "nodes": bank.nodes(), "accounts": accounts });
             set_amount(&mut report.json["bank"], "total", total);

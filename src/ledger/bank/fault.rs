@@ -11,7 +11,7 @@ pub enum EntryFault {
     /// The origin is not the home of the account that it debits or opens.
     #[error("its origin is not the account's home")]
     NotHome,
-    /// Debit or credit account does not exist.
+    /// Debit or credit account does not exist, or the two count in different units.
     #[error("an account does not exist")]
     UnknownAccount,
     /// The account to open exists.

@@ -47,7 +47,7 @@ impl Home {
     #[inline]
     pub(super) fn passes_at_once(&self, request: &Request, accounts: TransferAccounts) -> bool {
         let has_funds = || accounts.from.is_some_and(|from| self.book.spendable(from) >= request.amount);
-        let passes = self.are_open(accounts) && has_funds() && self.has_room();
+        let passes = self.are_plain(accounts) && has_funds() && self.has_room();
         debug_assert!(
             !passes || matches!(self.judge(&GroupTrial::default(), (request, None), accounts), Judgement::Passes),
             "the shortcut lets {request:?} pass, and the rules do not"
@@ -64,6 +64,9 @@ impl Home {
         (request, details): (&Request, Option<&Details>),
         accounts: TransferAccounts,
     ) -> Judgement {
+        if !self.bank.units().is_one_unit(request.from, request.to) {
+            return Judgement::Refused(self.grounds_for(request, Cause::OtherUnit));
+        }
         if let Some(cause) = self.refusal_cause(request, details, accounts) {
             return Judgement::Refused(self.grounds_for(request, cause));
         }

@@ -75,13 +75,13 @@ impl TableOpener {
         let rows = iter(table.accounts()).map(|(account, balance)| self.open_and_load(*account, *balance));
         let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
-        Ok(summary(&rows, &table))
+        Ok(summary(&rows, &table, self.from.map_or_else(Unit::spoken, Unit::of)))
     }
 
     async fn read(&self, file: &Path) -> Result<GenesisTable, Failure> {
         let (input, shown) = (opened(file)?, shown(file));
-        // The unit of the bank determines how the balances are read.
-        self.client.unit(self.within).await?;
+        // The units of the bank determine how the balances are read.
+        self.client.units_for_parsing(self.within).await?;
         let mut nodes: BTreeSet<_> = self.client.nodes(self.within).await?.into_keys().collect();
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(self.client.heirs().into_keys());
@@ -117,7 +117,7 @@ impl TableOpener {
         let (id, receipt) = self.send(Action::Open { account }, send).await?;
         match receipt.outcome {
             Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),
-            _ => check_approved(id, &receipt, Wait::Settled).map(|()| Done::Now),
+            _ => check_approved((id, account), &receipt, Wait::Settled).map(|()| Done::Now),
         }
     }
 
@@ -126,7 +126,7 @@ impl TableOpener {
         // A reference only counts for one payer, and an earlier run may have had another one.
         if opened == Done::Before {
             match self.find_load(&reference, from.home(), to).await? {
-                Some(paid) if paid.amount != amount => return Err(other_amount(paid.amount)),
+                Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
                 Some(paid) if paid.height.0 > 0 || self.wait == Wait::Local => return Ok(Done::Before),
                 Some(paid) if paid.from != from => {
                     let message = format!("{} has loaded it, and that is not settled yet", paid.from);
@@ -142,7 +142,7 @@ impl TableOpener {
             async move { self.client.pay(&payment, self.wait, left).await }
         };
         let (id, receipt) = self.send(Action::Transfer { from, to, amount }, send).await?;
-        check_approved(id, &receipt, self.wait)?;
+        check_approved((id, from), &receipt, self.wait)?;
         Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
     }
 
@@ -195,8 +195,8 @@ impl TableOpener {
 }
 
 /// Fails unless a request is approved, and settled if `wait` asks for that.
-fn check_approved(id: TransferId, receipt: &Receipt, wait: Wait) -> Result<(), Failure> {
-    let message = || outcome_text(&OutcomeJson::of(id, receipt));
+fn check_approved((id, account): (TransferId, AccountId), receipt: &Receipt, wait: Wait) -> Result<(), Failure> {
+    let message = || outcome_text(&OutcomeJson::of(id, receipt, Unit::of(account)));
     match &receipt.outcome {
         Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
         Outcome::Approved(_) => {
@@ -207,8 +207,8 @@ fn check_approved(id: TransferId, receipt: &Receipt, wait: Wait) -> Result<(), F
     }
 }
 
-fn other_amount(loaded: Amount) -> Failure {
-    let loaded = Unit::spoken().show(loaded);
+fn other_amount(account: AccountId, loaded: Amount) -> Failure {
+    let loaded = Unit::of(account).show(loaded);
     let message = format!("it was loaded before, with {loaded}; to change its balance, use paxbank transfer");
     Failure { code: "conflict", status: 2, message }
 }
@@ -226,7 +226,7 @@ impl RowResult {
 }
 
 /// Returns the failed rows and the totals. The exit status is the highest of all rows.
-fn summary(rows: &[RowResult], table: &GenesisTable) -> Finished {
+fn summary(rows: &[RowResult], table: &GenesisTable, unit: Unit) -> Finished {
     let opened = |done| rows.iter().filter(|row| row.opened == Some(done)).count();
     let loaded = |done| rows.iter().filter(move |row| row.loaded == Some(done));
     // The reader of the table has checked that the sum of all balances fits.
@@ -242,7 +242,7 @@ fn summary(rows: &[RowResult], table: &GenesisTable) -> Finished {
         opened(Done::Now),
         opened(Done::Before),
         loaded(Done::Now).count(),
-        Unit::spoken().show(paid),
+        unit.show(paid),
         loaded(Done::Before).count(),
         failures.len()
     ));

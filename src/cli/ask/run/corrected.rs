@@ -10,7 +10,6 @@ use crate::client::{ClientError, Outcome, Receipt, Referred};
 use crate::ledger::{Approval, Cause, Verdict};
 use crate::text::printable;
 use crate::triplets::Triplet;
-use crate::types::unit::in_unit;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 
 impl Homes {
@@ -69,20 +68,21 @@ impl Homes {
             receipt.refunded = *refunded;
             return End::PaidBefore(receipt.into());
         }
+        let unit = Unit::of(*from);
         let whom = if *to == line.to { String::new() } else { format!(" to {to}") };
         let back = match refunded {
-            Some(refunded) if *refunded > Amount::ZERO => format!(", of which {} came back", in_unit(*refunded)),
+            Some(refunded) if *refunded > Amount::ZERO => format!(", of which {} came back", unit.show(*refunded)),
             _ => String::new(),
         };
         let too_much = left.and_then(|left| left.checked_sub(line.amount)).filter(|_| *to == line.to);
         let more = match too_much {
             Some(more) if more > Amount::ZERO => {
                 // The command has the amount as users type it.
-                let (sum, typed) = (in_unit(more), Unit::spoken().digits(more));
+                let (sum, typed) = (unit.show(more), unit.digits(more));
                 format!("; take {sum} back with --for {id}: paxbank transfer {to} {from} {typed} --for {id}")
             }
             _ => format!(", with the id {id}; nothing more is paid for this reference"),
         };
-        End::conflict(format!("paid as {}{whom}{back}{more}", in_unit(*amount)))
+        End::conflict(format!("paid as {}{whom}{back}{more}", unit.show(*amount)))
     }
 }

@@ -159,7 +159,7 @@ impl End {
     pub(super) fn json(&self, transfer: Transfer) -> Value {
         let mut json = json::value(&self.outcome(transfer));
         // Scripts write lines into new files, which count in the unit.
-        let unit = Unit::spoken();
+        let unit = Unit::of(transfer.1);
         if !unit.is_none() {
             json["amount_in_unit"] = unit.digits(transfer.3).to_string().into();
         }
@@ -169,12 +169,13 @@ impl End {
     fn outcome(&self, Transfer(id, from, to, amount): Transfer) -> json::OutcomeJson {
         let open =
             |kind, code, why: String| json::OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why)));
+        let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, Unit::of(from));
         let outcome = match self {
             Self::UnderWay => open(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
-            Self::Approved(approval) => json::OutcomeJson::of(id, &Outcome::Approved(*approval).into()),
-            Self::PaidBefore(receipt) => json::OutcomeJson::of(id, receipt),
+            Self::Approved(approval) => of(&Outcome::Approved(*approval).into()),
+            Self::PaidBefore(receipt) => of(receipt),
             Self::Refused(Grounds { reason, cause }) => {
-                json::OutcomeJson::of(id, &Receipt::new(Outcome::Refused(reason.clone()), cause.clone()))
+                of(&Receipt::new(Outcome::Refused(reason.clone()), cause.clone()))
             }
             Self::Unknown(still) => open(OutcomeCode::Unknown, still.code, still.why.clone()),
             Self::NotSent(still) => open(OutcomeCode::NotSent, still.code, still.why.clone()),

@@ -109,8 +109,8 @@ impl RunFile {
         let shown = shown(&self.file);
         let kept = KeptId::of(&self.file, &shown);
         kept.as_ref().map_or(Ok(()), |kept| kept.check_can_begin(self.run_id))?;
-        // The unit of the bank determines how the amounts are read.
-        client.unit(within).await?;
+        // The units of the bank determine how the amounts are read.
+        client.units_for_parsing(within).await?;
         let mut checked = Checked::read(opened(&self.file)?, &shown)?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.

@@ -1,0 +1,80 @@
+//! Further units at the Ledger: the request for one, and orders that were checked before the bank got one.
+//!
+//! A connection checks amounts and limits in the units that the node knows at that moment. No order may be approved in
+//! a unit that the bank got after this check (U5, U6).
+
+use std::time::Duration;
+
+use actix::{Context, Handler, Message as ActixMessage};
+use tokio::sync::oneshot;
+
+use super::LedgerActor;
+use super::turns::Undecided;
+use crate::actors::message::{Collected, SubmitOrder};
+use crate::ledger::{Answer, Answers, Change, Ticket};
+use crate::types::{AccountId, FurtherUnit};
+
+/// Asks the Ledger for a further unit. The answer comes as for any other change of the bank.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "Option<AccountId>")]
+pub struct AddUnit {
+    /// The unit.
+    pub further: FurtherUnit,
+    /// Time after which the node gives up.
+    pub within: Duration,
+    /// Receives the end of the collection.
+    pub reply_to: oneshot::Sender<Collected>,
+}
+
+/// Submits an order that a connection has checked.
+#[derive(Clone, ActixMessage)]
+#[rtype(result = "()")]
+pub struct SubmitChecked {
+    /// The order.
+    pub submit: SubmitOrder,
+    /// The number of further units that the check knew.
+    pub units_known: usize,
+}
+
+impl Handler<AddUnit> for LedgerActor {
+    /// An existing account that would count in the unit. Nothing is requested then.
+    type Result = Option<AccountId>;
+
+    fn handle(&mut self, AddUnit { further, within, reply_to }: AddUnit, ctx: &mut Context<Self>) -> Self::Result {
+        let existing = self.core.bank().first_account_of(further);
+        if existing.is_none() {
+            self.request_change(within, reply_to, ctx, |core, ticket| {
+                core.change(ticket, Change::FurtherUnit(further))
+            });
+        }
+        existing
+    }
+}
+
+impl Handler<SubmitChecked> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, SubmitChecked { submit, units_known }: SubmitChecked, ctx: &mut Context<Self>) {
+        let units = self.core.bank().units();
+        let is_outdated = units.further().len() > units_known
+            && submit.order.transfers().any(|(request, _)| units.position_of(request.from) > units_known);
+        if !is_outdated {
+            return self.handle(submit, ctx);
+        }
+        // The client retries, and its connection checks the order again.
+        let busy = (0..).map(|index| (Ticket { batch: 0, index }, Answer::Busy)).take(submit.order.len());
+        for (_, answers) in Answers::by_batch(busy) {
+            submit.reply_to.do_send(answers.numbered_from(submit.tag));
+        }
+    }
+}
+
+impl LedgerActor {
+    /// Decides all transfers that wait for their turn, because the next block adds a unit.
+    pub(super) fn decide_before_new_unit(&mut self, ctx: &mut Context<Self>) {
+        let undecided = self.turns.take_all();
+        let effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
+        self.record_untimely();
+        self.run(effects, ctx);
+    }
+}

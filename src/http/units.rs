@@ -1,0 +1,54 @@
+//! Checks that the amounts of a request are meant in the units of their accounts (L11, U5).
+
+use std::time::Duration;
+
+use actix_web::http::StatusCode;
+
+use super::answer::Problem;
+use super::clients::HttpCaller;
+use super::payments::NewPayment;
+use crate::client::Client;
+use crate::json;
+use crate::types::UnitTable;
+
+/// Timeout for reading the bank's units.
+const UNIT_WITHIN: Duration = Duration::from_secs(5);
+
+/// Rejects amounts with a decimal point if a unit of the bank has decimals: `20.0` could mean 20.00, or 20 of the
+/// smallest part.
+pub(super) async fn check_unambiguous(
+    caller: &HttpCaller,
+    mut amounts: impl Iterator<Item = &json::Units>,
+) -> Result<(), Problem> {
+    if !amounts.any(|amount| amount.has_point) {
+        return Ok(());
+    }
+    let units = caller.client().await?.units(UNIT_WITHIN).await?;
+    let Some(unit) = units.iter().find(|unit| unit.decimals() > 0) else { return Ok(()) };
+    let message =
+        format!("an amount with a point could be a sum in {}; send whole numbers of its smallest part", unit.name());
+    Err(Problem::usage(message))
+}
+
+/// Checks that each payer counts in the unit that its payment names, if it names one. A home that knows newer units
+/// than `client` then rejects payments in those.
+pub(super) async fn check_units(client: &Client, payments: &[NewPayment]) -> Result<(), Problem> {
+    if payments.iter().all(|payment| payment.unit.is_none()) {
+        return Ok(());
+    }
+    let first_misnamed = |units: &UnitTable| {
+        let differs = |payment: &&NewPayment| {
+            payment.unit.as_ref().is_some_and(|named| !named.eq_ignore_ascii_case(units.of(payment.from).name()))
+        };
+        payments.iter().find(differs).map(|payment| (payment.from, units.of(payment.from)))
+    };
+    if first_misnamed(&client.units_for_parsing(UNIT_WITHIN).await?).is_none() {
+        return Ok(());
+    }
+    // The caller may know a unit that this client has not heard of yet.
+    client.expect_new_units();
+    let Some((from, unit)) = first_misnamed(&client.units_for_parsing(UNIT_WITHIN).await?) else { return Ok(()) };
+    let actual = if unit.is_none() { "no unit" } else { unit.name() };
+    let message = format!("{from} counts in {actual}, and the request names another unit; nothing was sent");
+    Err(Problem::new(StatusCode::BAD_REQUEST, "other_unit", message))
+}

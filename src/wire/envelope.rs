@@ -1,0 +1,72 @@
+//! Calls and replies with the fields that version 6 adds to all of them. These tell each side which further units the
+//! other one knows, so that no amount is read in the wrong unit (U5).
+
+use serde::{Deserialize, Serialize};
+
+use super::client::{Ask, Told};
+use crate::codec::{self, DecodeError, Reader};
+use crate::types::FurtherUnit;
+
+/// A [`Call`](super::client::Call) with all its fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CallFrame {
+    /// Number that the client has chosen for the call.
+    pub tag: u64,
+    /// The question or request.
+    pub ask: Ask,
+    /// How many further units the client knew when it parsed the amounts that a person has typed. The node rejects an
+    /// amount for an account of a later unit. `None` for amounts of programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub units_known: Option<u8>,
+}
+
+/// A [`Reply`](super::client::Reply) with all its fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ReplyFrame {
+    /// Tag of the call.
+    pub tag: u64,
+    /// The answer.
+    pub told: Told,
+    /// All further units of the bank, in the order in which it got them. Empty if the connection has carried them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_units: Vec<FurtherUnit>,
+}
+
+impl CallFrame {
+    /// Creates a call.
+    pub fn new(tag: u64, ask: Ask, units_known: Option<u8>) -> Self {
+        Self { tag, ask, units_known }
+    }
+
+    /// Reads the call in a frame, whose content is not trusted.
+    ///
+    /// # Errors
+    /// As those of [`codec::decode`].
+    pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
+        Reader::read(frame, Self::read_transfers).map_or_else(|| codec::decode(frame), Ok)
+    }
+
+    /// Reads a call of transfers without serde, which is faster.
+    fn read_transfers(from: &mut Reader<'_>) -> Option<Self> {
+        let fields = from.fields()?;
+        from.name("tag")?;
+        let tag = from.number()?;
+        from.name("ask")?;
+        let ask = Ask::read_transfers(from)?;
+        let units_known = match fields {
+            2 => None,
+            3 => Some(u8::try_from(from.name("units_known").and_then(|()| from.number())?).ok()?),
+            _ => return None,
+        };
+        Some(Self { tag, ask, units_known })
+    }
+}
+
+impl ReplyFrame {
+    /// Creates a reply.
+    pub fn new(tag: u64, told: Told, further_units: Vec<FurtherUnit>) -> Self {
+        Self { tag, told, further_units }
+    }
+}
