@@ -129,6 +129,24 @@ test('a customer shops at all sites, also while one is cut off, and the last uni
     assert.equal((await get(at, '/v1/accounts/A?read=fresh')).spendable, 0);
 });
 
+test('points are typed and shown as points, and money as money', async (test) => {
+    const { at, nodes } = await demo(test);
+    for (const command of ['unit EUR --yes', 'unit PTS:0 --for pts-* --yes', 'open pts-shop@A', 'open pts-bob@B', 'supply 500 --at pts-shop@A']) {
+        await paxbank(...command.split(' '), '--nodes', nodes);
+    }
+    const page = await open(test, at);
+    await page.getByLabel('Amount (EUR)').waitFor();
+    await pay(page, 'pts-shop@A', 'pts-bob@B', 20);
+    await page.getByLabel('Amount (PTS)').waitFor();
+    await says(page.locator('.way'), 'pts-shop@A → pts-bob@B 20 PTS');
+    await says(page.locator('.way'), /Block \d+ has it/);
+    assert.equal((await get(at, '/v1/accounts/pts-bob@B?read=fresh')).settled, 20);
+    await page.goto(`${at}/#/accounts/pts-shop@A`);
+    await says(page.locator('.balance'), '480 PTS');
+    await page.goto(`${at}/#/accounts/A`);
+    await says(page.locator('.balance'), '1.00 EUR');
+});
+
 test('money is held, charged and released in the unit of the bank, and an account is frozen', async (test) => {
     const { at, nodes } = await demo(test);
     await paxbank('unit', 'EUR:2', '--yes', '--nodes', nodes);

@@ -53,7 +53,7 @@ export function account(root, { rest: name, rights }) {
         older.disabled = true;
         try {
             const told = await page(next);
-            entries.append(...told.entries.map(row));
+            entries.append(...told.entries.map((entry) => row(entry, name)));
             turn(told);
         } catch (error) {
             put(balance, el('p', { role: 'alert' }, error.message));
@@ -71,9 +71,9 @@ export function account(root, { rest: name, rights }) {
         height = first.height;
         const news = first.entries.filter((entry) => entry.number > newest);
         // Keep older entries that are shown, unless there is a gap between them and the new ones.
-        if (news.length < first.entries.length) entries.prepend(...news.map(row));
+        if (news.length < first.entries.length) entries.prepend(...news.map((entry) => row(entry, name)));
         else {
-            put(entries, first.entries.map(row));
+            put(entries, first.entries.map((entry) => row(entry, name)));
             turn(first);
         }
         newest = first.entries[0]?.number ?? 0;
@@ -96,18 +96,18 @@ export function account(root, { rest: name, rights }) {
 }
 
 /** The total of an account, what of it is held and can be spent, and the money at each site. */
-function summary({ total_text: total, held_text: held, can_spend_text: free, state, sites }) {
-    const site = (one) => `${sum(one.amount_text)} at ${one.site}${'as_of' in one ? ` as of block ${one.as_of}` : ''}`;
+function summary({ account: name, total_text: total, held_text: held, can_spend_text: free, state, sites }) {
+    const site = (one) => `${sum(one.amount_text, name)} at ${one.site}${'as_of' in one ? ` as of block ${one.as_of}` : ''}`;
     const silent = sites.filter((one) => 'as_of' in one).map((one) => one.site);
-    return el('p', { class: 'balance' }, el('strong', {}, sum(total)), ' in all.',
-        held !== '0' && ` ${sum(held)} of it is held.`,
-        !state && ` ${sum(free)} can be spent now.`,
+    return el('p', { class: 'balance' }, el('strong', {}, sum(total, name)), ' in all.',
+        held !== '0' && ` ${sum(held, name)} of it is held.`,
+        !state && ` ${sum(free, name)} can be spent now.`,
         (sites.length > 1 || silent.length > 0) && ` It has ${list(sites.map(site))}.`,
         silent.length > 0 && ` ${list(silent)} did not answer.`);
 }
 
-function row(entry) {
-    const some = (text) => (text === '0' ? '' : digitsOf(text));
+function row(entry, name) {
+    const some = (text) => (text === '0' ? '' : digitsOf(text, name));
     const alone = entry.height === 0 ? '' : entry.credit_text === '0' ? 'opened' : 'new money';
     const said = [entry.other ? '' : alone, entry.at && `at ${entry.at}`, entry.reference, entry.note].filter(Boolean).join(' · ');
     const when = entry.time_ms ? moment(entry.time_ms) : entry.height === 0 ? 'the beginning' : '';
@@ -115,5 +115,5 @@ function row(entry) {
         el('td', {}, entry.id ? el('a', { href: `#/payments/${entry.id}` }, when || entry.id) : when),
         el('td', {}, entry.other && accountLink(entry.other)),
         el('td', { class: 'sum' }, some(entry.debit_text)), el('td', { class: 'sum' }, some(entry.credit_text)),
-        el('td', { class: 'sum' }, digitsOf(entry.balance_text)), el('td', {}, said));
+        el('td', { class: 'sum' }, digitsOf(entry.balance_text, name)), el('td', {}, said));
 }

@@ -28,7 +28,7 @@ export class Bank {
     canSpend(name) {
         const balance = this.nodes[name].state === 'ready' && Object.hasOwn(this.#balances, name) && this.#balances[name];
         if (balance?.state) return `${name} is ${balance.state}. `;
-        return balance ? `${name} can spend ${sum(balance.spendable_text ?? balance.settled_text)}. ` : '';
+        return balance ? `${name} can spend ${sum(balance.spendable_text ?? balance.settled_text, name)}. ` : '';
     }
 
     /** What a node has paid, and no block has. Of one that is off, it is what was seen last. */

@@ -44,17 +44,22 @@ export function put(parent, ...children) {
 /** Digits in groups of three, however many there are. */
 export const grouped = (digits) => String(digits).replace(/\B(?=(\d{3})+$)/g, '\u202f');
 
-let unit = { name: '', decimals: 0 };
+const NO_UNIT = { name: '', decimals: 0 };
+let [own, further] = [NO_UNIT, []];
 
-/** In which unit people count, as the bank tells it. */
-export const countIn = (named) => {
-    unit = named ?? { name: '', decimals: 0 };
+/** Sets the units in which people count, from the answer about the reader's rights. */
+export const countIn = (rights) => {
+    [own, further] = [rights?.unit ?? NO_UNIT, rights?.further_units ?? []];
 };
 
-export const unitName = () => unit.name;
+/** The unit of an account, by its name, or of an entry, which names a further unit itself. */
+const unitOf = (of = '') => of.unit ?? further.find(({ accounts }) => of.startsWith?.(accounts.slice(0, -1))) ?? own;
 
-/** An amount, out of the digits of its smallest part: `12.50`. */
-export function digitsOf(amount) {
+export const unitName = (account) => unitOf(account).name;
+
+/** An amount of an account, out of the digits of its smallest part: `12.50`. */
+export function digitsOf(amount, account) {
+    const unit = unitOf(account);
     const [sign, digits] = /^(-?)(.*)$/.exec(amount).slice(1);
     const all = digits.padStart(unit.decimals + 1, '0');
     const at = all.length - unit.decimals;
@@ -62,10 +67,11 @@ export function digitsOf(amount) {
 }
 
 /** The same with its unit: `12.50 EUR`. */
-export const sum = (amount) => `${digitsOf(amount)}${unit.name && `\u00a0${unit.name}`}`;
+export const sum = (amount, account) => `${digitsOf(amount, account)}${unitName(account) && `\u00a0${unitName(account)}`}`;
 
 /** What can be typed beside the name of the unit: there `50` is 50.00. */
-export const typed = () => {
+export const typed = (account) => {
+    const unit = unitOf(account);
     // `12 50` is rejected: it has no thousands, and could mean 12.50.
     const whole = '[0-9]+|[0-9]{1,3}([ \\u202f][0-9]{3})+';
     return unit.decimals
@@ -74,11 +80,11 @@ export const typed = () => {
 };
 
 /** The digits of the smallest part that was typed so. */
-export function smallest(text) {
+export function smallest(text, account) {
     // In `1.000,00`, the cents follow the last separator. The field rejects three digits there, which would be
     // ambiguous.
     const [, whole, parts = ''] = /^(.*?)(?:[.,](\d{1,2}))?$/.exec(text.replace(/\s/g, ''));
-    return `${whole.replace(/\D/g, '')}${parts.padEnd(unit.decimals, '0')}`.replace(/^0+(?=\d)/, '');
+    return `${whole.replace(/\D/g, '')}${parts.padEnd(unitOf(account).decimals, '0')}`.replace(/^0+(?=\d)/, '');
 }
 
 /** `1 payment`, `2 payments`. */
@@ -102,7 +108,7 @@ export function entryText(entry) {
     if (entry.state) return `${accountText(entry.account)} is ${entry.state}`;
     const ends = `${accountText(entry.from)} → ${accountText(entry.to)}`;
     if (entry.hold === 0) return `${ends}: a hold ends`;
-    return entry.hold ? `${ends}: ${sum(entry.hold_text)} held` : `${ends} ${sum(entry.amount_text)}`;
+    return entry.hold ? `${ends}: ${sum(entry.hold_text, entry)} held` : `${ends} ${sum(entry.amount_text, entry)}`;
 }
 
 /** The account's page. */

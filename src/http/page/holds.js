@@ -25,8 +25,8 @@ export function has(grants, account) {
 export const mayDebit = (rights, account) => has(rights.debit, account) && !has(rights.except, account);
 
 /** A field for an amount in the unit of the bank. */
-export const amountField = (value) => el('label', {}, `Amount${unitName() && ` (${unitName()})`}`,
-    el('input', { name: 'amount', required: true, autocomplete: 'off', value, ...typed() }));
+export const amountField = (value, account) => el('label', {}, `Amount${unitName(account) && ` (${unitName(account)})`}`,
+    el('input', { name: 'amount', required: true, autocomplete: 'off', value, ...typed(account) }));
 
 /** Gives each request an id, which it keeps until it is decided: so it is done once, however often it is sent. */
 export function once() {
@@ -71,12 +71,12 @@ export function holdsOf(account, rights) {
         const pay = once();
         const charge = el('form', { submit: (event) => {
             event.preventDefault();
-            const charged = smallest(new FormData(charge).get('amount'));
-            pay({ from, to, amount: charged, from_hold: id },
-                (payment) => act('/v1/transfers?within_ms=4000', payment, `${sum(charged)} is paid. The rest is free.`));
-        } }, amountField(digitsOf(amount)), el('button', {}, 'Charge'),
+            const charged = smallest(new FormData(charge).get('amount'), from);
+            pay({ from, to, amount: charged, unit: unitName(from), from_hold: id },
+                (payment) => act('/v1/transfers?within_ms=4000', payment, `${sum(charged, from)} is paid. The rest is free.`));
+        } }, amountField(digitsOf(amount, from), from), el('button', {}, 'Charge'),
         maySpend(to) && el('button', { type: 'button', click: () => act(`/v1/holds/${id}/release`, { from, to }, 'The hold has ended. Nothing is paid.') }, 'Release'));
-        return el('li', {}, el('a', { href: `#/payments/${id}` }, sum(amount)), ' of ', accountLink(from), ' for ', accountLink(to), `, until ${moment(until)}`, note && ` (${note})`,
+        return el('li', {}, el('a', { href: `#/payments/${id}` }, sum(amount, from)), ' of ', accountLink(from), ' for ', accountLink(to), `, until ${moment(until)}`, note && ` (${note})`,
             (maySpend(from) || maySpend(to)) && charge);
     };
 
@@ -86,11 +86,11 @@ export function holdsOf(account, rights) {
         const { to, amount, until } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and creates no hold.
         form.elements.amount.value = '';
-        const hold = { from: account, to: to.trim(), amount: smallest(amount), until_ms: new Date(`${until}T23:59:59`).getTime() };
-        const outcome = await keep(hold, (one) => act('/v1/holds?within_ms=4000', one, `${sum(hold.amount)} is held for ${hold.to}.`));
+        const hold = { from: account, to: to.trim(), amount: smallest(amount, account), unit: unitName(account), until_ms: new Date(`${until}T23:59:59`).getTime() };
+        const outcome = await keep(hold, (one) => act('/v1/holds?within_ms=4000', one, `${sum(hold.amount, account)} is held for ${hold.to}.`));
         if (outcome !== 'approved') form.elements.amount.value = amount;
     } },
-    el('label', {}, 'For', el('input', { name: 'to', required: true, autocomplete: 'off', autocapitalize: 'none' })), amountField(''),
+    el('label', {}, 'For', el('input', { name: 'to', required: true, autocomplete: 'off', autocapitalize: 'none' })), amountField('', account),
     el('label', {}, 'Until the end of', el('input', { name: 'until', type: 'date', required: true, min: day(0), value: day(USUAL_MS) })),
     el('button', {}, 'Hold'));
     if (form) ask('/page/now.json').then(({ nodes }) => learnClock(nodes), () => {});

@@ -48,7 +48,7 @@ async function signedIn(root) {
     const who = document.getElementById('who');
     try {
         const rights = await ask('/v1/rights');
-        countIn(rights.unit);
+        countIn(rights);
         put(who, rights.client && [`${rights.client} `, el('button', { click: () => { sessionStorage.clear(); show(); } }, 'Sign out')]);
         return rights;
     } catch (error) {

@@ -1,7 +1,8 @@
 // A form for a payment, which shows its way from the click to the block.
 
 import { ask, newId } from './ask.js';
-import { count, el, put, sleep, smallest, sum, typed, unitName } from './dom.js';
+import { count, el, put, sleep, smallest, sum, unitName } from './dom.js';
+import { amountField } from './holds.js';
 
 const KEPT = 'paxbank-payment';
 
@@ -15,17 +16,22 @@ const LOOK_MS = 500;
 export function payForm(names, sites, demo) {
     const way = el('ol', { class: 'way', 'aria-live': 'polite', 'aria-label': 'What becomes of the payment' });
     const field = (name, label, attributes) => el('label', {}, label, el('input', { name, required: true, autocomplete: 'off', ...attributes }));
+    // The amount is typed in the unit of the payer.
+    const countForPayer = () => {
+        const { from, amount } = form.elements;
+        amount.closest('label').replaceWith(amountField(amount.value, from.value.trim()));
+    };
     const form = el('form', { class: 'pay', submit: async (event) => {
         event.preventDefault();
         const { from, to, amount, at } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and makes no payment.
         form.elements.amount.value = '';
-        const paid = await send({ id: newId(), from: from.trim(), to: to.trim(), amount: smallest(amount), ...(at && { at }) }, way);
+        const paid = await send({ id: newId(), from: from.trim(), to: to.trim(), amount: smallest(amount, from.trim()), unit: unitName(from.trim()), ...(at && { at }) }, way);
         if (!paid && !form.elements.amount.value) form.elements.amount.value = amount;
     } },
-    field('from', 'From', { list: 'accounts', value: names[0] }),
+    field('from', 'From', { list: 'accounts', value: names[0], input: countForPayer }),
     field('to', 'To', { list: 'accounts', value: names[1] }),
-    field('amount', `Amount${unitName() && ` (${unitName()})`}`, { value: demo ? '10' : '', ...typed() }),
+    amountField(demo ? '10' : '', names[0]),
     sites.length > 1 && el('label', {}, 'At', el('select', { name: 'at' }, el('option', { value: '' }, 'its home'), sites.map((value) => el('option', { value }, `site ${value}`)))),
     el('datalist', { id: 'accounts' }, names.map((value) => el('option', { value }))), el('button', {}, 'Pay'));
     const kept = JSON.parse(sessionStorage.getItem(KEPT));
@@ -33,7 +39,7 @@ export function payForm(names, sites, demo) {
     return el('section', { class: 'try' }, el('h2', {}, 'Pay'), form, way);
 }
 
-const tell = ({ from, to, amount, at }, way, ...lines) => put(way, el('li', {}, `${from} → ${to} ${sum(amount)}${at ? ` at ${at}` : ''}`), lines);
+const tell = ({ from, to, amount, at }, way, ...lines) => put(way, el('li', {}, `${from} → ${to} ${sum(amount, from)}${at ? ` at ${at}` : ''}`), lines);
 
 /** Sends it, and says false if it is decided that it is not paid. With its id it is paid once, however often it is sent. */
 async function send(payment, way) {
@@ -75,9 +81,9 @@ function unsure(payment, way, why, what) {
 /** Says why a payment is refused. Money is named as the cause only if there was too little. */
 function refusal({ from, amount, at }, { code, message = '', spendable_text: has }) {
     const who = at ? `site ${at}` : 'its home';
-    if (code === 'insufficient_funds') return `Not paid. ${from} has only ${sum(has)}.`;
+    if (code === 'insufficient_funds') return `Not paid. ${from} has only ${sum(has, from)}.`;
     if (code !== 'too_late') return `Not paid: ${message}.`;
-    if (has != null && BigInt(has) < BigInt(amount)) return `Not paid. ${from} has only ${sum(has)}, and ${who} did not reach the others to ask for more.`;
+    if (has != null && BigInt(has) < BigInt(amount)) return `Not paid. ${from} has only ${sum(has, from)}, and ${who} did not reach the others to ask for more.`;
     return `Not paid: ${who} did not decide in time. Please pay again.`;
 }
 

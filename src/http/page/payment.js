@@ -42,16 +42,16 @@ function what(one) {
     if (one.open) return `Opening of ${one.open}`;
     if (one.state) return `${one.account} is to be ${one.state}`;
     if (one.hold === 0) return `End of a hold of ${one.from} for ${one.to}`;
-    if (one.hold) return `${sum(one.hold_text)} of ${one.from} held for ${one.to}`;
-    return one.amount_text ? `${sum(one.amount_text)} from ${one.from} to ${one.to}` : `Payment ${one.id}`;
+    if (one.hold) return `${sum(one.hold_text, one)} of ${one.from} held for ${one.to}`;
+    return one.amount_text ? `${sum(one.amount_text, one)} from ${one.from} to ${one.to}` : `Payment ${one.id}`;
 }
 
-function outcome({ outcome: told, height, origin, reason, open, hold, state, refunded_text: back, hold_state, charged_text }) {
+function outcome({ from, outcome: told, height, origin, reason, open, hold, state, refunded_text: back, hold_state, charged_text }) {
     const verb = open ? 'opened' : hold ? 'held' : hold === 0 || state ? 'done' : 'paid';
-    const held = { open: 'The money is held', charged: `${charged_text && sum(charged_text)} of it was paid`, ended: 'The hold has ended' };
+    const held = { open: 'The money is held', charged: `${charged_text && sum(charged_text, from)} of it was paid`, ended: 'The hold has ended' };
     const done = open ? 'It is open' : hold ? held[hold_state] ?? 'The hold was made' : `It is ${verb}`;
     if (told === 'refused') return `Not ${verb}, and never will be under this id: ${reason?.message}.`;
     if (reason?.code === 'not_seen') return 'There is no payment with this id.';
     if (told === 'unknown' || told === 'not_sent') return `Not known: ${reason?.message}.`;
-    return !height ? `${done}. It is in the log of ${origin ?? 'its home'}, and waits for the next block.` : `${done}, and block ${height} has it.${back ? ` ${sum(back)} of it came back.` : ''}`;
+    return !height ? `${done}. It is in the log of ${origin ?? 'its home'}, and waits for the next block.` : `${done}, and block ${height} has it.${back ? ` ${sum(back, from)} of it came back.` : ''}`;
 }

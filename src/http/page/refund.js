@@ -1,7 +1,7 @@
 // A form that gives back a payment, wholly or in part.
 
 import { ask, learnClock, order } from './ask.js';
-import { digitsOf, el, smallest, sum } from './dom.js';
+import { digitsOf, el, smallest, sum, unitName } from './dom.js';
 import { amountField, mayDebit, once } from './holds.js';
 
 /** What is left to give back of a payment; 0 for anything else, such as a hold, a refusal or a refund. */
@@ -22,10 +22,10 @@ export function refundForm(payment, rights, said, done) {
         const { amount } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and gives nothing back.
         form.elements.amount.value = '';
-        const refund = { from: payment.to, to: payment.from, amount: smallest(amount), refund_of: payment.id };
-        const outcome = await send(refund, (one) => order(said, '/v1/transfers?wait=settled&within_ms=8000', one, `${sum(refund.amount)} is given back.`));
+        const refund = { from: payment.to, to: payment.from, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id };
+        const outcome = await send(refund, (one) => order(said, '/v1/transfers?wait=settled&within_ms=8000', one, `${sum(refund.amount, payment.to)} is given back.`));
         if (outcome === 'approved') done();
         else form.elements.amount.value = amount;
-    } }, amountField(digitsOf(left)), el('button', {}, 'Refund'));
+    } }, amountField(digitsOf(left, payment.to), payment.to), el('button', {}, 'Refund'));
     return el('details', {}, el('summary', {}, 'Give money back'), form);
 }
