@@ -239,7 +239,7 @@ fn u2_a_new_store_and_an_heir_keep_the_units_apart() {
     let start_of = |bank| Home::new(node("A"), 2, HomeLimits::default(), HomeStart { bank, ..start() }).unwrap().0;
     let (mut new, mut replay) = (start_of(bank()).of_store(Incarnation(7), false), Replay::new(&genesis()));
     let opens = |names: &[&str]| names.iter().map(|name| Action::Open { account: account(name) }).collect::<Vec<_>>();
-    let blocks: [&dyn Fn(&Bank) -> Arc<Block>; 5] = [
+    let blocks: [&dyn Fn(&Bank) -> _; 5] = [
         &|bank| block_of(bank, Change::Level(LEVEL_FOURTH)),
         &|bank| block_of(bank, points()),
         &|bank| block_with(bank, "A", &opens(&["pts-shop@A", "pts-alice@A"])),
