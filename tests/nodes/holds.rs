@@ -85,8 +85,9 @@ async fn a_hold_at_another_site_can_be_charged_without_naming_the_site() {
     }
     assert_eq!(succeeds(&bank, "balance B").await["settled"], json!(150));
     // A hold must not be reported as missing while the site that may have it cannot be reached.
-    let held = succeeds(&bank, "hold A B 10 --at C --wait local").await["id"].as_str().unwrap().to_owned();
+    // C is cut off first, so that no block can have the hold. C still has the rest of the first hold.
     bank.set_around("C", Way::Cut);
+    let held = succeeds(&bank, "hold A B 10 --at C --wait local").await["id"].as_str().unwrap().to_owned();
     bank.client_way("C").set(Way::Cut);
     let charge = format!("transfer A B 10 --from-hold {held}");
     let (status, output) = run_json(&bank, &format!("{charge} --deadline 1s")).await;
