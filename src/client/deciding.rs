@@ -5,6 +5,7 @@
 //! site only if the home cannot be reached.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -85,7 +86,7 @@ impl Client {
             let now = Instant::now();
             now + self.options.connect_within.min(until.saturating_duration_since(now) / 2)
         };
-        if let std::collections::btree_map::Entry::Vacant(unknown) = reachable.entry(home) {
+        if let Entry::Vacant(unknown) = reachable.entry(home) {
             let is_reachable = match self.directory.connection(Some(home), soon()).await {
                 Err(missing) if matches!(*missing.error, NodeError::UnknownNode { .. }) => return named,
                 // A home that rejects this client runs, and decides the payments of other clients.

@@ -30,7 +30,7 @@ pub(super) const REMAINING_NODES_WITHIN: Duration = Duration::from_millis(500);
 /// Pauses between attempts.
 type Delays = Box<dyn Iterator<Item = Duration> + Send>;
 
-/// Whether the answers of the other nodes are still needed after one has arrived.
+/// The need for the answers of the other nodes after one has arrived.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum MoreAnswers {
     /// Something may be missing without the other answers.
@@ -39,7 +39,7 @@ pub(super) enum MoreAnswers {
     Optional,
 }
 
-/// The decision whether to retry a request.
+/// The decision about retrying a request.
 pub(super) enum Retry {
     Later,
     Never,
@@ -107,7 +107,7 @@ impl Client {
                 return Err(no_answer().into());
             }
         }
-        // The units of the genesis are the first ones of the bank. Its hash shows how many they are.
+        // The genesis has the first units of the bank. Its hash determines their number.
         let known = self.directory.units.table();
         let with_first = |count: usize| {
             let units = UnitTable::new(pages.unit).with(known.further()[..count].iter().copied()).ok()?;
@@ -237,7 +237,7 @@ impl Client {
                 }
                 Err((error, Retry::Later)) => error,
             };
-            // The node is asked again in any case, but an unreachable one does not keep the loop running.
+            // An unreachable node is retried, but does not keep the loop running.
             match &error {
                 ClientError::NoNode(_) => waited_for.remove(&node),
                 _ => waited_for.insert(node),
@@ -269,7 +269,7 @@ impl Client {
     }
 
     /// Asks `node` until the deadline. If it does not answer and `may_ask_others` is true, asks other nodes in turn.
-    /// One of those that is too old for the call ends the search only after all others had their turn.
+    /// If another node is too old for the call, the search fails only after all remaining nodes were asked.
     pub(super) async fn ask(
         &self,
         node: Option<NodeId>,
@@ -317,7 +317,7 @@ impl Client {
                 }
                 Err(missing) => missing.error,
             };
-            // The error of a node that was reached explains more than that of an unreachable one.
+            // A reachable node's error explains more than an unreachable node's.
             let last = match (ClientError::of(error), previous.take()) {
                 (ClientError::NoNode(_), Some(late @ ClientError::Late(_))) => late,
                 (last, _) => last,

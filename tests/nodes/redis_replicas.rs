@@ -19,7 +19,7 @@ const PAGE: &str = include_str!("../../docs/two-machines.md");
 const ALERTS: &str = include_str!("../../docs/deploy/alerts.yml");
 const PASSWORD: &str = "PASSWORD";
 const OPENING: u64 = 1_000_000;
-/// The words by which people and the alert recognize a missing replica.
+/// The text that reports a missing replica, to people and to the alert.
 const MISSING: &str = "a replica is missing";
 
 /// Returns the first code block in this language below a heading.
@@ -159,7 +159,7 @@ fn a_hanging_replica_confirms_nothing_even_on_a_new_connection() {
 
     spare.stop();
     assert!(is_missing(store.write(&write)));
-    // The next attempt fails with its connection. The one after it finds its write in place.
+    // The first retry loses its connection. The second finds that the main Redis has the write.
     main.cli_as(PASSWORD, &["CLIENT", "KILL", "TYPE", "normal"]);
     assert!(store.write(&write).is_err());
     assert!(is_missing(store.write(&write)));
@@ -180,7 +180,7 @@ async fn replicas_are_refused_with_a_store_that_cannot_wait_for_them() {
     let redis = RedisServer::start();
     let info = redis.cli(&["INFO", "server"]);
     let version = info.lines().find_map(|line| line.strip_prefix("redis_version:")).unwrap();
-    // That is the Redis of Debian 12. For other machines, a unit test has the same claim.
+    // Debian 12 has Redis 7.0. On other machines, a unit test checks the version.
     if version.starts_with("7.0.") {
         let expected = format!("redis_version is {version}, and must be 7.2 or newer");
         let (code, log) = fails_to_start(&single_node(&redis.address_tcp())).await;

@@ -24,7 +24,7 @@ export function has(grants, account) {
 /** Whether the reader may pay out of an account. */
 export const mayDebit = (rights, account) => has(rights.debit, account) && !has(rights.except, account);
 
-/** A field for an amount in the unit of the bank. */
+/** A field for an amount in the unit of an account. */
 export const amountField = (value, account) => el('label', {}, `Amount${unitName(account) && ` (${unitName(account)})`}`,
     el('input', { name: 'amount', required: true, autocomplete: 'off', value, ...typed(account) }));
 
