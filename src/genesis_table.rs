@@ -211,7 +211,8 @@ struct TableReader<'a> {
     line_by_account: BTreeMap<AccountId, u64>,
     names: Identifiers,
     balances: Amounts,
-    sums: RowSums,
+    /// The sums of the rows, by the name of their unit.
+    sums: BTreeMap<String, RowSums>,
     /// The line of the last account, if its balance may be the sum of the others.
     last_sum: Option<u64>,
 }
@@ -236,12 +237,16 @@ impl<'a> TableReader<'a> {
         let Some(row) = row(text, self.header.as_ref())? else { return Ok(None) };
         let account = account(&row, self.nodes, self.home);
         let unit = account.as_ref().map_or_else(|_| Unit::spoken(), |(account, _)| Unit::of(*account));
-        let balance = self.balances.read(line, unit, without_apostrophe(&row.balance.text));
-        if let Ok(balance) = balance
-            && (account.is_err() && self.sums.is_sum(balance, false)
-                || is_total(&row.account.text) && balance == self.sums.all)
-        {
-            return Err(SUM.to_owned());
+        let amount = without_apostrophe(&row.balance.text);
+        let balance = self.balances.read(line, unit, amount);
+        // The name of a sum has no unit. Its amount may be in that of the row above.
+        let above = self.table.accounts.last().map(|(account, _)| Unit::of(*account)).filter(|above| *above != unit);
+        let in_unit_above = above.and_then(|above| Some((above, above.read(amount).ok()?)));
+        for (unit, balance) in balance.iter().map(|balance| (unit, *balance)).chain(in_unit_above) {
+            let sums = self.sums_in(unit);
+            if account.is_err() && sums.is_sum(balance, false) || is_total(&row.account.text) && balance == sums.all {
+                return Err(SUM.to_owned());
+            }
         }
         let (account, is_renamed) = account?;
         let balance = balance.map_err(|error| format!("{account}: {error}"))?;
@@ -260,13 +265,19 @@ impl<'a> TableReader<'a> {
         if !written.contains('@') {
             self.names.add(line, &written)?;
         }
-        self.last_sum = self.sums.is_sum(balance, has_home).then_some(line);
-        self.sums.add(balance)?;
+        let sums = self.sums_in(Unit::of(account));
+        let is_sum = sums.is_sum(balance, has_home);
+        sums.add(balance)?;
+        self.last_sum = is_sum.then_some(line);
         self.table.accounts.push((account, balance));
         if is_renamed {
             self.table.renamed.insert(account, Renamed { line, written, account });
         }
         Ok(())
+    }
+
+    fn sums_in(&mut self, unit: Unit) -> &mut RowSums {
+        self.sums.entry(unit.name().to_owned()).or_default()
     }
 
     /// Fails if the first account is above the header. It may be a title such as `Customers 2026`.
