@@ -58,13 +58,13 @@ impl NameUnit {
                 let further = FurtherUnit::new(word, unit);
                 if !known.further().contains(&further) {
                     known.with([further]).map_err(|error| Failure::usage(error.to_string()))?;
-                    self.confirm(unit, &format!(" on the accounts {}", word.pattern()))?;
+                    self.confirm(unit)?;
                 }
                 (further.to_string(), client.add_unit(further, within).await?)
             }
             (Some(unit), None) if unit != known.own() => {
                 if known.own().is_none() {
-                    self.confirm(unit, "")?;
+                    self.confirm(unit)?;
                 }
                 (unit.to_string(), client.name_unit(unit, within).await?)
             }
@@ -79,10 +79,14 @@ impl NameUnit {
         Ok(Report { human, json }.into())
     }
 
-    fn confirm(&self, unit: Unit, accounts: &str) -> Result<(), Failure> {
+    fn confirm(&self, unit: Unit) -> Result<(), Failure> {
         if self.yes {
             return Ok(());
         }
+        let (accounts, warning) = match self.accounts {
+            Some(word) => (format!(" on the accounts {}", word.pattern()), "It can never be changed or removed."),
+            None => (String::new(), "No other unit can follow."),
+        };
         let standard = unit.other_standard_decimals();
         let standard = standard.map(|decimals| format!(" By ISO 4217, {} has {decimals} decimals.", unit.name()));
         let what = format!(
@@ -90,7 +94,7 @@ impl NameUnit {
             unit.show(EXAMPLE),
             standard.unwrap_or_default()
         );
-        confirm(&what, "No other unit can follow. Is it the right one?")
+        confirm(&what, &format!("{warning} Is it the right one?"))
     }
 }
 
