@@ -9,12 +9,12 @@ pub(crate) use reasons::{cause_text, reason_text_in};
 #[cfg(feature = "node")]
 pub(crate) use reasons::{halt_text, link_refusal_text, store_error_text};
 pub use reasons::{reason_text, refusal_text};
-#[cfg(feature = "cli")]
-pub(crate) use values::set_totals;
 pub use values::{
     balance_json, balances_json, block_json, entry_json, genesis_json, reason_json, refusal_json, replays_json,
     set_amount, set_balances, settled_json,
 };
+#[cfg(feature = "cli")]
+pub(crate) use values::{set_totals, set_unit};
 
 use crate::json::{self, HeldMoney, OutcomeCode};
 use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay};

@@ -77,6 +77,26 @@ pub(super) struct Zone {
     zone: TimeZone,
 }
 
+/// The optional period of a list.
+#[derive(Args)]
+pub(super) struct PeriodArgs {
+    /// The first day, such as 2026-11-01, or a time, such as 2026-11-01T08:00:00.
+    #[arg(long, value_name = "DAY", value_parser = moment)]
+    pub(super) from: Option<Moment>,
+    /// The last day, or a time.
+    #[arg(long, value_name = "DAY", value_parser = moment)]
+    pub(super) to: Option<Moment>,
+    #[command(flatten)]
+    pub(super) zone: Zone,
+}
+
+impl PeriodArgs {
+    /// Returns the period in milliseconds since 1970.
+    pub(super) fn range(&self) -> Result<Range<u64>, Failure> {
+        self.zone.period(self.from.as_ref(), self.to.as_ref())
+    }
+}
+
 /// Returns the time zone tables of this program. Those of the machine may be outdated or missing.
 fn zone_database() -> TimeZoneDatabase {
     TimeZoneDatabase::bundled()

@@ -34,6 +34,9 @@ impl Client {
     /// be short, or empty. Together the pages have each payment of the first page's height once, whichever node
     /// answers.
     ///
+    /// The amounts of the query are in the unit of the account that it names, and otherwise in the bank's own. If they
+    /// set a limit, payments in other units are omitted.
+    ///
     /// ```no_run
     /// # use paxos_banking::client::{Client, PaymentsQuery};
     /// # async fn list(bank: Client) -> Result<(), Box<dyn std::error::Error>> {
@@ -57,8 +60,13 @@ impl Client {
     ) -> Result<Heard<PaymentsPage>, ClientError> {
         let ask = || Ask::Payments(Box::new(PaymentsQuery { seen: self.seen().max(query.seen), ..query.clone() }));
         match self.ask_for_list(ask, deadline).await? {
-            Heard { node, told: Told::Payments(page) } if query.before.is_none() || page.next < query.before => {
+            Heard { node, told: Told::Payments(mut page) } if query.before.is_none() || page.next < query.before => {
                 self.record_height(page.height);
+                // Nodes compare only the numbers.
+                if is_for_own_unit(query) {
+                    let units = self.directory.units.table();
+                    page.payments.retain(|payment| units.further_of(payment.from).is_none());
+                }
                 Ok(Heard { node, told: page })
             }
             Heard { node, .. } => Err(self.unexpected_response(node, "the next payments")),
@@ -70,4 +78,11 @@ impl Client {
         self.nodes(deadline).await?;
         self.ask_any(self.given_nodes().first().copied(), ask, deadline).await
     }
+}
+
+/// Returns true if a query limits the amount, and names no account that would determine its unit.
+fn is_for_own_unit(query: &PaymentsQuery) -> bool {
+    let all = PaymentsQuery::default();
+    let limits_amount = (query.min_amount, query.max_amount) != (all.min_amount, all.max_amount);
+    limits_amount && query.account.or(query.payer).or(query.payee).is_none()
 }

@@ -13,7 +13,7 @@ use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::{Client, ClientError, ReadLevel};
 use crate::json::{self, BalanceJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::ledger::{AccountState, Action, Opening, Wait};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId, Unit};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementQuery};
 
 /// An account to open.
@@ -54,7 +54,7 @@ pub(super) async fn open_account(
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
         match client.open_account(Opening { id, account, wait: Wait::Settled }, within).await {
-            Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, Unit::of(account))),
+            Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, account)),
             Err(error @ ClientError::Conflict(_)) => Ok(OutcomeJson::without_entry(
                 id,
                 OutcomeCode::Refused,
@@ -289,7 +289,7 @@ async fn statement_page(
         settled: page.settled,
         settled_text: page.settled.map(json::Digits),
         unit: json::UnitJson::further_of(page.account),
-        entries: page.entries.iter().map(StatementEntryJson::from).collect(),
+        entries: page.entries.iter().map(|entry| StatementEntryJson::new(page.account, entry)).collect(),
         next: page.next,
     }))
 }

@@ -12,7 +12,7 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_of};
-use super::payments::{NewPayment, asked, send, send_until_decided, status_of};
+use super::payments::{NewPayment, send, send_with, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::{Client, Details, Heard, Payment};
@@ -132,11 +132,8 @@ async fn replace_hold(
 ) -> Result<OutcomeJson, Problem> {
     let left = || until.saturating_duration_since(Instant::now());
     hold.details = client.details_instead_of(old, (hold.from, hold.to), hold.details.clone(), left()).await?;
-    let replace = |id, left| {
-        let hold = Payment { id, ..hold.clone() };
-        async move { client.hold_instead(old, &hold, wait, left).await }
-    };
-    send_until_decided(client, (hold.id, given.is_some()), asked(&hold), (wait, left()), replace).await
+    let replace = async |hold: Payment, left| client.hold_instead(old, &hold, wait, left).await;
+    send_with(client, (given, hold), (wait, left()), replace).await
 }
 
 /// The accounts of a hold.

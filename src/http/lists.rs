@@ -95,7 +95,8 @@ pub(super) struct PaymentsParams {
     /// Only payments whose note contains this text. Case does not matter.
     #[param(required = false)]
     note: Option<String>,
-    /// Only payments of this amount, in the unit's smallest part.
+    /// Only payments of this amount, in the unit's smallest part. Amounts are in the unit of `account`, `payer` or
+    /// `payee`, and otherwise in the bank's own.
     #[param(value_type = u64, required = false)]
     amount: Option<NumberParam>,
     /// Only payments of this amount or more.

@@ -21,7 +21,7 @@ use crate::client::{self, Client, ClientError, Details, Payment, Receipt};
 use crate::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
 use crate::triplets::Triplet;
-use crate::types::{AccountId, NodeId, TransferId, Unit};
+use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
 /// A payment to make.
@@ -176,7 +176,10 @@ pub(super) async fn make_transfer(
         }
         let (up_to, left) = (payment.up_to, until.saturating_duration_since(Instant::now()));
         match payment.check(key.as_ref(), &client) {
-            Ok(payment) if up_to => send_up_to(&client, payment, wait.into(), left).await,
+            Ok(payment) if up_to => {
+                let pay = async |payment: Payment, left| client.pay_up_to(&payment, wait.into(), left).await;
+                send_with(&client, payment, (wait.into(), left), pay).await
+            }
             Ok(payment) => send(&client, payment, wait.into(), left).await,
             Err(refused) => Ok(*refused),
         }
@@ -188,28 +191,22 @@ pub(super) async fn make_transfer(
 /// Sends a payment under the given id. Without one, uses a new id that the home accepts.
 pub(super) async fn send(
     client: &Client,
-    (given, payment): (Option<TransferId>, Payment),
+    payment: (Option<TransferId>, Payment),
     wait: Wait,
     within: Duration,
 ) -> Result<OutcomeJson, Problem> {
-    let pay = |id, left| {
-        let payment = Payment { id, ..payment.clone() };
-        async move { client.send(&payment, wait, left).await }
-    };
-    send_until_decided(client, (payment.id, given.is_some()), asked(&payment), (wait, within), pay).await
+    let pay = async |payment: Payment, left| client.send(&payment, wait, left).await;
+    send_with(client, payment, (wait, within), pay).await
 }
 
-/// Like [`send`], for a payment up to a price.
-async fn send_up_to(
+/// Like [`send`], with `pay` as the call of the client.
+pub(super) async fn send_with(
     client: &Client,
     (given, payment): (Option<TransferId>, Payment),
-    wait: Wait,
-    within: Duration,
+    (wait, within): (Wait, Duration),
+    pay: impl AsyncFn(Payment, Duration) -> Result<Receipt, ClientError>,
 ) -> Result<OutcomeJson, Problem> {
-    let pay = |id, left| {
-        let payment = Payment { id, ..payment.clone() };
-        async move { client.pay_up_to(&payment, wait, left).await }
-    };
+    let pay = |id, left| pay(Payment { id, ..payment.clone() }, left);
     send_until_decided(client, (payment.id, given.is_some()), asked(&payment), (wait, within), pay).await
 }
 
@@ -249,7 +246,7 @@ pub(super) fn outcome_of_receipt(
 ) -> Result<OutcomeJson, ClientError> {
     let payer = result.as_ref().ok().and_then(|receipt| receipt.payer);
     let outcome = match result {
-        Ok(receipt) => OutcomeJson::of(id, &receipt, Unit::of(action.account())).waited_for(wait),
+        Ok(receipt) => OutcomeJson::of(id, &receipt, action.account()).waited_for(wait),
         Err(error @ ClientError::Conflict(_)) => {
             let has_reference = details.is_some_and(|details| details.reference.is_some());
             let reason = ReasonJson::new(error.code(), Some(conflict(id, action.account(), has_reference)));
@@ -356,8 +353,7 @@ pub(super) async fn cancel_transfer(
     let (id, payer, within) = (*id, self::payer(from, at)?, timeout.within_ms.0);
     let receipt =
         caller.run_to_completion(move |client| async move { client.cancel_of(id, payer, within).await }).await??;
-    let outcome =
-        OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt, Unit::of(from)) };
+    let outcome = OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt, from) };
     let is_known = outcome.outcome != OutcomeCode::Unknown;
     let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
     Ok(HttpResponse::build(status).json(outcome))

@@ -252,6 +252,9 @@ pub(crate) struct StatementEntryJson {
     pub(crate) balance: Amount,
     /// `balance` as a text.
     pub(crate) balance_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
     /// The purpose, such as the number of an invoice.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reference: Option<Box<str>>,
@@ -263,8 +266,8 @@ pub(crate) struct StatementEntryJson {
     pub(crate) refund_of: Option<TransferId>,
 }
 
-impl From<&client::StatementEntry> for StatementEntryJson {
-    fn from(entry: &client::StatementEntry) -> Self {
+impl StatementEntryJson {
+    pub(crate) fn new(account: AccountId, entry: &client::StatementEntry) -> Self {
         let DetailsJson { reference, note, refund_of } = DetailsJson::of(entry.details.as_ref());
         Self {
             number: entry.number,
@@ -280,6 +283,7 @@ impl From<&client::StatementEntry> for StatementEntryJson {
             debit_text: Digits(entry.debit),
             balance: entry.balance,
             balance_text: Digits(entry.balance),
+            unit: UnitJson::further_of(account),
             reference,
             note,
             refund_of,

@@ -165,9 +165,10 @@ impl OutcomeJson {
         }
     }
 
-    /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. `unit` is that
-    /// of the payer.
-    pub(crate) fn of(id: TransferId, receipt: &Receipt, unit: Unit) -> Self {
+    /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. Amounts are in
+    /// the unit of `account`.
+    pub(crate) fn of(id: TransferId, receipt: &Receipt, account: AccountId) -> Self {
+        let unit = Unit::of(account);
         let outcome = match &receipt.outcome {
             Outcome::Approved(Approval { origin, seq, height }) => Self {
                 origin: Some(*origin),
@@ -198,7 +199,7 @@ impl OutcomeJson {
                 Self::without_entry(id, OutcomeCode::Unknown, reason)
             }
         };
-        Self { payer_unit: unit, ..outcome }
+        Self { payer_unit: unit, terms: outcome.terms.in_unit_of(account), ..outcome }
     }
 
     /// Adds a reason to an approval if the client waited for a block, and none has the payment yet.
@@ -225,7 +226,7 @@ impl OutcomeJson {
                 return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found);
             }
         };
-        Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), Unit::of(found.from)).described_by(found)
+        Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), found.from).described_by(found)
     }
 
     /// Adds the accounts and the amount of a payment.

@@ -102,7 +102,7 @@ fn an_earlier_payment_is_reported_with_its_own_id_and_its_refunds() {
     let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
     let mut receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(ID.into())));
     receipt.refunded = Some(Amount::new(20));
-    let outcome = OutcomeJson::of(8u128.into(), &receipt, Unit::NONE);
+    let outcome = OutcomeJson::of(8u128.into(), &receipt, account("A"));
     let expected = (ID.into(), Some(ID.into()), Some(Amount::new(20)));
     assert_eq!((outcome.id, outcome.paid_before, outcome.refunded), expected);
 }

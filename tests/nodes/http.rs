@@ -180,20 +180,20 @@ async fn pay(client: &Client, from: &str, amount: u64) -> TransferId {
 }
 
 /// A stream of events.
-struct Stream {
+pub struct Stream {
     _curl: Child,
     lines: Lines<BufReader<ChildStdout>>,
 }
 
 impl Stream {
-    fn open(http: &Http, path: &str, arguments: &[&str]) -> Self {
+    pub fn open(http: &Http, path: &str, arguments: &[&str]) -> Self {
         let mut curl = http.curl(path, &[&["--no-buffer"], arguments].concat()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(curl.stdout.take().unwrap()).lines();
         Self { _curl: curl, lines }
     }
 
     /// Returns the number and the content of the next block or entry, or `None` at the end of the stream.
-    async fn next(&mut self) -> Option<(u64, Value)> {
+    pub async fn next(&mut self) -> Option<(u64, Value)> {
         let (mut id, mut is_position) = (None, false);
         loop {
             let line = timeout(PATIENCE, self.lines.next_line()).await.expect("an event comes").unwrap()?;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::bank::{Bank, Stores};
-use crate::http::{self, Http};
+use crate::http::{self, Http, Stream};
 use crate::shares::run_json;
 
 #[tokio::test]
@@ -124,6 +124,82 @@ async fn assert_http_names_the_unit(bank: &Bank) {
     for total in ["paxbank_supply_amount{unit=\"EUR\"} 30000", "paxbank_supply_amount{unit=\"PTS\"} 1000"] {
         assert!(metrics.contains(total), "{metrics}");
     }
+}
+
+/// Checks lists and streams after payments of 20 points and of 0.20 EUR.
+async fn assert_lists_keep_units_apart(bank: &Bank) {
+    let http = Http::of(bank, "A").await;
+    for (query, expected) in [
+        ("amount=20", &["A"][..]),
+        ("max_amount=20", &["A"]),
+        ("amount=20&payee=pts-bob@B", &["pts-shop@A"]),
+        ("count=2", &["A", "pts-shop@A"]),
+    ] {
+        let (_, page) = http.get(&format!("/v1/payments?{query}")).await;
+        let payers: Vec<_> = page["payments"].as_array().unwrap().iter().map(|paid| paid["from"].clone()).collect();
+        assert_eq!(payers, expected, "{query}");
+    }
+    let listed = text(bank, "payments --max-amount 0.20").await;
+    assert!(listed.contains("A→B 0.20 EUR") && !listed.contains("PTS"), "{listed}");
+    assert_prints(bank, "payments --payer pts-shop@A --amount 20", &["pts-bob@B 20 PTS"]).await;
+    assert_prints(bank, "accounts pts-b", &["pts-bob@B open 20 0 PTS"]).await;
+    let mut events = Stream::open(&http, "/v1/accounts/pts-bob@B/events?after=1", &[]);
+    let (_, entry) = events.next().await.unwrap();
+    assert_eq!((&entry["credit"], &entry["unit"]["name"]), (&json!(20), &json!("PTS")), "{entry}");
+}
+
+async fn assert_outcomes_name_the_unit(bank: &Bank) {
+    let (_, part) = run_json(bank, "transfer pts-bob@B pts-shop@A 50 --up-to").await;
+    assert_eq!((&part["rest"], &part["unit"]["name"]), (&json!(30), &json!("PTS")), "{part}");
+    let (_, refused) = run_json(bank, "transfer pts-bob@B pts-shop@A 1").await;
+    assert_eq!((&refused["reason"]["spendable"], &refused["unit"]["name"]), (&json!(0), &json!("PTS")), "{refused}");
+    let cancel = format!("/v1/transfers/{}/cancel", refused["id"].as_str().unwrap());
+    let (_, cancelled) = Http::of(bank, "A").await.post(&cancel, &json!({ "from": "pts-bob@B" })).await;
+    assert_eq!(cancelled["unit"]["name"], "PTS", "{cancelled}");
+}
+
+async fn assert_a_table_is_loaded_in_one_unit(bank: &Bank) {
+    let file = bank.store_directory("A").join("cards.csv");
+    let open = async |rows: &str| {
+        std::fs::write(&file, rows).unwrap();
+        bank.json(&["open", file.to_str().unwrap(), "--from", "pts-shop@A", "--home", "A"]).await
+    };
+    for (rows, advice) in [
+        ("pts-1,20\ngift-1,3.00\n", "gift-1@A counts in another unit"),
+        ("pts-1,20\npts-2,30\nTotal,50\n", "the sum of the rows above"),
+    ] {
+        let (status, rejected) = open(rows).await;
+        assert!(status == 2 && rejected["error"]["message"].as_str().unwrap().contains(advice), "{rejected}");
+    }
+    let (_, loaded) = open("pts-1,20\ngift-1,0\n").await;
+    assert_eq!((&loaded["opened"], &loaded["paid"]), (&json!(2), &json!(20)), "{loaded}");
+    let units = [&loaded, &loaded["accounts"][0], &loaded["accounts"][1]].map(|json| json["unit"]["name"].as_str());
+    assert_eq!(units, [Some("PTS"), Some("PTS"), None], "{loaded}");
+
+    // 2000 points are not the sum of twice 10.00 EUR.
+    std::fs::write(&file, "a@A,10.00\nb@A,10.00\npts-a@A,2000\n").unwrap();
+    let command = format!("genesis {} --nodes A --unit EUR --further-unit pts-*=PTS:0", file.display());
+    assert_prints(bank, &command, &["\"pts-a@A\" = 2000"]).await;
+}
+
+#[tokio::test]
+async fn u5_lists_outcomes_and_tables_keep_points_and_money_apart() {
+    let bank = http::bank(10_000, &["A"]).await;
+    for command in [
+        "unit EUR --yes",
+        "unit PTS:0 --for pts-* --yes",
+        "open pts-shop@A",
+        "open pts-bob@B",
+        "supply 1000 --at pts-shop@A",
+        "transfer pts-shop@A pts-bob@B 20 --wait settled",
+        "transfer A B 0.20 --wait settled",
+    ] {
+        text(&bank, command).await;
+    }
+    bank.settled().await;
+    assert_lists_keep_units_apart(&bank).await;
+    assert_outcomes_name_the_unit(&bank).await;
+    assert_a_table_is_loaded_in_one_unit(&bank).await;
 }
 
 #[tokio::test]

@@ -1,11 +1,10 @@
 //! `paxbank accounts`: lists accounts with their states and balances.
 
 use clap::Args;
-use serde_json::{Value, json};
 
-use super::listing::{Layout, Limit, Listing};
+use super::listing::{Limit, ListPage, PagedList};
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::{Failure, Finished, Output, remark};
+use crate::cli::{Failure, Finished, Output};
 use crate::client::{AccountsQuery, Heard, ListedAccount};
 use crate::json;
 use crate::types::{AccountId, Unit, UnitTable};
@@ -42,31 +41,20 @@ pub(in crate::cli) struct ListAccounts {
 impl ListAccounts {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
         let all = AccountsQuery::with_prefix(&self.prefix).map_err(|error| Failure::usage(error.to_string()))?;
-        let (client, within, mut limit) = (self.nodes.client()?, self.deadline.deadline, self.limit);
-        let mut query = AccountsQuery { after: self.after, count: limit.page_len(), ..all };
-        let Heard { node, told: mut page } = client.list_accounts(&query, within).await?;
-        let layout = Layout::from(output);
-        let mut listing = Listing::begin(layout, &[("height", json!(page.height)), ("node", json!(node))], "accounts");
-        if layout == Layout::Text && !page.accounts.is_empty() {
-            listing.item(|| row(["account", "state", "total", "held"]), || Value::Null);
-        }
-        loop {
-            for listed in &page.accounts {
-                listing.item(|| line(listed), || json::value(&json::ListedAccountJson::from(listed)));
-            }
-            if !limit.take(page.accounts.len()) || page.next.is_none() || !listing.is_read() {
-                break;
-            }
-            (query.after, query.count) = (page.next, limit.page_len());
-            page = match client.list_accounts(&query, within).await {
-                Ok(heard) => heard.told,
-                Err(error) => return listing.fail(error.into()),
-            };
-        }
-        if let Some(next) = page.next.filter(|_| layout == Layout::Text && listing.is_read()) {
-            remark(format_args!("there are more; to continue: --after {next}"));
-        }
-        Ok(listing.end_with(&[("next", json!(page.next))], "No account was found."))
+        let client = self.nodes.client()?;
+        let fetch = async |next: Option<AccountId>, count| {
+            let query = AccountsQuery { after: next.or(self.after), count, ..all.clone() };
+            let Heard { node, told: page } = client.list_accounts(&query, self.deadline.deadline).await?;
+            Ok(ListPage { node, height: page.height, rows: page.accounts, next: page.next })
+        };
+        let list = PagedList {
+            items: "accounts",
+            header: Some(row(["account", "state", "total", "held"])),
+            more_text: "there are more; to continue: --after",
+            empty_text: "No account was found.",
+        };
+        let json = |listed: &ListedAccount| json::value(&json::ListedAccountJson::from(listed));
+        list.print((output.into(), self.limit), fetch, line, json).await
     }
 }
 

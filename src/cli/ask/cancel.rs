@@ -9,7 +9,7 @@ use crate::cli::{Failure, Finished, Report};
 use crate::client::Payer;
 use crate::json::{self, OutcomeCode};
 use crate::render::{account_arguments, account_text, outcome_text, refunded_text, request_text};
-use crate::types::{AccountId, NodeId, TransferId, Unit};
+use crate::types::{AccountId, NodeId, TransferId};
 
 const EXAMPLES: &str = "Examples:
   paxbank cancel ID A                  ID as printed by paxbank transfer; A is the paying account
@@ -61,8 +61,7 @@ impl CancelTransfer {
             Failure { message, ..failure }
         })?;
         let account = receipt.payer.unwrap_or(from);
-        let mut outcome =
-            json::OutcomeJson { from: Some(account), ..json::OutcomeJson::of(id, &receipt, Unit::of(account)) };
+        let mut outcome = json::OutcomeJson { from: Some(account), ..json::OutcomeJson::of(id, &receipt, account) };
         let findings = client.find(id, LOOKUP_TIMEOUT).await.ok();
         let found = findings.as_ref().and_then(|findings| findings.of(account));
         if let Some(found) = found {

@@ -1,9 +1,13 @@
 //! Prints a long result as it arrives, with no more than a page of it in memory.
 
+use std::fmt::Display;
+
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::{Failure, Finished, Output, Printed, print};
+use crate::cli::{Failure, Finished, Output, Printed, print, remark};
+use crate::client::ClientError;
+use crate::types::{Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
 
 /// Output format of a listing.
@@ -36,14 +40,68 @@ pub(super) struct Limit {
 
 impl Limit {
     /// Returns the number of rows to ask for.
-    pub(super) fn page_len(self) -> u64 {
+    fn page_len(self) -> u64 {
         self.limit.unwrap_or(u64::MAX).min(LIST_PAGE_MAX as u64)
     }
 
     /// Counts printed rows. Returns true if there is room for more.
-    pub(super) fn take(&mut self, rows: usize) -> bool {
+    fn take(&mut self, rows: usize) -> bool {
         self.limit = self.limit.map(|left| left.saturating_sub(rows as u64));
         self.limit != Some(0)
+    }
+}
+
+/// A page of a [`PagedList`].
+pub(super) struct ListPage<Row, Cursor> {
+    pub(super) node: NodeId,
+    pub(super) height: Height,
+    pub(super) rows: Vec<Row>,
+    pub(super) next: Option<Cursor>,
+}
+
+/// The texts of a list that nodes return page by page.
+pub(super) struct PagedList {
+    /// Name of the array in JSON.
+    pub(super) items: &'static str,
+    /// The line above the first row.
+    pub(super) header: Option<String>,
+    /// Advice that is followed by the cursor, if the limit has ended the list.
+    pub(super) more_text: &'static str,
+    pub(super) empty_text: &'static str,
+}
+
+impl PagedList {
+    /// Prints all pages, up to the limit. `fetch` gets the cursor of the previous page and a number of rows.
+    pub(super) async fn print<Row, Cursor: Copy + Display>(
+        self,
+        (layout, mut limit): (Layout, Limit),
+        fetch: impl AsyncFn(Option<Cursor>, u64) -> Result<ListPage<Row, Cursor>, ClientError>,
+        line: impl Fn(&Row) -> String,
+        json: impl Fn(&Row) -> Value,
+    ) -> Result<Finished, Failure> {
+        let mut page = fetch(None, limit.page_len()).await?;
+        let head = [("height", json!(page.height)), ("node", json!(page.node))];
+        let mut listing = Listing::begin(layout, &head, self.items);
+        if let Some(header) = self.header.filter(|_| layout == Layout::Text && !page.rows.is_empty()) {
+            listing.print_line(&header);
+        }
+        loop {
+            for row in &page.rows {
+                listing.item(|| line(row), || json(row));
+            }
+            if !limit.take(page.rows.len()) || page.next.is_none() || !listing.is_read() {
+                break;
+            }
+            page = match fetch(page.next, limit.page_len()).await {
+                Ok(page) => page,
+                Err(error) => return listing.fail(error.into()),
+            };
+        }
+        let next = page.next.map(|next| next.to_string());
+        if let Some(next) = next.as_ref().filter(|_| layout == Layout::Text && listing.is_read()) {
+            remark(format_args!("{} {next}", self.more_text));
+        }
+        Ok(listing.end_with(&[("next", json!(next))], self.empty_text))
     }
 }
 

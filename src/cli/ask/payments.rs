@@ -3,18 +3,17 @@
 use std::future::pending;
 
 use clap::Args;
-use serde_json::json;
 
-use super::listing::{Layout, Limit, Listing};
+use super::listing::{Limit, ListPage, PagedList};
 use super::sending::{TypedAmount, parse_amount};
 use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::moment::{Moment, Zone, moment};
-use crate::cli::{Failure, Finished, Output, remark};
+use crate::cli::moment::{PeriodArgs, Zone};
+use crate::cli::{Failure, Finished, Output};
 use crate::client::{Client, Heard, ListedPayment, PaymentCursor, PaymentsQuery};
 use crate::json;
 use crate::render::{details_text, transfer_text};
-use crate::types::{AccountId, Amount, Unit};
+use crate::types::{AccountId, Amount};
 
 const EXAMPLES: &str = "Examples:
   paxbank payments --from 2026-11-01 --to 2026-11-30 --payee shop@B
@@ -35,14 +34,8 @@ Exit status: 0 answered, also without any payment, 2 wrong use, or no node keeps
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct ListPayments {
-    /// The first day, such as 2026-11-01, or a time, such as 2026-11-01T08:00:00.
-    #[arg(long, value_name = "DAY", value_parser = moment)]
-    from: Option<Moment>,
-    /// The last day, or a time.
-    #[arg(long, value_name = "DAY", value_parser = moment)]
-    to: Option<Moment>,
     #[command(flatten)]
-    zone: Zone,
+    period: PeriodArgs,
     /// Only payments out of this account or into it.
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<AccountId>,
@@ -79,49 +72,30 @@ pub(in crate::cli) struct ListPayments {
 }
 
 impl ListPayments {
-    fn named_account(&self) -> Option<AccountId> {
-        self.account.or(self.payer).or(self.payee)
-    }
-
-    /// Returns false for a payment in another unit than that of the given amounts. Nodes compare only the numbers.
-    fn fits_unit(&self, listed: &ListedPayment) -> bool {
-        let has_amount = self.amount.is_some() || self.min_amount.is_some() || self.max_amount.is_some();
-        !has_amount || Unit::of(listed.from) == self.named_account().map_or_else(Unit::spoken, Unit::of)
-    }
-
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
-        let (client, within, mut limit) = (self.nodes.client()?, self.deadline.deadline, self.limit);
-        let mut query = self.query(&client).await?;
-        let Heard { node, told: mut page } = client.list_payments(&query, within).await?;
-        let layout = Layout::from(output);
-        let mut listing = Listing::begin(layout, &[("height", json!(page.height)), ("node", json!(node))], "payments");
-        loop {
-            page.payments.retain(|listed| self.fits_unit(listed));
-            for listed in &page.payments {
-                listing.item(|| line(listed, &self.zone), || json::value(&json::ListedPaymentJson::from(listed)));
-            }
-            if !limit.take(page.payments.len()) || page.next.is_none() || !listing.is_read() {
-                break;
-            }
-            (query.before, query.count) = (page.next, limit.page_len());
-            page = match client.list_payments(&query, within).await {
-                Ok(heard) => heard.told,
-                Err(error) => return listing.fail(error.into()),
-            };
-        }
-        let next = page.next.map(|next| next.to_string());
-        if let Some(next) = next.as_ref().filter(|_| layout == Layout::Text && listing.is_read()) {
-            remark(format_args!("there may be more; to continue: --before {next}"));
-        }
-        Ok(listing.end_with(&[("next", json!(next))], "No payment was found."))
+        let client = self.nodes.client()?;
+        let conditions = self.query(&client).await?;
+        let fetch = async |next: Option<PaymentCursor>, count| {
+            let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
+            let Heard { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
+            Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next })
+        };
+        let list = PagedList {
+            items: "payments",
+            header: None,
+            more_text: "there may be more; to continue: --before",
+            empty_text: "No payment was found.",
+        };
+        let json = |listed: &ListedPayment| json::value(&json::ListedPaymentJson::from(listed));
+        list.print((output.into(), self.limit), fetch, |listed| line(listed, &self.period.zone), json).await
     }
 
-    /// Returns the query for the first page.
+    /// Returns the conditions as a query.
     async fn query(&self, client: &Client) -> Result<PaymentsQuery, Failure> {
-        let period = self.zone.period(self.from.as_ref(), self.to.as_ref())?;
-        let all = PaymentsQuery::default();
+        let period = self.period.range()?;
+        let (all, account) = (PaymentsQuery::default(), self.account.or(self.payer).or(self.payee));
         let read = async |bound: &Option<TypedAmount>, default: Amount| match bound.as_ref().or(self.amount.as_ref()) {
-            Some(amount) => amount.read(client, self.named_account(), self.deadline.deadline, pending::<()>()).await,
+            Some(amount) => amount.read(client, account, self.deadline.deadline, pending::<()>()).await,
             None => Ok(default),
         };
         Ok(PaymentsQuery {
@@ -134,8 +108,6 @@ impl ListPayments {
             note: self.note.as_deref().map(Into::into),
             min_amount: read(&self.min_amount, all.min_amount).await?,
             max_amount: read(&self.max_amount, all.max_amount).await?,
-            before: self.before,
-            count: self.limit.page_len(),
             ..all
         })
     }

@@ -182,13 +182,7 @@ impl MakeReport {
         if self.csv.is_some() && output == Output::Json {
             return Err(Failure::usage("--csv and --output json are two forms of one result; give one of them"));
         }
-        let (from_ms, to_ms) = (self.zone.of(&self.from).0, self.zone.of(&self.to).1);
-        if from_ms >= to_ms {
-            let message =
-                format!("--from {} is after --to {}; give the earlier day first", self.from.text, self.to.text);
-            return Err(Failure::usage(message));
-        }
-        let (tally, height) = self.read_chain(from_ms..to_ms).await?;
+        let (tally, height) = self.read_chain(self.zone.period(Some(&self.from), Some(&self.to))?).await?;
         Ok(self.print(&tally, &UnitTable::spoken(UnitTable::clone), height, output))
     }
 

@@ -63,8 +63,7 @@ impl SetState {
         let sending = Sending { client: &client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
         let send = |id, within| client.set_state_of(id, (account, part), state, wait, within);
         let (id, result) = sending.run(send, signals.next()).await?;
-        let reach =
-            result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, Unit::of(account)).reach).unwrap_or_default();
+        let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
         let mut finished = finished(&what, (id, account, None), wait, result, Typed::CommandLine)?;
         if let (Some(report), Some(remark)) = (&mut finished.report, reach_text(&reach, account, state)) {
             report.human.push_str(&format!("\n{remark}"));

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::listing::{Layout, Listing};
 use super::{DeadlineArgs, NodesArgs, hold};
 use crate::cli::csv::Dialect;
-use crate::cli::moment::{Moment, Zone, moment};
+use crate::cli::moment::{Moment, PeriodArgs, Zone};
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::{Heard, Hold, StatementEntry, StatementPage};
 use crate::json;
@@ -43,14 +43,8 @@ Exit status: 0 answered, 1 there is no such account, 2 wrong use, or no node kee
 pub(in crate::cli) struct ShowStatement {
     /// The account, NAME@NODE; A stands for A@A, node A's own account.
     account: AccountId,
-    /// The first day, such as 2026-11-01, or a time, such as 2026-11-01T08:00:00.
-    #[arg(long, value_name = "DAY", value_parser = moment)]
-    from: Option<Moment>,
-    /// The last day, or a time.
-    #[arg(long, value_name = "DAY", value_parser = moment)]
-    to: Option<Moment>,
     #[command(flatten)]
-    zone: Zone,
+    period: PeriodArgs,
     /// Print a table, for programs or for a spreadsheet.
     #[arg(long, value_name = "FOR", num_args = 0..=1, require_equals = true, default_missing_value = "programs")]
     csv: Option<Dialect>,
@@ -66,19 +60,12 @@ impl ShowStatement {
         if self.csv.is_some() && output == Output::Json {
             return Err(Failure::usage("--csv and --output json are two forms of one result; give one of them"));
         }
-        let from = self.from.as_ref().map_or(0, |from| self.zone.of(from).0);
-        let to = self.to.as_ref().map_or(u64::MAX, |to| self.zone.of(to).1);
-        if let (Some(first), Some(last)) = (&self.from, &self.to)
-            && from >= to
-        {
-            let message = format!("--from {} is after --to {}; give the earlier day first", first.text, last.text);
-            return Err(Failure::usage(message));
-        }
+        let period = self.period.range()?;
         // The first pages are fetched before anything is printed, so that most errors appear alone.
         let client = self.nodes.client()?;
-        let mut statement = client.whole_statement(self.account, from..to, self.deadline.deadline).await?;
+        let mut statement = client.whole_statement(self.account, period, self.deadline.deadline).await?;
         // Only the current holds are known, and an old node knows none.
-        let holds = match self.to {
+        let holds = match self.period.to {
             None => client.hold_page(self.account, None, HOLDS_TOLD_MAX, self.deadline.deadline).await.ok(),
             Some(_) => None,
         };
@@ -86,8 +73,8 @@ impl ShowStatement {
         holds.retain(|hold| hold.from.purse() == self.account.purse());
         let mut listing = self.begin(&statement.head, &holds, output.into());
         let row = |entry: &StatementEntry, balance: RunningBalance| match self.csv {
-            Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.zone, dialect),
-            None => line(entry, balance, Unit::of(self.account), &self.zone),
+            Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.period.zone, dialect),
+            None => line(entry, balance, Unit::of(self.account), &self.period.zone),
         };
         let mut balance = RunningBalance::of(statement.head.told.settled, statement.head.told.uncovered);
         while listing.is_read() {
@@ -99,16 +86,17 @@ impl ShowStatement {
             listing.item(
                 || row(&entry, balance),
                 || {
-                    let mut value = json::value(&json::StatementEntryJson::from(&entry));
+                    let mut value = json::value(&json::StatementEntryJson::new(self.account, &entry));
                     [value["balance"], value["balance_text"]] = json::sum(balance.0);
                     value
                 },
             );
             balance = balance.before(&entry);
         }
-        if let (Some(from), Layout::Text) = (&self.from, Layout::from(output)) {
+        if let (Some(from), Layout::Text) = (&self.period.from, Layout::from(output)) {
             let details = Details::new("", "opening balance", None).ok();
-            let opening = StatementEntry { time_ms: Some(self.zone.of(from).0), details, ..StatementEntry::new(0) };
+            let opening =
+                StatementEntry { time_ms: Some(self.period.zone.of(from).0), details, ..StatementEntry::new(0) };
             listing.item(|| row(&opening, balance), || Value::Null);
         }
         let [opening, opening_text] = json::sum(balance.0);
@@ -122,8 +110,8 @@ impl ShowStatement {
         let day = |moment: &Option<Moment>| json!(moment.as_ref().map(|moment| &moment.text));
         let mut head = vec![
             ("account", json!(self.account)),
-            ("from", day(&self.from)),
-            ("to", day(&self.to)),
+            ("from", day(&self.period.from)),
+            ("to", day(&self.period.to)),
             ("height", json!(height)),
             ("node", json!(node)),
             ("settled", json!(settled)),
@@ -133,8 +121,8 @@ impl ShowStatement {
         head.extend(json::UnitJson::further_of(self.account).map(|unit| ("unit", json!(unit))));
         let mut listing = Listing::begin(layout, &head, "entries");
         if layout == Layout::Text {
-            let end = self.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
-            let held: String = holds.iter().map(|hold| format!("\n{}", hold::line(hold, &self.zone))).collect();
+            let end = self.period.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
+            let held: String = holds.iter().map(|hold| format!("\n{}", hold::line(hold, &self.period.zone))).collect();
             let heading = format!(
                 "{}  settled {}{end}, by the chain up to height {height} (from node {node}){held}",
                 self.account,
@@ -144,12 +132,12 @@ impl ShowStatement {
                 // In the table, this text would look like a row.
                 remark(heading);
                 let mut columns = CSV_COLUMNS;
-                if self.zone.name() != "UTC" {
+                if self.period.zone.name() != "UTC" {
                     columns[0] = "time";
                 }
                 listing.item(|| dialect.header(columns), || Value::Null);
             } else {
-                listing.item(|| format!("{heading}\n{}", table_header(&self.zone)), || Value::Null);
+                listing.item(|| format!("{heading}\n{}", table_header(&self.period.zone)), || Value::Null);
             }
         }
         listing

@@ -8,7 +8,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::Heard;
-use crate::json::UnitJson;
+use crate::render::set_unit;
 use crate::types::{AccountId, Unit};
 
 const EXAMPLES: &str = "Examples:
@@ -49,9 +49,7 @@ impl MakeMoney {
         let human =
             format!("There are {} in all (from node {node} at height {height}).", Unit::of(self.at).show(total));
         let mut json = json!({ "total": total, "total_text": total.to_string(), "account": self.at, "height": height, "node": node });
-        if let Some(unit) = UnitJson::further_of(self.at) {
-            json["unit"] = json!(unit);
-        }
+        set_unit(&mut json, self.at);
         Ok(Report { human, json }.into())
     }
 }

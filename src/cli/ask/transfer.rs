@@ -12,7 +12,7 @@ use crate::ledger::{Details, Reason, Wait};
 use crate::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
-use crate::types::{AccountId, NodeId, TransferId, Unit};
+use crate::types::{AccountId, NodeId, TransferId};
 use clap::Args;
 
 const EXAMPLES: &str = "Examples:
@@ -221,7 +221,7 @@ pub(super) fn finished(
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
         Failure { message: home + &failure.message, ..failure }
     })?;
-    let mut outcome = json::OutcomeJson::of(id, receipt, Unit::of(from)).waited_for(wait);
+    let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
     let mut text = sentence(&outcome);
     let payer = account_arguments(from);
     let again = match (typed, site) {

@@ -14,7 +14,7 @@ use crate::cli::node::NodeFlags;
 use crate::cli::redis_login::PASSWORD_VARIABLE;
 use crate::cli::{Failure, Finished, Report};
 use crate::genesis_file;
-use crate::render::set_amount;
+use crate::render::set_totals;
 
 const EXAMPLES: &str = "Examples:
   paxbank config --config a.toml                   what a node would be run with, and where each value comes from
@@ -128,11 +128,11 @@ impl ShowConfig {
         if let Some(file) = file {
             // Nodes with the same id belong to the same bank.
             let bank = genesis_file::read(Path::new(file)).map_err(|error| Failure::usage(error.to_string()))?;
-            let (id, accounts, total) = (bank.id(), bank.opening().len(), bank.total());
+            let (id, accounts) = (bank.id(), bank.opening().len());
             let line = write!(report.human, "\n\n{file}: bank {id}, {accounts} accounts, {} in all", bank.totals());
             line.expect("writing to a String does not fail");
             report.json["bank"] = json!({ "id": id, "nodes": bank.nodes(), "accounts": accounts });
-            set_amount(&mut report.json["bank"], "total", total);
+            set_totals(&mut report.json["bank"], bank.totals());
         }
         let Err(message) = self.node.and_then(|node| check_startup(&node)) else { return Ok(report.into()) };
         let line = write!(report.human, "\n\nA node would not start with these settings: {message}");

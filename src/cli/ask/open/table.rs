@@ -20,15 +20,15 @@ use crate::client::{Client, ClientError, Details, Outcome, Payment, Receipt};
 use crate::genesis_table::GenesisTable;
 use crate::json::OutcomeJson;
 use crate::ledger::{Action, Cause, Opening, Reason, Wait};
-use crate::render::{outcome_text, set_amount};
+use crate::render::{outcome_text, set_amount, set_unit};
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 use crate::wire::client::Referred;
 
 /// Number of accounts in progress. They share their blocks and syncs.
 const ACCOUNTS_IN_FLIGHT: usize = 256;
 
-/// Number of searches for earlier payments in progress. A node answers them one after the other, so more of them would
-/// only use up their time limits in its queue.
+/// Number of searches for earlier payments in progress. A node answers one at a time, so further searches would time
+/// out in its queue.
 pub(super) const SEARCHES_IN_FLIGHT: usize = 8;
 
 /// Number of failed accounts in the output for people. JSON has all of them.
@@ -75,7 +75,7 @@ impl TableOpener {
         let rows = iter(table.accounts()).map(|(account, balance)| self.open_and_load(*account, *balance));
         let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
-        Ok(summary(&rows, &table, self.from.map_or_else(Unit::spoken, Unit::of)))
+        Ok(summary(&rows, &table, self.from))
     }
 
     async fn read(&self, file: &Path) -> Result<GenesisTable, Failure> {
@@ -91,10 +91,22 @@ impl TableOpener {
         }
         let table = GenesisTable::read(input, &nodes, self.home);
         let table = table.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
-        if self.from.is_none() && table.accounts().iter().any(|(_, balance)| *balance > Amount::ZERO) {
-            return Err(Failure::usage(format!("{shown} has balances; name the account that pays them in --from")));
-        }
+        self.check_payer(&table, &shown)?;
         Ok(table)
+    }
+
+    /// Checks that `--from` can pay all balances of the table.
+    fn check_payer(&self, table: &GenesisTable, file: &str) -> Result<(), Failure> {
+        let loaded = table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO);
+        let lacks_payer = |account: &AccountId| self.from.is_none_or(|from| Unit::of(from) != Unit::of(*account));
+        let Some(account) = loaded.map(|(account, _)| *account).find(lacks_payer) else { return Ok(()) };
+        Err(Failure::usage(match self.from {
+            None => format!("{file} has balances; name the account that pays them in --from"),
+            Some(from) => format!(
+                "{file}: {account} counts in another unit than {from}, which cannot load it; use one file and one \
+                 --from for each unit"
+            ),
+        }))
     }
 
     async fn open_and_load(&self, account: AccountId, balance: Amount) -> RowResult {
@@ -123,7 +135,7 @@ impl TableOpener {
 
     async fn load(&self, from: AccountId, (to, amount): (AccountId, Amount), opened: Done) -> Result<Done, Failure> {
         let reference = format!("load {to}");
-        // A reference only counts for one payer, and an earlier run may have had another one.
+        // References are unique per payer, and an earlier run may have had another payer.
         if opened == Done::Before {
             match self.find_load(&reference, from.home(), to).await? {
                 Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
@@ -150,7 +162,7 @@ impl TableOpener {
     async fn find_load(&self, reference: &str, first: NodeId, to: AccountId) -> Result<Option<Referred>, Failure> {
         let _permit = self.searches.acquire().await;
         let load_in = |payments: Vec<Referred>| payments.into_iter().find(|paid| paid.to == to);
-        // One node knows all settled payments, so most searches need no other.
+        // Every node knows all settled payments, so most searches ask a single node.
         if let Some(paid) = load_in(self.client.referred_at(Some(first), reference, self.within).await?.told) {
             return Ok(Some(paid));
         }
@@ -196,7 +208,7 @@ impl TableOpener {
 
 /// Fails unless a request is approved, and settled if `wait` asks for that.
 fn check_approved((id, account): (TransferId, AccountId), receipt: &Receipt, wait: Wait) -> Result<(), Failure> {
-    let message = || outcome_text(&OutcomeJson::of(id, receipt, Unit::of(account)));
+    let message = || outcome_text(&OutcomeJson::of(id, receipt, account));
     match &receipt.outcome {
         Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
         Outcome::Approved(_) => {
@@ -218,6 +230,7 @@ impl RowResult {
         let word = |done: Option<Done>| done.map(|done| if done == Done::Now { "now" } else { "before" });
         let mut json = json!({ "account": self.account, "opened": word(self.opened), "loaded": word(self.loaded) });
         set_amount(&mut json, "balance", self.balance);
+        set_unit(&mut json, self.account);
         if let Some(Failure { code, message, .. }) = &self.failure {
             json["error"] = json!({ "code": code, "message": message });
         }
@@ -226,10 +239,10 @@ impl RowResult {
 }
 
 /// Returns the failed rows and the totals. The exit status is the highest of all rows.
-fn summary(rows: &[RowResult], table: &GenesisTable, unit: Unit) -> Finished {
+fn summary(rows: &[RowResult], table: &GenesisTable, payer: Option<AccountId>) -> Finished {
     let opened = |done| rows.iter().filter(|row| row.opened == Some(done)).count();
     let loaded = |done| rows.iter().filter(move |row| row.loaded == Some(done));
-    // The reader of the table has checked that the sum of all balances fits.
+    // All loads are in one unit, and the reader of the table has checked that their sum fits.
     let paid = Amount::new(loaded(Done::Now).map(|row| row.balance.units()).sum());
     let failures: Vec<_> = rows.iter().filter_map(|row| Some((row.account, row.failure.as_ref()?))).collect();
     let line = |(account, failure): &(AccountId, &Failure)| format!("{account}  {}", failure.message);
@@ -242,7 +255,7 @@ fn summary(rows: &[RowResult], table: &GenesisTable, unit: Unit) -> Finished {
         opened(Done::Now),
         opened(Done::Before),
         loaded(Done::Now).count(),
-        unit.show(paid),
+        payer.map_or_else(Unit::spoken, Unit::of).show(paid),
         loaded(Done::Before).count(),
         failures.len()
     ));
@@ -255,6 +268,9 @@ fn summary(rows: &[RowResult], table: &GenesisTable, unit: Unit) -> Finished {
         "opened": opened(Done::Now), "loaded": loaded(Done::Now).count(), "failed": failures.len(),
     });
     set_amount(&mut json, "paid", paid);
+    if let Some(payer) = payer {
+        set_unit(&mut json, payer);
+    }
     let status = failures.iter().map(|(_, failure)| failure.status).max().unwrap_or(0);
     Finished { report: Some(Report { human: lines.join("\n"), json }), status }
 }

@@ -169,7 +169,7 @@ impl End {
     fn outcome(&self, Transfer(id, from, to, amount): Transfer) -> json::OutcomeJson {
         let open =
             |kind, code, why: String| json::OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why)));
-        let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, Unit::of(from));
+        let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from);
         let outcome = match self {
             Self::UnderWay => open(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
             Self::Approved(approval) => of(&Outcome::Approved(*approval).into()),
