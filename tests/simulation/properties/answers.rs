@@ -155,13 +155,16 @@ fn r10_a_horizon_is_durable(record: &Record, request: &Request) -> CheckResult {
 
 /// R10: an id can only expire if its account received a request with a newer id.
 ///
-/// All accounts that do not exist share one horizon, and an account inherits it when it is opened.
+/// All accounts that do not exist share one horizon, and an account inherits it when it is opened. A payment at
+/// another site counts too: the gift for it has an id with the same time (S9).
 fn r10_only_old_ids_expire(record: &Record, request: &Request) -> CheckResult {
     let home = request.from.home();
     let is_in_genesis = record.genesis.opening().contains_key(&request.from);
     let newer = |(account, largest): (&AccountId, &TransferId)| {
         let shared = !is_in_genesis && account.home() == home && !record.genesis.opening().contains_key(account);
-        (*account == request.from || shared) && *largest > request.id
+        let is_at_other_site = *account != request.from && account.purse() == request.from.purse();
+        ((*account == request.from || shared) && *largest > request.id)
+            || (is_at_other_site && largest.unix_ms() >= request.id.unix_ms())
     };
     let again = record.answers.history.stories.get(&identity(request)).is_some_and(|story| story.asked.len() > 1);
     // R16: after the loss of a store, ids that it may have refused expire for all accounts.
