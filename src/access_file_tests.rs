@@ -66,6 +66,27 @@ fn a_limit_is_in_the_unit_of_the_bank_and_a_whole_number_in_its_smallest_part() 
 }
 
 #[test]
+fn u6_a_list_has_a_limit_for_each_unit() {
+    let [euros, points, dollars] = ["EUR", "PTS:0", "USD"].map(|unit| unit.parse::<Unit>().unwrap());
+    for (most, limits) in [
+        ("[50.00, '500 PTS']", [5_000, 500, 0]),
+        ("['USD 7', 5000, '500pts', '20 PTS']", [5_000, 20, 700]),
+        ("'500 PTS'", [0, 500, 0]),
+        // An amount without a name is in the bank's own unit.
+        ("5000", [5_000, 0, 0]),
+        ("50.00", [5_000, 0, 0]),
+    ] {
+        let rights = parse(&format!("[client.shop]\nmost = {most}\ndebit = ['*@*']")).unwrap();
+        let shop = &rights.clients[&"shop".parse().unwrap()];
+        let found = [shop.most_in(euros), shop.most_in_further(points), shop.most_in_further(dollars)];
+        assert_eq!(found, limits.map(|parts| Some(Amount::new(parts))), "{most}");
+    }
+    for wrong in ["[]", "[50.00, true]", "[[50.00]]"] {
+        assert!(parse(&format!("[client.shop]\nmost = {wrong}")).unwrap_err().contains("most must be"), "{wrong}");
+    }
+}
+
+#[test]
 fn a_mistake_is_named_by_its_line_and_nothing_of_the_file_counts() {
     for (text, expected) in [
         ("[client.shop]\ndebitt = []", "access.toml, line 2: there is no key \"debitt\"; did you mean debit?"),

@@ -1,0 +1,155 @@
+use std::sync::Arc;
+
+use super::*;
+use crate::ledger::{Bank, Genesis, Wait};
+use crate::types::{FurtherUnit, Incarnation, UnitTable};
+
+fn accounts(texts: &[&str]) -> Vec<Accounts> {
+    texts.iter().map(|text| text.parse().unwrap()).collect()
+}
+
+fn pay(from: &str, amount: u64) -> Ask {
+    let transfer = Transfer(7u128.into(), from.parse().unwrap(), "B".parse().unwrap(), Amount::new(amount));
+    Ask::Transfers { wait: Wait::Local, within_ms: 1, transfers: vec![transfer] }
+}
+
+#[test]
+fn patterns_match_accounts_by_name_or_prefix() {
+    let granted = |texts: &[&str], account: &str| {
+        any_covers(&accounts(texts), account.parse().unwrap(), &OrdinaryAccounts::default())
+    };
+    assert!(granted(&["*@*"], "shop@A") && granted(&["shop@*"], "shop@B") && granted(&["*@A"], "A"));
+    assert!(granted(&["A"], "A") && !granted(&["A"], "shop@A") && !granted(&["shop@*"], "shop2@A"));
+    assert!(granted(&["card*@A"], "card17@A") && granted(&["card*@*"], "card@B"));
+    assert!(!granted(&["card*@A"], "card17@B") && !granted(&["card*@A"], "car@A"));
+    for text in ["*@*", "card*@A", "card*@*", "*@B", "A", "shop@A"] {
+        assert_eq!(text.parse::<Accounts>().unwrap().to_string(), text);
+    }
+    for wrong in ["*", "card*", "", "@A", "shop@", "*-till@A", "ca*rd@A", "card**@A", "card*@A*", "a b@A"] {
+        assert!(wrong.parse::<Accounts>().is_err(), "{wrong}");
+    }
+}
+
+#[test]
+fn s3_a_share_counts_as_its_account_and_an_ordinary_account_as_itself() {
+    let genesis = |opening: &[&str]| {
+        let opening = opening.iter().map(|name| (name.parse().unwrap(), Amount::new(1)));
+        Genesis::new(["A", "B", "C"].map(|node| node.parse().unwrap()), opening).unwrap()
+    };
+    let ordinary = OrdinaryAccounts::default();
+    ordinary.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B"])), 0);
+    let granted = |text: &str, account: &str| {
+        let except: Arc<[_]> = accounts(&["alice@A", "bob@A"]).into();
+        let all = "*@*".parse::<Accounts>().unwrap().except(except);
+        let accounts = if text.is_empty() { vec![all] } else { accounts(&[text]) };
+        any_covers(&accounts, account.parse().unwrap(), &ordinary)
+    };
+    for (text, share, other) in [
+        ("alice@A", true, false),
+        ("*@A", true, false),
+        ("alice..A@B", true, false),
+        ("bob@A", false, false),
+        ("bob..A@B", false, true),
+        ("*@B", false, true),
+        ("bob*@B", false, true),
+        ("alice..*@B", false, false),
+        ("", false, true),
+    ] {
+        assert_eq!((granted(text, "alice..A@B"), granted(text, "bob..A@B")), (share, other), "{text}");
+    }
+    ordinary.update(&Bank::new(&genesis(&["alice@A", "alice..A@B", "bob..A@B", "bob@A"])), 3);
+    assert!(granted("bob@A", "bob..A@B") && !granted("*@B", "bob..A@B"), "it has become a share");
+}
+
+#[test]
+fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
+    let further = |word: &str, unit: &str| FurtherUnit::new(word.parse().unwrap(), unit.parse().unwrap());
+    let further = [further("pts", "PTS:0"), further("usd", "USD")];
+    let units = UnitTable::new("EUR".parse().unwrap()).with(further).unwrap();
+    let ordinary = OrdinaryAccounts::default();
+    ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
+    let mut till = Grants { debit: accounts(&["*@*"]), ..Grants::default() };
+    let allow = |till: &Grants, from, amount| till.allow_in(&ordinary, &pay(from, amount));
+    assert_eq!(allow(&till, "pts-shop@A", 1 << 40), Ok(()));
+    till.most = Some(Amount::new(5_000));
+    assert!(allow(&till, "pts-shop@A", 1).unwrap_err().starts_with("may transfer no PTS"));
+    till.limit_in_units(&["40.00".into(), "500 pts".into()].into());
+    assert_eq!((allow(&till, "card@A", 4_000), allow(&till, "pts-shop@A", 500)), (Ok(()), Ok(())));
+    assert!(allow(&till, "card@A", 4_001).unwrap_err().contains("at most 40.00 EUR"));
+    assert!(allow(&till, "pts-shop@A", 501).unwrap_err().contains("at most 500 PTS at a time, and not 501 PTS"));
+    assert!(allow(&till, "usd-shop@A", 1).unwrap_err().starts_with("may transfer no USD"), "40.00 is in EUR");
+    till.most = None;
+    till.limit_in_units(&["500 PTS".into()].into());
+    assert!(allow(&till, "card@A", 1).unwrap_err().starts_with("may transfer no EUR"));
+    till.limit_in_units(&["500 PTS".into(), "40 CHF".into()].into());
+    assert!(allow(&till, "card@A", 1).unwrap_err().contains("its limit \"40 CHF\" in the access file is no amount"));
+    let Ask::Transfers { transfers, .. } = pay("pts-shop@A", 501) else { unreachable!() };
+    let up_to = Ask::PayUpTo { within_ms: 1, until_ms: 1, transfer: transfers[0], details: Default::default() };
+    assert!(till.allow_in(&ordinary, &up_to).unwrap_err().contains("at most 500 PTS"));
+}
+
+#[test]
+fn exceptions_apply_to_all_grants() {
+    let except: Arc<[_]> = accounts(&["treasury@A", "vault*@*"]).into();
+    let all = || accounts(&["*@*"]).into_iter().map(|all| all.except(except.clone())).collect();
+    let clerk = Grants { read: all(), debit: all(), open: all(), ..Grants::default() };
+    assert!(clerk.may_read("card1@A".parse().unwrap()) && clerk.allow(&pay("treasury@B", 1)).is_ok());
+    for account in ["treasury@A", "vault7@B"] {
+        assert!(!clerk.may_read(account.parse().unwrap()) && clerk.allow(&pay(account, 1)).is_err());
+    }
+    assert!(!clerk.may_read_all(), "the chain shows the treasury as well");
+}
+
+#[test]
+fn a_token_shared_by_two_clients_is_valid_for_neither() {
+    let token = |text: &[u8]| Fingerprint::of(text);
+    let having =
+        |tokens: &[&[u8]]| Grants { tokens: tokens.iter().map(|text| token(text)).collect(), ..Grants::default() };
+    let clients = [("till", having(&[b"1", b"2"])), ("web", having(&[b"2", b"3"]))];
+    let clients = clients.into_iter().map(|(name, grants)| (name.parse().unwrap(), grants)).collect();
+    let rights = Rights { clients, ..Rights::default() };
+    assert_eq!(
+        [b"1", b"2", b"3"].map(|text| rights.of_token(token(text)).map(|name| name.to_string())),
+        [Some("till".to_owned()), None, Some("web".to_owned())]
+    );
+    assert_eq!(rights.shared_tokens(), [token(b"2")].into());
+}
+
+#[test]
+fn a_call_is_allowed_as_a_whole_or_not_at_all() {
+    let shop = Grants { debit: accounts(&["sales@*"]), most: Some(Amount::new(100)), ..Grants::default() };
+    assert_eq!(shop.allow(&pay("sales@A", 100)), Ok(()));
+    assert_eq!(shop.allow(&pay("A", 1)).unwrap_err(), "may not debit A; nothing was executed");
+    assert!(shop.allow(&pay("sales@A", 101)).unwrap_err().contains("at most 100"));
+    let both = match (pay("sales@A", 1), pay("A", 1)) {
+        (Ask::Transfers { mut transfers, wait, within_ms }, Ask::Transfers { transfers: other, .. }) => {
+            transfers.extend(other);
+            Ask::Transfers { transfers, wait, within_ms }
+        }
+        _ => unreachable!(),
+    };
+    assert!(shop.allow(&both).is_err());
+    assert!(shop.may_read("sales@B".parse().unwrap()) && !shop.may_read_all());
+    for denied in [Ask::Settle { within_ms: 1 }, Ask::Genesis { after: None }, Ask::Log { from: crate::types::Seq(1) }]
+    {
+        assert!(shop.allow(&denied).is_err(), "{denied:?}");
+    }
+    let (node, heir, store, within_ms) = ("A".parse().unwrap(), "B".parse().unwrap(), Incarnation(7), 1);
+    for change in [
+        Ask::Add { node, store, within_ms },
+        Ask::Replace { node, store, within_ms },
+        Ask::Remove { node, heir, within_ms },
+        Ask::Upgrade { without: [].into(), within_ms },
+        Ask::Unit { unit: "EUR:2".parse().unwrap(), within_ms },
+        Ask::FurtherUnit { further: FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap()), within_ms },
+        Ask::Drain { within_ms },
+    ] {
+        assert!(Grants { members: false, ..Grants::all() }.allow(&change).is_err(), "{change:?}");
+        assert!(Grants { members: true, ..Grants::default() }.allow(&change).is_ok(), "{change:?}");
+    }
+    let clerk = Grants { open: accounts(&["*@*"]), ..Grants::default() };
+    let cancel = Ask::Cancel { id: 7u128.into(), account: "A".parse().unwrap() };
+    assert!(clerk.allow(&cancel).is_err(), "its refusal would tell the balance");
+    let nobody = Grants::default();
+    assert!(nobody.allow(&pay("sales@A", 1)).is_err() && nobody.allow(&Ask::Status).is_ok());
+}
