@@ -86,7 +86,7 @@ fn pages_of_payments_skip_and_repeat_nothing_while_blocks_arrive_and_nodes_take_
             (one.from, one.to) == (busy, other)
         }),
     ];
-    // One node seals its file after each block, and the other one has read its file at a start.
+    // Node A seals its file after each block. Node B has read its file at a restart.
     let mut nodes = ["A", "B"].map(|name| chain.open(&directory.path().join(name)));
     chain.add_missing_blocks(&mut nodes[1]);
     let [first, second] = nodes;
@@ -211,7 +211,7 @@ fn accounts_are_listed_by_prefix_and_rights_without_shares_and_hidden_ones_cost_
     for has_block in [false, true] {
         if has_block {
             let opened = ["card-@B", "card-1000@B", "zoe@B", "card-3..A@B", "old@A"].map(account);
-            // Only the last one is not of B; the index does not check that.
+            // B opens `old@A` too, because the index does not check homes.
             add_block(&mut index, genesis, &opened.map(|account| (Action::Open { account }, "")));
             accounts.retain(|known| *known != account("old..A@B"));
             accounts.extend(opened.into_iter().filter(|account| !account.is_share()));

@@ -1,8 +1,8 @@
 //! Lists the names of accounts.
 //!
-//! A search skips each range of names that it must not list in one step. So its work depends on the length of the page
+//! A search skips each range of names that it must not list in one step. Its work depends on the length of the page
 //! and on the rights of the client, and not on the number of accounts. A *share* is the part of an account's money that
-//! another node can spend. It is not listed.
+//! another node can spend. Shares are not listed.
 
 use super::book::ChainIndex;
 use crate::types::AccountId;
@@ -48,10 +48,10 @@ impl ChainIndex {
             } else if !first.name().starts_with(prefix) {
                 self.skip_while(rest, is_of_home)
             } else if self.whole_of(first) != first {
-                // It has become a share since it was sorted: an earlier release opened its account later.
+                // `first` has become a share since the sort: an earlier release opened its account later.
                 &rest[1..]
             } else if !access.may_read(first) {
-                // The rights may take an account with the name of a share for one. That says nothing of its neighbours.
+                // An account with the name of a share may have other rights than its neighbours.
                 self.skip_while(&rest[1..], |account| !first.is_share() && access.treats_alike(first, account))
             } else if accounts.len() < page_len(query.count) {
                 accounts.push(first);
@@ -85,7 +85,7 @@ impl ChainIndex {
         self.sorted.numbers = merged;
     }
 
-    /// Skips the sorted accounts for which `is_skipped` is true, by a binary search. They must be the first ones.
+    /// Skips the sorted accounts for which `is_skipped` is true, by a binary search. These must come first.
     fn skip_while<'a>(&self, numbers: &'a [u32], is_skipped: impl Fn(AccountId) -> bool) -> &'a [u32] {
         &numbers[numbers.partition_point(|number| is_skipped(self.name_of(*number)))..]
     }

@@ -149,7 +149,7 @@ impl ChainIndex {
     /// Returns the existing accounts of the purse of `account`: its main account, and its shares at other nodes.
     pub(super) fn purse_accounts(&self, account: AccountId) -> Vec<AccountId> {
         let exists = |account: &AccountId| self.accounts.number(*account).is_some();
-        let whole = Some(account.purse()).filter(exists).unwrap_or(account);
+        let whole = self.whole_of(account);
         let shares = self.nodes.iter().filter(|node| **node != whole.home()).filter_map(|node| whole.at(*node).ok());
         std::iter::once(whole).chain(shares).filter(exists).collect()
     }

@@ -48,7 +48,7 @@ impl Service {
         if read != ReadLevel::Settled {
             // A node that lacks blocks does not know whose accounts it has taken over.
             self.check_ready().await?;
-            // If the account has the name of another node, this one may have taken over its accounts (R18).
+            // This node may be the heir of the node in the account's name (R18).
             let home = match account.home() == self.node {
                 true => self.node,
                 false => self.read_members().await?.home_of(account.home()),
@@ -70,13 +70,13 @@ impl Service {
         self.ports.holds.send(ReadHolds { account, reply_to }).await.map_err(|_| stopped())?;
         let holds = await_reply(holds, PATIENCE).await?;
         if holds.is_empty() {
-            // If the account does not exist, this fails.
+            // Fails if the account does not exist.
             self.balance(account, ReadLevel::Settled, Height(0), PATIENCE).await?;
         }
         Ok(Told::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
     }
 
-    /// Returns a page of the holds that the client may read. Its `next` does not name a hidden hold either.
+    /// Returns a page of the holds that the client may read. The cursor `next` never names a hidden hold.
     pub(super) async fn hold_page(
         &self,
         account: AccountId,
@@ -88,7 +88,7 @@ impl Service {
         self.check_ready().await?;
         let height = self.balance(account, ReadLevel::Settled, seen, PATIENCE).await?.height;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
-        // One more hold shows whether there is a next page.
+        // An extra hold shows whether there is a next page.
         let (mut holds, mut batch_len) = (Vec::new(), count + 1);
         loop {
             let (reply_to, batch) = oneshot::channel();

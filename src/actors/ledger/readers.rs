@@ -13,9 +13,8 @@ use crate::actors::message::{
 };
 use crate::actors::task::next_turn;
 use crate::effect::Effect;
-use crate::ledger::home::Tracing;
+use crate::ledger::home::{Tracing, sum};
 use crate::ledger::{Action, Change, Found, Home, HomeAction, Ticket};
-use crate::types::Amount;
 use crate::wire::client::{AccountsPage, ListedAccount};
 
 /// Maximum size of the answers that wait for a store that does not answer. Further readers have to ask again.
@@ -103,14 +102,9 @@ impl Handler<ReadListed> for LedgerActor {
         let row = |account| {
             let parts: Vec<_> =
                 bank.parts_of(account).filter(|(part, _)| *part == account || may_read(*part)).collect();
-            let total = parts.iter().map(|(_, at)| bank.balances().at(*at).units()).fold(0, u64::saturating_add);
-            let held = parts.iter().map(|(part, _)| bank.marks().held_of(*part).units()).fold(0, u64::saturating_add);
-            ListedAccount {
-                account,
-                state: self.core.state_of(account),
-                total: Amount::new(total),
-                held: Amount::new(held),
-            }
+            let total = sum(parts.iter().map(|(_, at)| *bank.balances().at(*at)));
+            let held = sum(parts.iter().map(|(part, _)| bank.marks().held_of(*part)));
+            ListedAccount { account, state: self.core.state_of(account), total, held }
         };
         let page =
             AccountsPage { height: bank.height(), accounts: accounts.into_iter().map(row).collect(), next: None };
@@ -156,8 +150,8 @@ impl Handler<ReadUnsettled> for LedgerActor {
             Action::Transfer { from, amount, .. } if units.position_of(from) == 0 => Some(u128::from(amount.units())),
             Action::Transfer { .. } | Action::Open { .. } | Action::Hold { .. } | Action::Set { .. } => None,
         });
-        let sum = amounts.sum();
-        self.reply_to_reader(reply_to, sum, 1);
+        let unsettled = amounts.sum();
+        self.reply_to_reader(reply_to, unsettled, 1);
     }
 }
 
