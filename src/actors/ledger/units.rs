@@ -78,3 +78,7 @@ impl LedgerActor {
         self.run(effects, ctx);
     }
 }
+
+#[cfg(test)]
+#[path = "units_tests.rs"]
+mod tests;

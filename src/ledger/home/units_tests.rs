@@ -5,10 +5,10 @@ use super::super::tests::{answer, node, start, ticket};
 use super::*;
 use crate::codec;
 use crate::effect::{Effect, Record};
-use crate::ledger::home::{Described, HomeAction, HomeLimits, HomeStart, Past};
+use crate::ledger::home::{Described, HomeAction, HomeLimits, HomeStart, Past, UpTo};
 use crate::ledger::{
-    Action, Bank, Block, BlockFault, Cause, Change, Checkpoint, Deadline, Details, EntryFault, Genesis, LEVEL_FOURTH,
-    Memory, Opening, Operation, Removal, Replay, Request, Run, SettledAt, Supply, Wait,
+    AccountState, Action, Bank, Block, BlockFault, Cause, Change, Checkpoint, Deadline, Details, EntryFault, Genesis,
+    LEVEL_FOURTH, Memory, Opening, Operation, Removal, Replay, Request, Run, SettledAt, Supply, Wait,
 };
 use crate::types::{AccountId, Amount, Height, Incarnation, Seq, UnitTable};
 
@@ -136,6 +136,43 @@ fn u2_a_home_refuses_transfers_and_holds_between_units() {
     assert_eq!(causes(&home.submit_described([(ticket(0), &hold)])), [Cause::OtherUnit]);
     settle(&mut home);
     assert!(home.bank().is_conserved());
+}
+
+#[test]
+fn u2_a_payment_up_to_a_price_keeps_to_its_unit() {
+    let mut home = home_with_points();
+    let mut pay_up_to = |id, to| {
+        let payment = described(request(id, "pts-shop@A", to, 5_000), Details::default());
+        home.pay_up_to(ticket(0), &UpTo { payment, is_last_try: true })
+    };
+    assert_eq!(causes(&pay_up_to(1, "shop@A")), [Cause::OtherUnit]);
+    assert_eq!(causes(&pay_up_to(2, "pts-bob@B")), []);
+    settle(&mut home);
+    assert_eq!(home.bank().balance(account("pts-bob@B")), Some(Amount::new(1_000)));
+}
+
+#[test]
+fn u2_a_hold_is_neither_paid_nor_replaced_in_another_unit() {
+    let mut home = home_with_points();
+    let hold = |id, to| described(request(id, "pts-shop@A", to, 5), Details::default().held_until(u64::MAX));
+    assert!(is_approved(&home.submit_described([(ticket(0), &hold(1, "pts-bob@B"))])));
+    let out_of = Details::default().out_of(1.into());
+    let paid = described(request(2, "pts-shop@A", "bob@B", 5), out_of.clone());
+    assert_eq!(causes(&home.submit_described([(ticket(0), &paid)])), [Cause::OtherUnit]);
+    let release = described(request(3, "pts-shop@A", "pts-bob@B", 0), Details { together: 2, ..out_of });
+    let replaced = home.submit_described([(ticket(0), &release), (ticket(1), &hold(4, "bob@B"))]);
+    assert_eq!(causes(&replaced), [Cause::Together, Cause::OtherUnit]);
+    settle(&mut home);
+    assert_eq!(home.spendable(account("pts-shop@A")), Some(Amount::new(995)));
+}
+
+#[test]
+fn u2_a_reopened_account_keeps_its_unit() {
+    let mut home = home_with_points();
+    for (id, state) in [(1, AccountState::Frozen), (2, AccountState::Open)] {
+        assert!(is_approved(&home.set(ticket(0), (id.into(), account("pts-shop@A"), state), Wait::Local)));
+    }
+    assert_keeps_units_apart(&mut home);
 }
 
 #[test]
