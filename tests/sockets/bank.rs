@@ -59,20 +59,24 @@ pub struct Plan {
     pub disk: Disk,
     pub limits: HomeLimits,
     pub access: Option<Access>,
+    /// False if entries stay unsettled until the test asks for a settlement.
+    pub settles_by_age: bool,
 }
 
 impl Plan {
     pub fn new(name: &'static str, nodes: &[&'static str]) -> Self {
         let (store, disk, limits) = (StoreAddress::Memory, Disk::new(), HomeLimits::default());
-        Self { name, nodes: nodes.to_vec(), opening: 100, store, disk, limits, access: None }
+        Self { name, nodes: nodes.to_vec(), opening: 100, store, disk, limits, access: None, settles_by_age: true }
     }
 
     pub async fn start(self, sockets: Sockets, peers: &[(&str, String)]) -> Server {
         let genesis =
             Genesis::with_equal_openings(self.nodes.iter().map(|name| node(name)), Amount::new(self.opening)).unwrap();
         let id = node(self.name);
+        let mut settings = NodeConfig { limits: self.limits, ..NodeConfig::new(id, genesis) };
+        settings.timing.settle_age.take_if(|_| !self.settles_by_age);
         let config = ServerConfig {
-            node: NodeConfig { limits: self.limits, ..NodeConfig::new(id, genesis) },
+            node: settings,
             store: self.store.open(id, &self.disk).unwrap(),
             peer_listener: sockets.peer,
             client_listener: sockets.client,

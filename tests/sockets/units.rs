@@ -1,13 +1,15 @@
 //! Tests of further units with clients that do not know them: earlier releases, and those that connected before.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
-use paxos_banking::ledger::{Answer, Opening, Wait};
-use paxos_banking::types::{Amount, FurtherUnit, Height};
-use paxos_banking::wire::client::{Ask, FailureCode, ReadLevel, Told};
+use paxos_banking::ledger::{AccountState, Answer, Details, Opening, Wait};
+use paxos_banking::types::{Amount, FurtherUnit, Height, Seq};
+use paxos_banking::wire::client::{Ask, CallFrame, FailureCode, ReadLevel, StatementQuery, Told, Transfer};
+use paxos_banking::wire::frame::frame_of;
 
-use crate::bank::{self, account, three, transfers};
+use crate::bank::{self, Plan, Sockets, account, three, transfers};
 
 const WITHIN: Duration = Duration::from_secs(30);
 
@@ -24,17 +26,43 @@ fn payment(client: &Client, from: &str, to: &str) -> Payment {
     Payment::new(client.new_id(), account(from), account(to), Amount::new(20))
 }
 
+async fn client_of_version(address: SocketAddr, newest: u32) -> bank::Client {
+    let mut client = bank::Client::greeted(address).await;
+    assert!(matches!(client.ask(Ask::Greet { version: 2, newest, token: None }).await, Told::Welcome(_)));
+    client
+}
+
+/// Returns a call of each kind that names the payer of a payment, and the calls that follow chain and log.
+fn calls_about(payment: &Payment) -> Vec<Ask> {
+    let (account, read, seen, within_ms) = (payment.from, ReadLevel::Local, Height(0), 5_000);
+    let (id, wait, until_ms) = (bank::id(1), Wait::Local, u64::MAX);
+    let transfer = Transfer(id, account, payment.to, Amount::new(5));
+    let hold = vec![(0, Details::default().held_until(1))];
+    vec![
+        Ask::Transfers { wait, within_ms, transfers: vec![transfer] },
+        Ask::Pay { wait, within_ms, until_ms, transfers: vec![transfer], details: hold },
+        Ask::PayUpTo { within_ms, until_ms, transfer, details: Details::default() },
+        Ask::Supply { to: account, total: Amount::new(9_000), within_ms },
+        Ask::Cancel { id, account },
+        Ask::Set { id, account, state: AccountState::Frozen, wait, within_ms },
+        Ask::Balance { account, read, seen, within_ms },
+        Ask::WholeBalance { account, read, seen, within_ms },
+        Ask::Holds { account },
+        Ask::HoldPage { account, after: None, count: 1, seen },
+        Ask::Statement(StatementQuery::new(account)),
+        Ask::Chain { from: Height(1), to: Height(99) },
+        Ask::Log { from: Seq(1) },
+    ]
+}
+
 /// Checks that a client of release 0.3.0 works with money, and neither moves nor sees points.
-async fn assert_old_client_keeps_to_money(address: std::net::SocketAddr, points: &Payment, money: &Payment) {
-    let mut old = bank::Client::greeted(address).await;
-    assert!(matches!(old.ask(Ask::Greet { version: 2, newest: 5, token: None }).await, Told::Welcome(_)));
-    let balance = Ask::Balance { account: points.from, read: ReadLevel::Local, seen: Height(0), within_ms: 5_000 };
-    let supply = Ask::Supply { to: points.from, total: Amount::new(9_000), within_ms: 5_000 };
-    for ask in [transfers(Wait::Local, 5_000, &[(1, "pts-shop@A", "pts-alice@A", 5)]), balance, supply] {
-        let Told::Failed(failure) = old.ask(ask).await else { panic!("an old client has used points") };
-        assert!(failure.code == FailureCode::Version && failure.message.contains("use paxbank 0.4.0"), "{failure}");
+async fn assert_old_client_keeps_to_money(address: SocketAddr, [points, mixed, money]: [&Payment; 3]) {
+    let mut old = client_of_version(address, 5).await;
+    for ask in calls_about(points) {
+        let Told::Failed(failure) = old.ask(ask.clone()).await else { panic!("an old client has used {ask:?}") };
+        assert!(failure.code == FailureCode::Version && failure.message.contains("0.4.0"), "{ask:?}: {failure}");
     }
-    for (payment, shown) in [(points, 0), (money, 1)] {
+    for (payment, shown) in [(points, 0), (mixed, 0), (money, 1)] {
         let Told::Traces { traces, .. } = old.ask(Ask::Trace { id: payment.id }).await else { panic!() };
         assert_eq!(traces.len(), shown, "{payment:?}");
     }
@@ -73,5 +101,36 @@ async fn u5_u7_no_client_moves_or_sees_amounts_in_a_unit_that_it_does_not_know()
     for payment in [&points, &money] {
         assert!(matches!(early.pay(payment, Wait::Settled, WITHIN).await.unwrap().outcome, Outcome::Approved(_)));
     }
-    assert_old_client_keeps_to_money(servers["A"].client_address(), &points, &money).await;
+    let mixed = payment(&early, "pts-shop@A", "B");
+    assert!(!matches!(early.pay(&mixed, Wait::Local, WITHIN).await.unwrap().outcome, Outcome::Approved(_)));
+    assert_old_client_keeps_to_money(servers["A"].client_address(), [&points, &mixed, &money]).await;
+}
+
+#[actix_rt::test]
+async fn u5_u7_a_question_that_waits_while_its_unit_arrives_is_checked_again() {
+    let plan = Plan { settles_by_age: false, ..Plan::new("A", &["A"]) };
+    let server = plan.start(Sockets::new().await, &[]).await;
+    let (mut operator, within_ms) = (client_of_version(server.client_address(), 6).await, 30_000);
+    operator.until_ready().await;
+    assert!(matches!(operator.ask(Ask::Upgrade { without: [].into(), within_ms }).await, Told::Upgraded { .. }));
+    for (known, version, word, code) in [(0, 6, "pts", FailureCode::BadCall), (1, 5, "seat", FailureCode::Version)] {
+        let account = account(&format!("{word}-shop@A"));
+        let open = Ask::Open { id: bank::id(version.into()), account, wait: Wait::Local, within_ms };
+        assert!(matches!(operator.ask(open).await, Told::Outcomes(_)));
+        // The node admits all calls at once, and answers one after the other.
+        let calls = [
+            Ask::FurtherUnit { further: further(word, &format!("{word}:0")), within_ms },
+            Ask::Settle { within_ms },
+            Ask::Supply { to: account, total: Amount::new(100_000), within_ms },
+            Ask::Balance { account, read: ReadLevel::Local, seen: Height(0), within_ms },
+        ];
+        let frames = calls.into_iter().flat_map(|ask| frame_of(&CallFrame::new(9, ask, Some(known))));
+        let mut client = client_of_version(server.client_address(), version).await;
+        client.raw(&frames.collect::<Vec<_>>()).await;
+        for expected in [None, None, Some(code), Some(code)] {
+            let told = client.reply().await.unwrap().told;
+            assert_eq!(if let Told::Failed(failure) = &told { Some(failure.code) } else { None }, expected, "{told:?}");
+        }
+        assert_eq!(operator.status().await.levels.unwrap().total_for(account), Some(Amount::ZERO));
+    }
 }

@@ -55,6 +55,10 @@ impl Reads {
     ///
     /// The reason of a refusal reveals the payer's balance, so it needs access to the payer.
     pub(super) fn visible_part(&self, found: Found) -> Option<Found> {
+        // A refused payment may go from one unit to another, and its amount is in the payer's.
+        if self.hides_unit_of(found.from) {
+            return None;
+        }
         let sees_payer = self.may_read(found.from);
         if sees_payer || !matches!(found.verdict, Verdict::Refused(_)) {
             return (sees_payer || self.may_read(found.to)).then_some(found);
@@ -63,8 +67,12 @@ impl Reads {
     }
 
     pub(super) fn may_read(&self, account: AccountId) -> bool {
-        let is_unknown = matches!(self, Self::OwnUnitOnly(_, ordinary) if ordinary.units().position_of(account) > 0);
-        !is_unknown && self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
+        !self.hides_unit_of(account) && self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
+    }
+
+    /// Returns true if the client's program does not know the unit of an account.
+    pub(super) fn hides_unit_of(&self, account: AccountId) -> bool {
+        matches!(self, Self::OwnUnitOnly(_, ordinary) if ordinary.units().position_of(account) > 0)
     }
 
     pub(super) fn may_read_hold(&self, hold: &Hold) -> bool {
@@ -204,8 +212,9 @@ fn unknown_client(name: ClientName) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::{PartBalance, WholeBalance};
-    use crate::types::{Amount, Seq};
+    use crate::index::ReadAccess as _;
+    use crate::ledger::{Bank, Genesis, PartBalance, WholeBalance};
+    use crate::types::{Amount, FurtherUnit, Seq, UnitTable};
     use crate::wire::client::{StatementEntry, StatementPage};
 
     #[test]
@@ -218,6 +227,20 @@ mod tests {
             let Told::WholeBalance { balance, .. } = response else { unreachable!() };
             assert_eq!((balance.parts.len(), balance.total.units()), (parts, total));
         }
+    }
+
+    #[test]
+    fn u7_an_old_client_sees_the_accounts_around_those_of_a_further_unit() {
+        let points = FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap());
+        let units = UnitTable::default().with([points]).unwrap();
+        let ordinary = OrdinaryAccounts::default();
+        ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
+        let [hidden, later] = ["pts-shop@A", "zoe@A"].map(|name| name.parse().unwrap());
+        assert!(Reads::All.for_version(6, &ordinary).may_read(hidden));
+        let old = Reads::All.for_version(5, &ordinary);
+        assert!(!old.may_read(hidden) && old.may_read(later));
+        // Without a unit, all accounts are alike for this client.
+        assert!(!Reads::Nothing.for_version(5, &ordinary).treats_alike(hidden, later));
     }
 
     #[test]

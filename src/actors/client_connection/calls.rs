@@ -12,7 +12,7 @@ use super::audit::{CallAudit, IntroducedClient};
 use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
-use super::units::check_units_are_known;
+use super::units::KnownUnits;
 use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
 use crate::ledger::Wait;
@@ -54,13 +54,14 @@ impl ClientConnection {
     /// window. Returns false if no more calls are read from this client.
     fn handle_call(&mut self, call: CallFrame, room: OwnedSemaphorePermit, ctx: &mut Context<Self>) -> bool {
         let CallFrame { tag, ask, units_known } = call;
+        let known_units = KnownUnits::of_call(self.pulse.newest_version(), units_known);
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());
             self.introduced = IntroducedClient::of(&self.caller, self.from);
         }
         self.audit = self.introduced.clone().and_then(|identity| CallAudit::of(identity, &ask));
         if self.pulse.greeted()
-            && let Err(denied) = self.admit(&ask, units_known)
+            && let Err(denied) = self.admit(&ask, known_units)
         {
             self.refuse(tag, Some(room), denied, ctx);
             return true;
@@ -70,7 +71,7 @@ impl ClientConnection {
             return false;
         }
         match ask.row().route.requests_len() {
-            None => return self.queue(tag, ask, room),
+            None => return self.queue(tag, ask, known_units, room),
             Some(count) if count > TRANSFERS_MAX => {
                 let message = format!("{count} transfers in one call; at most {TRANSFERS_MAX} are allowed");
                 self.refuse(tag, Some(room), failure(FailureCode::BadCall, message), ctx);
@@ -93,8 +94,8 @@ impl ClientConnection {
     }
 
     /// Checks that the client knows the units of the call's accounts, and that it has the right to the call.
-    fn admit(&self, ask: &Ask, units_known: Option<u8>) -> Result<(), Failure> {
-        check_units_are_known(&self.service.ports.ordinary.units(), ask, self.pulse.newest_version(), units_known)?;
+    fn admit(&self, ask: &Ask, known_units: KnownUnits) -> Result<(), Failure> {
+        known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
         self.caller.admit(ask)
     }
 
@@ -116,7 +117,7 @@ impl ClientConnection {
     }
 
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
-    fn queue(&mut self, tag: u64, ask: Ask, room: OwnedSemaphorePermit) -> bool {
+    fn queue(&mut self, tag: u64, ask: Ask, known_units: KnownUnits, room: OwnedSemaphorePermit) -> bool {
         self.pulse.set_greeted();
         if let Some(audit) = self.audit.take() {
             audit.write_line(None);
@@ -126,7 +127,9 @@ impl ClientConnection {
             let client_version = self.pulse.newest_version();
             let reads = self.caller.reads().for_version(client_version, &self.service.ports.ordinary);
             let has_sent_orders = self.last_slot > 0;
-            questions.try_send(ClientQuestion { tag, ask, client_version, has_sent_orders, reads, _room: room }).is_ok()
+            let question =
+                ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, _room: room };
+            questions.try_send(question).is_ok()
         })
     }
 

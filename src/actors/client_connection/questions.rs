@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::caller::Reads;
-use super::units::ReplyEncoder;
+use super::units::{KnownUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
@@ -42,6 +42,7 @@ pub(super) struct ClientQuestion {
     pub(super) ask: Ask,
     /// Newest version of the protocol that the client speaks.
     pub(super) client_version: u32,
+    pub(super) known_units: KnownUnits,
     /// The client has sent payments or openings on this connection.
     pub(super) has_sent_orders: bool,
     /// Read access of the client.
@@ -70,9 +71,10 @@ pub(super) struct Answerer {
 impl Answerer {
     pub(super) async fn run(mut self) {
         let mut encoder = ReplyEncoder::new(self.service.ports.ordinary.clone());
-        while let Some(ClientQuestion { tag, ask, client_version, has_sent_orders, reads, _room }) =
+        while let Some(ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, _room }) =
             self.asked.recv().await
         {
+            let subject = ask.find_account(|_| true);
             let response = match ask {
                 // The answer would be about an empty store, or about another bank.
                 _ if self.service.is_lookup_before_admission(&ask).await => {
@@ -95,9 +97,14 @@ impl Answerer {
                 Ask::Upgrade { without, within_ms } => {
                     self.service.upgrade(&without, within(within_ms), client_version).await
                 }
+                Ask::Supply { to, total, within_ms } => {
+                    self.service.supply(to, total, known_units, within(within_ms)).await
+                }
                 ask => self.service.answer(ask).await,
             };
-            let mut response = response.unwrap_or_else(Told::Failed);
+            // The unit and the account may have arrived since the call was admitted.
+            let checked = subject.map(|account| known_units.check(&self.service.ports.ordinary.units(), account));
+            let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(Told::Failed);
             reads.filter_response(&mut response, client_version);
             if let Told::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
@@ -210,7 +217,7 @@ impl Service {
             }
             Ask::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
             Ask::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
-            Ask::Supply { to, total, within_ms } => self.supply(to, total, within(within_ms)).await,
+            Ask::Supply { to, total, within_ms } => self.supply(to, total, KnownUnits::All, within(within_ms)).await,
             Ask::Members => self.members().await,
             Ask::Sent { after } => match &self.ports.network {
                 Some(network) => network.send(ReadSent { after }).await.map(Told::Sent).map_err(|_| stopped()),

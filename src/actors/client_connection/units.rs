@@ -2,32 +2,68 @@
 
 use super::failure;
 use crate::access::OrdinaryAccounts;
-use crate::types::UnitTable;
+use crate::types::{AccountId, UnitTable};
 use crate::wire::client::{Ask, Failure, FailureCode, KNOWS_FURTHER_UNITS, ReplyFrame, Told};
 use crate::wire::frame::frame_of;
 
-/// Checks that the client knows the units of all accounts in a call. `units_known` is that of the call's frame.
-pub(super) fn check_units_are_known(
-    units: &UnitTable,
-    ask: &Ask,
-    client_version: u32,
-    units_known: Option<u8>,
-) -> Result<(), Failure> {
-    let is_old = client_version < KNOWS_FURTHER_UNITS;
-    let known = if is_old { Some(0) } else { units_known.map(usize::from) };
-    let Some(known) = known.filter(|known| *known < units.further().len()) else { return Ok(()) };
-    let Some(account) = ask.find_account(|account| units.position_of(*account) > known) else { return Ok(()) };
-    let unit = units.of(account);
-    Err(match is_old {
-        true => failure(FailureCode::Version, format!("{account} counts in {unit}; use paxbank 0.4.0 or later for it")),
-        false => failure(
-            FailureCode::BadCall,
-            format!(
-                "{account} counts in {unit}, and the amount was read in another unit; nothing was executed, check the \
-                 amount and try again"
+/// The further units that a client knew when it made a call.
+#[derive(Clone, Copy)]
+pub(super) enum KnownUnits {
+    /// The client's program is older than further units.
+    Unsupported,
+    /// A person's amounts were parsed when the bank had this number of further units.
+    First(usize),
+    /// The call has no amounts that a person has typed.
+    All,
+}
+
+impl KnownUnits {
+    /// Returns the units that a call knows. `units_known` is the field of its frame.
+    pub(super) fn of_call(client_version: u32, units_known: Option<u8>) -> Self {
+        match units_known {
+            _ if client_version < KNOWS_FURTHER_UNITS => Self::Unsupported,
+            Some(count) => Self::First(count.into()),
+            None => Self::All,
+        }
+    }
+
+    fn count(self) -> usize {
+        match self {
+            Self::Unsupported => 0,
+            Self::First(count) => count,
+            Self::All => usize::MAX,
+        }
+    }
+
+    /// Checks that the client knows the units of all accounts in a call.
+    pub(super) fn check_call(self, units: &UnitTable, ask: &Ask) -> Result<(), Failure> {
+        // The fast path, which reads no account.
+        if self.count() >= units.further().len() {
+            return Ok(());
+        }
+        let unknown = ask.find_account(|account| units.position_of(*account) > self.count());
+        unknown.map_or(Ok(()), |account| self.check(units, account))
+    }
+
+    /// Checks that the client knows the unit of an account. The result is final only if the account exists (U1).
+    pub(super) fn check(self, units: &UnitTable, account: AccountId) -> Result<(), Failure> {
+        if units.position_of(account) <= self.count() {
+            return Ok(());
+        }
+        let unit = units.of(account);
+        Err(match self {
+            Self::Unsupported => {
+                failure(FailureCode::Version, format!("{account} counts in {unit}; use paxbank 0.4.0 or later for it"))
+            }
+            Self::First(_) | Self::All => failure(
+                FailureCode::BadCall,
+                format!(
+                    "{account} counts in {unit}, and the amount was read in another unit; nothing was executed, check \
+                     the amount and try again"
+                ),
             ),
-        ),
-    })
+        })
+    }
 }
 
 /// Encodes the replies of one sender, and adds the further units to the first reply after each new one.

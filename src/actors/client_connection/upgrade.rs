@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use super::members::POLL_INTERVAL;
 use super::questions::await_reply;
+use super::units::KnownUnits;
 use super::{Service, failure, stopped};
 use crate::actors::ledger::AddUnit;
 use crate::actors::message::{AccountView, Collected, Wish};
@@ -171,7 +172,13 @@ impl Service {
     }
 
     /// Creates money until the bank has `total` in the unit of `to`.
-    pub(super) async fn supply(&self, to: AccountId, total: Amount, within: Duration) -> Result<Told, Failure> {
+    pub(super) async fn supply(
+        &self,
+        to: AccountId,
+        total: Amount,
+        known_units: KnownUnits,
+        within: Duration,
+    ) -> Result<Told, Failure> {
         self.check_ready().await?;
         let AccountView { settled, state, .. } = self.account(to).await?;
         if state == AccountState::Closed {
@@ -183,6 +190,8 @@ impl Service {
                 format!("there is no account {to}, or its opening is not settled yet"),
             ));
         }
+        // The unit of an account is certain only when the account exists (U5).
+        known_units.check(&self.ports.ordinary.units(), to)?;
         self.ensure_level(LEVEL_WITH_UNIT, "more money").await?;
         let Collected { height, not_heard } = self.change_or_drain(Wish::Supply(to, total), within).await?;
         let levels = self.levels_at(height).await?;
