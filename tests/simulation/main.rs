@@ -124,7 +124,9 @@ impl Drop for Replay<'_> {
         if std::thread::panicking() {
             let Self { seed, test, failed } = self;
             failed.store(true, Ordering::Relaxed);
-            eprintln!("replay with: SIM_SEED={seed} cargo test --test simulation {test} -- --nocapture");
+            // In one write, so that the panic of another thread cannot cut the line.
+            let line = format!("replay with: SIM_SEED={seed} cargo test --test simulation {test} -- --nocapture");
+            eprintln!("{line}");
         }
     }
 }
