@@ -260,6 +260,14 @@ impl Record {
     /// Records and checks a message that was sent by a process with a connection to the receiver.
     pub fn sent(&mut self, outgoing: &Outgoing) {
         self.counts.message(&outgoing.message);
+        // Of two votes in one write, the disk only shows the later one.
+        if let Message::Accepted(vote) = outgoing.message
+            && let Some(durable) = self.heads.get(&outgoing.from).and_then(|head| head.accepted)
+            && durable.height == vote.height
+            && durable.ballot > vote.ballot
+        {
+            self.voters(vote.height, vote.hash, vote.ballot).insert(outgoing.from);
+        }
         let result = properties::messages(self, outgoing);
         self.report(result);
         let result = self.witnesses.sent(outgoing);
@@ -364,12 +372,15 @@ impl Record {
         reached.promise = reached.promise.max(head.promise);
         reached.admitted |= head.admitted;
         if let Some(vote) = head.accepted {
-            let voters = self.votes.entry((vote.height, vote.hash)).or_default().entry(vote.ballot).or_default();
-            voters.insert(node);
+            self.voters(vote.height, vote.hash, vote.ballot).insert(node);
         }
         let height = head.height;
         self.heads.insert(node, head);
         self.read_chain(node, height);
+    }
+
+    fn voters(&mut self, height: Height, hash: Hash, ballot: Ballot) -> &mut BTreeSet<NodeId> {
+        self.votes.entry((height, hash)).or_default().entry(ballot).or_default()
     }
 
     /// Records the start of a process. Damage to its store is an excuse to halt.
