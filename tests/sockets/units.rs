@@ -78,7 +78,7 @@ async fn u5_u7_no_client_moves_or_sees_amounts_in_a_unit_that_it_does_not_know()
     assert_eq!(early.units_for_parsing(WITHIN).await.unwrap().further(), []);
 
     let [points, miles] = [further("pts", "PTS:0"), further("pts", "miles:0")];
-    let (first, second) = tokio::join!(one.add_unit(points, WITHIN), other.add_unit(miles, WITHIN));
+    let (first, second) = futures_util::future::join(one.add_unit(points, WITHIN), other.add_unit(miles, WITHIN)).await;
     let (named, lost) = match (first, second) {
         (Ok(_), Err(lost)) => (points, lost),
         (Err(lost), Ok(_)) => (miles, lost),
