@@ -1,7 +1,7 @@
 //! Tests of a site with two machines, with the settings and commands of `docs/two-machines.md`.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use paxos_banking::client::{Client, ClientOptions, Outcome, Status};
 use paxos_banking::ledger::{Request, Wait};
@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::bank::{Bank, account, node};
 use crate::load::Load;
-use crate::process::fails_to_start;
+use crate::process::{PATIENCE, fails_to_start};
 use crate::proxy::{Proxy, Way};
 use crate::redis::RedisServer;
 
@@ -149,6 +149,11 @@ async fn the_old_machine_approves_nothing_after_a_takeover_while_both_run() {
 fn a_hanging_replica_confirms_nothing_even_on_a_new_connection() {
     let Some((main, spare)) = machine().zip(machine()) else { return };
     follow("Connect the spare", &spare, &host_and_port(&main));
+    // A node waits while its Redis sends the first copy, but a bare store does not.
+    let began = Instant::now();
+    while !main.cli_as(PASSWORD, &["INFO", "replication"]).contains("state=online") {
+        assert!(began.elapsed() < PATIENCE, "the spare never got its copy: {}", spare.log());
+    }
     let credentials = Some(RedisCredentials::new(None, PASSWORD.to_owned()));
     let address = RedisAddress { credentials, ..main.address_tcp().parse().unwrap() };
     let mut store = RedisStore::open(address, node("A")).unwrap().with_replicas(1).unwrap();
