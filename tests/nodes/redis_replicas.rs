@@ -1,13 +1,14 @@
 //! Tests of a site with two machines, with the settings and commands of `docs/two-machines.md`.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Outcome, Status};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::store::{RedisAddress, RedisCredentials, RedisStore, Store, StoreError, Write, field};
 use paxos_banking::types::Amount;
 use tokio::process::Command;
+use tokio::time::Instant;
 
 use crate::bank::{Bank, account, node};
 use crate::load::Load;
