@@ -208,9 +208,10 @@ impl Worker {
             self.is_disk_full = error.kind() == io::ErrorKind::StorageFull;
             return Err(self.describe_error(&error));
         }
-        for PaidTwice { account, reference, ids: [first, second] } in index.paid_twice.drain(..) {
+        for PaidTwice { account, reference, ids: [one, other] } in index.paid_twice.drain(..) {
+            // The order in the chain does not say which payment was first.
             warn!(
-                %account, reference = printable(&reference), %first, %second,
+                %account, reference = printable(&reference), ids = format!("{one} {other}"),
                 "two sites have paid the same reference; paxbank find --reference prints the command for the refund"
             );
             self.paid_twice.fetch_add(1, Ordering::Relaxed);
