@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::directory::NotFound;
 use super::{Client, ClientError, NodeError, Outcome, Payment, Receipt, moment_after};
 use crate::ledger::{Reason, Verdict, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
@@ -86,14 +87,21 @@ impl Client {
             let now = Instant::now();
             now + self.options.connect_within.min(until.saturating_duration_since(now) / 2)
         };
+        let is_unknown = |missing: &NotFound| matches!(*missing.error, NodeError::UnknownNode { .. });
         if let Entry::Vacant(unknown) = reachable.entry(home) {
             let is_reachable = match self.directory.connection(Some(home), soon()).await {
-                Err(missing) if matches!(*missing.error, NodeError::UnknownNode { .. }) => return named,
+                Err(missing) if is_unknown(&missing) => return named,
                 // A home that rejects this client runs, and decides the payments of other clients.
                 Err(missing) => missing.is_permanent,
                 Ok(_) => true,
             };
             unknown.insert(is_reachable);
+        }
+        // A site that the bank lacks is an error, although it would not have to pay.
+        if !self.directory.homes().contains_key(&named.home())
+            && self.directory.connection(Some(named.home()), soon()).await.is_err_and(|missing| is_unknown(&missing))
+        {
+            return named;
         }
         if reachable[&home] {
             return account;

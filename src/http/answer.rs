@@ -122,7 +122,11 @@ pub(super) fn wrong_path(error: PathError, _: &HttpRequest) -> actix_web::Error 
 /// Returns the error for an invalid query string.
 pub(super) fn wrong_query(error: QueryPayloadError, _: &HttpRequest) -> actix_web::Error {
     match error {
-        QueryPayloadError::Deserialize(error) => Problem::usage(format!("invalid query string: {error}")).into(),
+        QueryPayloadError::Deserialize(error) => {
+            let advice = "numbers must be whole, and amounts in the smallest part of their unit";
+            let what = error.to_string().replace("invalid digit found in string", advice);
+            Problem::usage(format!("invalid query string: {what}")).into()
+        }
         error => Problem::usage(error.to_string()).into(),
     }
 }

@@ -17,6 +17,12 @@ async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
     answer
 }
 
+/// Returns what a command prints for people: its output, then its remarks.
+async fn text(bank: &Bank, command: &str) -> String {
+    let output = bank.paxbank(&command.split(' ').collect::<Vec<_>>()).await;
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
 /// Starts a bank in which `card@A` has 40 at A, and 30 at each of B and C. B serves HTTP.
 async fn bank() -> Bank {
     let bank = http::bank(1_000, &["B"]).await;
@@ -86,6 +92,8 @@ async fn a_deposit_is_raised_extended_and_lowered_at_the_site_that_keeps_it() {
     bank.all_ready().await;
     let again = ends(&bank, 0, &raise).await;
     assert_eq!([&again["origin"], &again["seq"]], [&json!("C"), &raised["seq"]]);
+    let printed = text(&bank, &raise).await;
+    assert!(printed.starts_with("hold card@A→B 90 at C "), "{printed}");
     assert_eq!(holds(&bank).await, [json!([second, 90, until_ms, "room 7"])]);
     let ended = ends(&bank, 1, &format!("hold card@A B 5 --instead-of {first}")).await;
     assert_eq!(ended["reason"]["code"], "not_held");
@@ -167,6 +175,9 @@ async fn the_id_of_an_order_stays_with_the_site_that_paid_it() {
     bank.settled().await;
     assert_eq!(ends(&bank, 0, &format!("outcome {id} card@A --at C")).await["origin"], "A");
 
+    let no_site = ends(&bank, 2, "transfer card@A B 5 --reference order-9 --at Z").await;
+    assert!(no_site.to_string().contains("this bank has no node Z"), "{no_site}");
+
     // For all that a client knows, A has approved an id that the user gives.
     bank.client_way("A").set(Way::Cut);
     let id = bank.client().new_id();
@@ -175,4 +186,22 @@ async fn the_id_of_an_order_stays_with_the_site_that_paid_it() {
     assert_eq!([&paid["origin"], &paid["paid_before"]], [&json!("B"), &Value::Null], "{paid}");
     let again = ends(&bank, 0, &format!("{} --id {}", order(2), paid["id"].as_str().unwrap())).await;
     assert_eq!([&again["origin"], &again["seq"]], [&paid["origin"], &paid["seq"]], "{again}");
+    let printed = text(&bank, &order(3)).await;
+    assert!(
+        printed.starts_with("card@A→B 5 at B for order-3") && printed.contains("B paid in place of A"),
+        "{printed}"
+    );
+}
+
+#[tokio::test]
+async fn lists_take_a_pattern_and_warn_of_an_account_that_does_not_exist() {
+    let bank = bank().await;
+    assert!(text(&bank, "accounts car*").await.contains("card@A"));
+    for account in ["crad@A", "card"] {
+        let printed = text(&bank, &format!("payments --payer {account}")).await;
+        assert!(printed.contains(&format!("the bank has no account {account}")), "{printed}");
+    }
+    assert!(!text(&bank, "payments --payer card@A").await.contains("no account"));
+    let (status, wrong) = Http::of(&bank, "B").await.get("/v1/payments?min_amount=1.50").await;
+    assert!(status == 400 && wrong.to_string().contains("numbers must be whole"), "{wrong}");
 }

@@ -40,7 +40,9 @@ pub(in crate::cli) struct ListAccounts {
 
 impl ListAccounts {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
-        let all = AccountsQuery::with_prefix(&self.prefix).map_err(|error| Failure::usage(error.to_string()))?;
+        // Other commands take patterns, such as `card-*`.
+        let prefix = self.prefix.strip_suffix('*').unwrap_or(&self.prefix);
+        let all = AccountsQuery::with_prefix(prefix).map_err(|error| Failure::usage(error.to_string()))?;
         let client = self.nodes.client()?;
         let fetch = async |next: Option<AccountId>, count| {
             let query = AccountsQuery { after: next.or(self.after), count, ..all.clone() };

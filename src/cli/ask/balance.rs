@@ -6,8 +6,8 @@ use clap::{Args, ValueEnum};
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::{Moment, Zone, moment};
-use crate::cli::{Failure, Finished, Report};
-use crate::client::{Client, Heard, PastBalance, ReadLevel, WholeBalance};
+use crate::cli::{Failure, Finished, Report, remark};
+use crate::client::{Client, ClientError, Heard, PastBalance, ReadLevel, WholeBalance};
 use crate::json;
 use crate::render::{balance_text, nodes_text};
 use crate::types::{AccountId, Amount, Unit};
@@ -84,6 +84,17 @@ pub(super) async fn ask(
     let heard = client.whole_balance(account, read, within).await?;
     let form = json::BalanceJson::whole(&heard, read);
     Ok(Report { human: text(&heard, read) + &total_text(&heard.told, read, &form), json: json::value(&form) }.into())
+}
+
+/// Warns about accounts that the bank lacks. A filter with a mistyped account would find nothing, without an error.
+pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Item = AccountId>, within: Duration) {
+    for account in accounts {
+        let error = client.whole_balance(account, ReadLevel::Settled, within).await.err();
+        if error.is_some_and(|error| matches!(error, ClientError::UnknownNode(_)) || error.code() == "unknown_account")
+        {
+            remark(format_args!("the bank has no account {account}"));
+        }
+    }
 }
 
 /// Returns the beginning of the answer: `A  can spend 70; settled 80 at height 2 (from node A)`.

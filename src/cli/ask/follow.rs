@@ -13,6 +13,7 @@ use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use self::webhook::{Webhook, WebhookArgs};
+use super::balance::warn_of_unknown;
 use super::feed::{ChainFollower, FollowError};
 use super::{NodesArgs, parse_duration};
 use crate::cli::signals::Signals;
@@ -159,6 +160,7 @@ impl Follow {
             }
         };
         if let Some(webhook) = webhook {
+            warn_of_unknown(&client, self.webhook.accounts.iter().copied(), START_WITHIN).await;
             webhook.begin(client.cluster().expect("a node has answered"), first)?;
         }
         Ok((ChainFollower::new(client, next, tip), first))

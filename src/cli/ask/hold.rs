@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::listing::Listing;
 use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
-use super::transfer::parse_text;
+use super::transfer::{parse_text, paying_share};
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
@@ -115,14 +115,14 @@ impl HoldMoney {
     ) -> Result<Finished, Failure> {
         let (within, wait, typed) = (self.deadline.deadline, self.wait.into(), Typed::CommandLine);
         let details = &client.details_instead_of(old, (from, to), details, within).await.map_err(nothing_sent)?;
-        let action = Action::Hold { from, to, amount };
-        let what = format!("{}{} instead of {old}", action_text_of(&action), details_text(Some(details)));
+        let action = |from| Action::Hold { from, to, amount };
+        let what = |from| format!("{}{} instead of {old}", action_text_of(&action(from)), details_text(Some(details)));
         let send = |id, within| async move {
             client.hold_instead(old, &Payment::new(id, from, to, amount).with(details.clone()), wait, within).await
         };
-        let sending = Sending { client, what: &what, action, id: self.id, within, typed };
+        let sending = Sending { client, what: &what(from), action: action(from), id: self.id, within, typed };
         let (id, result) = sending.run(send, signals.next()).await?;
-        transfer::finished(&what, (id, from, None), wait, result, typed)
+        transfer::finished(&what(paying_share(&result).unwrap_or(from)), (id, from, None), wait, result, typed)
     }
 }
 

@@ -4,6 +4,7 @@ use std::future::pending;
 
 use clap::Args;
 
+use super::balance::warn_of_unknown;
 use super::listing::{Limit, ListPage, PagedList};
 use super::sending::{TypedAmount, parse_amount};
 use super::transfer::parse_text;
@@ -78,6 +79,10 @@ impl ListPayments {
         let fetch = async |next: Option<PaymentCursor>, count| {
             let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
             let Heard { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
+            if page.payments.is_empty() && next.is_none() {
+                let named = [self.account, self.payer, self.payee].into_iter().flatten();
+                warn_of_unknown(&client, named, self.deadline.deadline).await;
+            }
             Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next })
         };
         let list = PagedList {

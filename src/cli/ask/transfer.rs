@@ -8,7 +8,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Unknown, Why};
 use crate::json;
-use crate::ledger::{Details, Reason, Wait};
+use crate::ledger::{Action, Details, Reason, Wait};
 use crate::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
 use crate::text::printable;
 use crate::triplets::Triplet;
@@ -38,8 +38,8 @@ money does not count. Money at other sites counts if it arrives within 1.5 secon
 
 With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
 sites. The same id at another site is another payment. With a reference, the account's own node pays instead, and
-another site only while that node cannot be reached, and only without --id. Sites that are cut off may both pay:
-paxbank find shows it.
+another site only while that node cannot be reached, and only without --id. If that node has just paid it, or is
+cut off, the reference can be paid twice: paxbank find shows it.
 
 If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
 other nodes. The command waits up to 5 seconds longer for that answer.
@@ -153,7 +153,9 @@ async fn pay<T>(
     let (action, is_order) = (payment(0.into()).action(), payment(0.into()).is_order_at_site());
     let from = action.account();
     // The first blank comes before the amount.
-    let what = action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(&details));
+    let describe =
+        |action| action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(&details));
+    let what = describe(action);
     let sending = Sending { client, what: &what, action, id: given, within, typed };
     let send = |id, within| async move {
         match is_up_to {
@@ -162,6 +164,8 @@ async fn pay<T>(
         }
     };
     let (id, result) = sending.run(send, stop).await?;
+    let other_site = paying_share(&result).filter(|_| is_order);
+    let what = other_site.map_or(what, |from| describe(Action::Transfer { from, to, amount }));
     let missing = match result.as_ref().map(|receipt| &receipt.outcome) {
         Ok(Outcome::Refused(Reason::UnknownAccount { account, .. })) => Some(*account),
         _ => None,
@@ -182,18 +186,37 @@ async fn pay<T>(
             finished(&what, (id, from, site), wait, result, typed)?
         }
     };
-    if let Some(report) = finished.report.as_mut().filter(|report| report.json["reason"]["code"] == "deadline") {
+    let Some(Report { human, json }) = &mut finished.report else { return Ok(finished) };
+    if json["reason"]["code"] == "deadline" {
         let payer = account_arguments(from);
-        report.human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {payer}"));
+        human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {payer}"));
         if is_order {
-            report.human.push_str("\nWhile that site does not respond, another one would pay the reference again.");
+            human.push_str("\nWhile that site does not respond, another one would pay the reference again.");
         }
     }
+    if let Some(share) = other_site.filter(|_| json["paid_before"].is_null()) {
+        human.push_str(&stand_in_warning(share));
+    }
     // Users cannot open a share: only its site can.
-    if let (Some(report), Some(account)) = (&mut finished.report, missing.filter(|account| !account.is_share())) {
-        report.human.extend(advice_on_missing(client, account, within, typed).await);
+    if let Some(account) = missing.filter(|account| !account.is_share()) {
+        human.extend(advice_on_missing(client, account, within, typed).await);
     }
     Ok(finished)
+}
+
+/// Returns the share that an approved request has used, if a site other than the account's home approved it.
+pub(super) fn paying_share(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
+    let approved = result.as_ref().ok().filter(|receipt| matches!(receipt.outcome, Outcome::Approved(_)));
+    approved?.payer.filter(|payer| payer.is_share())
+}
+
+/// Returns a line for a reference that a site has paid in place of the account's home (S10).
+fn stand_in_warning(share: AccountId) -> String {
+    let (site, home) = (share.home(), share.purse().home());
+    format!(
+        "\n{site} paid in place of {home}. If {home} had approved this reference and not settled it, it is paid twice: \
+         paxbank find --reference shows that when {home} is back."
+    )
 }
 
 /// Returns a line of advice for an account that does not exist.

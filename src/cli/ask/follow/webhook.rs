@@ -42,7 +42,7 @@ pub(super) struct WebhookArgs {
     position: Option<PathBuf>,
     /// Send only payments into or out of this account. May be repeated [default: all accounts].
     #[arg(long = "account", value_name = "ACCOUNT", requires = "post")]
-    accounts: Vec<AccountId>,
+    pub(super) accounts: Vec<AccountId>,
 }
 
 /// The sender of webhooks to one receiver.

@@ -154,7 +154,9 @@ impl TableOpener {
             async move { self.client.pay(&payment, self.wait, left).await }
         };
         let (id, receipt) = self.send(Action::Transfer { from, to, amount }, send).await?;
-        check_approved((id, from), &receipt, self.wait)?;
+        let with_payer =
+            |failure: Failure| Failure { message: format!("load from {from}: {}", failure.message), ..failure };
+        check_approved((id, from), &receipt, self.wait).map_err(with_payer)?;
         Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
     }
 
