@@ -74,6 +74,7 @@ async fn s12_balance_holds_and_statement_cover_all_sites_also_while_the_home_is_
     assert!(outdated.ends_with(&format!(": 590 at A as of block {height}, 398 at B\n")), "{outdated}");
     let listed = succeeds(&bank, "holds alice@A").await;
     assert_eq!((column(&listed["holds"], "id"), &listed["not_heard"]), (json!(holds), &json!(["A"])));
+    assert_eq!(listed["height"], json!(height));
     the_past_is_read_without_the_home(&bank, &http).await;
 }
 

@@ -201,7 +201,7 @@ impl ShowHolds {
         let page_after = |after| client.hold_page(self.account, after, PAGE, self.deadline.deadline);
         let Heard { node, told: mut page } = page_after(None).await?;
         let (height, mut not_heard) = (page.height, BTreeSet::new());
-        let head = [("account", json!(self.account)), ("height", json!(height)), ("node", json!(node))];
+        let head = [("account", json!(self.account)), ("node", json!(node))];
         let mut listing = Listing::begin(output.into(), &head, "holds");
         loop {
             not_heard.append(&mut page.not_heard);
@@ -219,7 +219,8 @@ impl ShowHolds {
         if output == Output::Human && !not_heard.is_empty() {
             remark(format_args!("holds at {} are as of block {height}", nodes_text(&not_heard)));
         }
-        let silent_sites = (!not_heard.is_empty()).then(|| ("not_heard", json!(not_heard)));
-        Ok(listing.end_with(silent_sites.as_slice(), &format!("Nothing is held (from node {node}).")))
+        let silent_sites = [("not_heard", json!(not_heard)), ("height", json!(height))];
+        let tail = if not_heard.is_empty() { &[][..] } else { &silent_sites };
+        Ok(listing.end_with(tail, &format!("Nothing is held (from node {node}).")))
     }
 }
