@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use futures_util::future::join_all;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::{Moment, Zone, moment};
@@ -23,6 +24,9 @@ Any node answers. The money at a site that does not respond is shown as of the l
 
 Exit status: 0 answered, 1 there is no such account, 2 wrong use, or --at and no node keeps an index, 3 no node could
 answer.";
+
+/// Longest time that a command spends on a warning about unknown accounts.
+const WARN_WITHIN: Duration = Duration::from_secs(3);
 
 /// Shows the balance of an account.
 #[derive(Args)]
@@ -87,9 +91,9 @@ pub(super) async fn ask(
 }
 
 /// Warns about accounts that the bank lacks. A filter with a mistyped account would find nothing, without an error.
-pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Item = AccountId>, within: Duration) {
-    for account in accounts {
-        let error = client.whole_balance(account, ReadLevel::Settled, within).await.err();
+pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Item = AccountId>) {
+    let look_up = async |account| (account, client.whole_balance(account, ReadLevel::Settled, WARN_WITHIN).await.err());
+    for (account, error) in join_all(accounts.map(look_up)).await {
         if error.is_some_and(|error| matches!(error, ClientError::UnknownNode(_)) || error.code() == "unknown_account")
         {
             remark(format_args!("the bank has no account {account}"));

@@ -160,8 +160,8 @@ impl Follow {
             }
         };
         if let Some(webhook) = webhook {
-            warn_of_unknown(&client, self.webhook.accounts.iter().copied(), START_WITHIN).await;
             webhook.begin(client.cluster().expect("a node has answered"), first)?;
+            warn_of_unknown(&client, self.webhook.accounts.iter().copied()).await;
         }
         Ok((ChainFollower::new(client, next, tip), first))
     }

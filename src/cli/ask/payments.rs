@@ -81,7 +81,7 @@ impl ListPayments {
             let Heard { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
             if page.payments.is_empty() && next.is_none() {
                 let named = [self.account, self.payer, self.payee].into_iter().flatten();
-                warn_of_unknown(&client, named, self.deadline.deadline).await;
+                warn_of_unknown(&client, named).await;
             }
             Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next })
         };
