@@ -1,6 +1,10 @@
 //! Commands that send requests to a running bank, one file each.
 //!
 //! The client library does the communication. These modules define the arguments, and format the answers.
+//!
+//! - [`BankCommand::run`] runs a command, and [`converse`] a prompt or a script
+//! - [`NodesArgs`] has the flags that name the nodes, and [`KnownBy`] those for the client's identity
+//! - [`check_export`] verifies an exported chain
 
 mod accounts;
 mod again;

@@ -1,4 +1,6 @@
 //! `paxbank bench`: measures the speed of a bank on this machine, and the limits of the machine itself.
+//!
+//! - [`RunBench::run`] is the command: `workloads` puts a `load` on a `target`, and `report` prints the figures
 
 mod bank;
 mod coin;

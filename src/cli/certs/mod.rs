@@ -1,4 +1,7 @@
 //! `paxbank certs`: manages the identity files of a bank. They are in a folder that must not be on a node.
+//!
+//! - [`Certificates::run`] is the command
+//! - [`make`] creates the files of a bank for `paxbank bench`
 
 mod authority;
 mod folder;

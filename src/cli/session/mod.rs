@@ -2,6 +2,9 @@
 //!
 //! An [`Executor`] executes the commands. This module reads them, prints their results, and decides when the session
 //! ends.
+//!
+//! - [`SessionArgs`] has the flags, and [`Session::run`] runs the commands
+//! - [`KnownNames`] has the names that a prompt completes
 
 mod history;
 mod lines;

@@ -1,4 +1,6 @@
 //! `paxbank doctor`: looks for problems of a bank, its stores and this machine, and gives advice.
+//!
+//! - [`Doctor::run`] is the command. Its checks are in `nodes`, `stores` and `access`
 
 mod access;
 mod nodes;

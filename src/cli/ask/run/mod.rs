@@ -1,4 +1,7 @@
 //! `paxbank run`: makes the transfers of a file.
+//!
+//! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
+//! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file
 
 mod book;
 mod corrected;
