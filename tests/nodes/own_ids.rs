@@ -9,8 +9,10 @@ use paxos_banking::client::State;
 use paxos_banking::types::TransferId;
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::bank::{Bank, Stores};
+use crate::process::PATIENCE;
 use crate::shares::run_json;
 
 /// Returns an id as a shop generates it, with a clock that is `ahead_ms` ahead.
@@ -18,8 +20,15 @@ fn own_id(ahead_ms: u64) -> TransferId {
     TransferId::from_parts(wall_clock_ms() + ahead_ms, 1)
 }
 
+/// Pays from C to A. Repeats the command if it reached no node, because all nodes restart when one leaves.
 async fn pay(bank: &Bank, id: TransferId) -> (i32, Value) {
-    run_json(bank, &format!("transfer C A 1 --id {id} --deadline 50s")).await
+    let began = Instant::now();
+    loop {
+        let (status, answer) = run_json(bank, &format!("transfer C A 1 --id {id} --deadline 50s")).await;
+        if status != 3 || began.elapsed() > PATIENCE {
+            return (status, answer);
+        }
+    }
 }
 
 async fn succeeds(bank: &Bank, command: &str) {

@@ -32,6 +32,16 @@ fn length(bank: &Bank) -> usize {
     tail(&mut read(bank)).len()
 }
 
+/// Returns the position in the log of C's Redis at which the write of an entry ends. Other writes may follow at once.
+fn end_of_entry(bank: &Bank, seq: u64) -> usize {
+    let (mut files, id) = (read(bank), format!("{seq}-0"));
+    let log = tail(&mut files);
+    let end_of = |text: &str, from: usize| {
+        from + log[from..].windows(text.len()).position(|bytes| bytes == text.as_bytes()).unwrap() + text.len()
+    };
+    end_of("EXEC\r\n", end_of(&format!("SERVER-LOG-C\r\n${}\r\n{id}\r\n", id.len()), 0))
+}
+
 /// Kills C and its Redis, and restarts both with these files.
 async fn start_on(bank: &mut Bank, files: &Files) {
     bank.kill("C").await;
@@ -93,7 +103,7 @@ async fn approved_and_settled(bank: &Bank, client: &Client, approvals: &mut Vec<
     let witnessed = length(bank);
     for _ in 0..2 {
         let seq = bank.approved(client, "C", "B", 1, Wait::Local).await.seq.0;
-        approvals.push((seq, length(bank)));
+        approvals.push((seq, end_of_entry(bank, seq)));
     }
     (logged, witnessed)
 }

@@ -161,15 +161,18 @@ fn a_hanging_replica_confirms_nothing_even_on_a_new_connection() {
     let epoch = store.take_epoch(1).unwrap();
     let fields = BTreeMap::from([(field::HEAD.to_owned(), Some(b"head".to_vec()))]);
     let write = Write { epoch, number: 1, head_before: None, appends: Vec::new(), trims: Vec::new(), fields };
-    let is_missing = |result| matches!(result, Err(StoreError::Unknown(what)) if what.contains(MISSING));
+    let assert_missing = |result: Result<_, _>| {
+        assert!(matches!(&result, Err(StoreError::Unknown(what)) if what.contains(MISSING)), "{result:?}");
+    };
 
     spare.stop();
-    assert!(is_missing(store.write(&write)));
+    assert_missing(store.write(&write));
     // The first retry loses its connection. The second finds that the main Redis has the write.
     main.cli_as(PASSWORD, &["CLIENT", "KILL", "TYPE", "normal"]);
     assert!(store.write(&write).is_err());
-    assert!(is_missing(store.write(&write)));
-    assert!(is_missing(store.check_epoch(epoch)), "an idle node notices it, too");
+    assert_missing(store.write(&write));
+    // An idle node notices it, too.
+    assert_missing(store.check_epoch(epoch));
     spare.cont();
     assert_eq!((store.write(&write), store.check_epoch(epoch)), (Ok(()), Ok(())));
 }

@@ -71,6 +71,8 @@ async fn a_report_balances_with_new_money_and_with_a_turnover_above_64_bits() {
     for accounts in ["A B", "B A", "A B", "B A"] {
         assert_eq!(run_json(&bank, &format!("transfer {accounts} 11000000000000000000 --wait settled")).await.0, 0);
     }
+    // Any node answers, so all must have the last block.
+    bank.settled().await;
     let (_, report) = run_json(&bank, "report --from 2020-01-01 --to 2999-01-01").await;
     let figures = |line: &Value| {
         let texts = ["account", "before_text", "credits_text", "debits_text", "after_text"];
