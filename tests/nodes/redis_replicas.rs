@@ -146,6 +146,16 @@ async fn the_old_machine_approves_nothing_after_a_takeover_while_both_run() {
     assert!(code == Some(2) && log.contains(MISSING), "{log}");
 }
 
+/// Repeats a call of a store that a signal has interrupted, as a node does. Each child of another test sends one.
+fn uninterrupted<T>(mut call: impl FnMut() -> Result<T, StoreError>) -> Result<T, StoreError> {
+    loop {
+        match call() {
+            Err(error) if error.to_string().contains("Interrupted system call") => {}
+            result => return result,
+        }
+    }
+}
+
 #[test]
 fn a_hanging_replica_confirms_nothing_even_on_a_new_connection() {
     let Some((main, spare)) = machine().zip(machine()) else { return };
@@ -157,8 +167,8 @@ fn a_hanging_replica_confirms_nothing_even_on_a_new_connection() {
     }
     let credentials = Some(RedisCredentials::new(None, PASSWORD.to_owned()));
     let address = RedisAddress { credentials, ..main.address_tcp().parse().unwrap() };
-    let mut store = RedisStore::open(address, node("A")).unwrap().with_replicas(1).unwrap();
-    let epoch = store.take_epoch(1).unwrap();
+    let mut store = uninterrupted(|| RedisStore::open(address.clone(), node("A"))?.with_replicas(1)).unwrap();
+    let epoch = uninterrupted(|| store.take_epoch(1)).unwrap();
     let fields = BTreeMap::from([(field::HEAD.to_owned(), Some(b"head".to_vec()))]);
     let write = Write { epoch, number: 1, head_before: None, appends: Vec::new(), trims: Vec::new(), fields };
     let assert_missing = |result: Result<_, _>| {
@@ -166,15 +176,16 @@ fn a_hanging_replica_confirms_nothing_even_on_a_new_connection() {
     };
 
     spare.stop();
-    assert_missing(store.write(&write));
+    assert_missing(uninterrupted(|| store.write(&write)));
     // The first retry loses its connection. The second finds that the main Redis has the write.
     main.cli_as(PASSWORD, &["CLIENT", "KILL", "TYPE", "normal"]);
     assert!(store.write(&write).is_err());
-    assert_missing(store.write(&write));
+    assert_missing(uninterrupted(|| store.write(&write)));
     // An idle node notices it, too.
-    assert_missing(store.check_epoch(epoch));
+    assert_missing(uninterrupted(|| store.check_epoch(epoch)));
     spare.cont();
-    assert_eq!((store.write(&write), store.check_epoch(epoch)), (Ok(()), Ok(())));
+    uninterrupted(|| store.write(&write)).unwrap();
+    uninterrupted(|| store.check_epoch(epoch)).unwrap();
 }
 
 #[tokio::test]
