@@ -29,7 +29,7 @@ pub(super) fn document() -> OpenApi {
         ))
         .build();
     let schemas = &mut api.components.get_or_insert_default().schemas;
-    for name in ["Entry", "Outcome", "Payment"] {
+    for name in ["Entry", "ListedPayment", "Outcome", "Payment"] {
         let whole = schemas.get(name).and_then(|schema| as_one_object(schema, schemas));
         schemas.extend(whole.map(|whole| (name.to_owned(), whole)));
     }

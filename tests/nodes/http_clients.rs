@@ -124,3 +124,13 @@ async fn head_is_answered_wherever_get_is() {
         assert_eq!(http.ask(path, &["--head"]).await.0, expected, "{path}");
     }
 }
+
+#[tokio::test]
+async fn the_openapi_document_has_every_schema_that_it_refers_to() {
+    let bank = bank(100, &["A"]).await;
+    let (_, api) = Http::of(&bank, "A").await.get("/openapi.json").await;
+    let text = api.to_string();
+    let names: Vec<_> = text.split("#/components/schemas/").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+    let missing: Vec<_> = names.iter().filter(|name| api["components"]["schemas"].get(name).is_none()).collect();
+    assert!(names.contains(&"ListedPayment") && missing.is_empty(), "generated clients fail on {missing:?}");
+}
