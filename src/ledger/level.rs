@@ -79,7 +79,7 @@ pub struct Supply {
     pub to: AccountId,
     /// The sum of all balances in the unit of the account, before.
     pub before: Amount,
-    /// That sum afterwards.
+    /// The sum of these balances with the new money.
     pub after: Amount,
 }
 

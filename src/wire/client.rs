@@ -73,7 +73,7 @@ impl Call {
     /// Reads the call in a frame, whose content is not trusted.
     ///
     /// # Errors
-    /// As those of [`crate::codec::decode`].
+    /// The errors of [`crate::codec::decode`].
     pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
         let CallFrame { tag, ask, .. } = CallFrame::from_bytes(frame)?;
         Ok(Self { tag, ask })

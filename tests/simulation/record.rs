@@ -260,7 +260,7 @@ impl Record {
     /// Records and checks a message that was sent by a process with a connection to the receiver.
     pub fn sent(&mut self, outgoing: &Outgoing) {
         self.counts.message(&outgoing.message);
-        // Of two votes in one write, the disk only shows the later one.
+        // The disk only shows the later of two votes in one write.
         if let Message::Accepted(vote) = outgoing.message
             && let Some(durable) = self.heads.get(&outgoing.from).and_then(|head| head.accepted)
             && durable.height == vote.height
