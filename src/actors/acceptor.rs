@@ -13,9 +13,9 @@ use super::distance::Distances;
 use super::message::{Durable, Examine, ROLE_MAILBOX, RoleMessage, Stop};
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
-use crate::effect::Effect;
+use crate::ledger::effect::Effect;
+use crate::paxos::roles::{Step, ToAcceptor};
 use crate::paxos::{Accepted, Acceptor, AcceptorAction, Message};
-use crate::roles::{Step, ToAcceptor};
 use crate::types::{Ballot, Height};
 
 /// Number of actions that may wait for the store. Beyond it, requests are dropped, because each PROMISE holds a log.

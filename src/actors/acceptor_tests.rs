@@ -1,10 +1,10 @@
 use super::*;
-use crate::effect::{HaltReason, Record, Slot};
+use crate::ledger::effect::{HaltReason, Record, Slot};
 use crate::ledger::{Block, BlockFault, LogOffer};
+use crate::node::testing::{Recorder, Role, Sent, TestNode, ballot, bank, block, chain, node, prepare, to, transfer};
+use crate::paxos::roles::Examined;
+use crate::paxos::roles::RoleMessage::{Admitted, Applied, AskedFor, Delivered, Gap, Halt, Overtaken, Settle, Witness};
 use crate::paxos::{Accept, Idle, KnownOfYou, Nack, NackKind, Prepare, PrepareView, Promise, Verdict};
-use crate::roles::Examined;
-use crate::roles::RoleMessage::{Admitted, Applied, AskedFor, Delivered, Gap, Halt, Overtaken, Settle, Witness};
-use crate::testing::{Recorder, Role, Sent, TestNode, ballot, bank, block, chain, node, prepare, to, transfer};
 use crate::types::Hash;
 
 const WATCH: Duration = Duration::from_secs(10);

@@ -16,13 +16,13 @@ pub use stores::StoreShown;
 use stores::Stores;
 
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
-use crate::access::Access;
-use crate::effect::HaltReason;
+use crate::actors::advice::halt_text;
+use crate::ledger::effect::HaltReason;
 use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Totals};
 use crate::paxos::message::level_read_by;
-use crate::render::halt_text;
-use crate::text::brief;
+use crate::types::text::brief;
 use crate::types::{Hash, Height, NodeId};
+use crate::wire::access::Access;
 use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
 
 mod room;
@@ -465,7 +465,7 @@ impl Handler<Serve> for Board {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{chain, genesis, node};
+    use crate::node::testing::{chain, genesis, node};
     use crate::types::Incarnation;
 
     fn board() -> actix::Addr<Board> {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use actix::Message as ActixMessage;
 use tokio::time::Instant;
 
+pub use crate::paxos::roles::Distance;
 use crate::paxos::{Accepted, Message, Nack, Prepare, Promise};
-pub use crate::roles::Distance;
 use crate::types::{Ballot, Height, NodeId};
 
 /// Tells the PeerLink, and through it the ReconcileActor, that a long message of this peer is arriving.
@@ -232,7 +232,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_block_is_on_its_way_to_a_far_peer_once() {
-        let block = crate::testing::chain(1).remove(0);
+        let block = crate::node::testing::chain(1).remove(0);
         let accept = Message::Accept(crate::paxos::Accept { ballot: prepare(1).ballot, block });
         for (way, may_repeat) in [(MS, true), (80 * MS, false)] {
             let mut round_trips = RoundTripTimer::default();

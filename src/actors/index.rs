@@ -18,9 +18,9 @@ use tracing::{info, warn};
 
 use super::counts::{CountWith, Counts};
 use super::message::{Applied, BlocksRead, BlocksReader, ReadBlocks, ReadHead};
-use crate::index::{IndexThread, Question, Reached};
 use crate::ledger::{Block, Genesis};
 use crate::paxos::BlocksRequest;
+use crate::store::index::{IndexThread, Question, Reached};
 use crate::types::{Height, NodeId};
 use crate::wire::client::{Failure, FailureCode};
 

@@ -4,9 +4,9 @@ use actix::Addr;
 
 use super::*;
 use crate::actors::message::StoreView;
-use crate::index::Statement;
-use crate::index::tests::RandomChain;
 use crate::store::Head;
+use crate::store::index::Statement;
+use crate::store::index::tests::RandomChain;
 use crate::wire::client::{StatementPage, StatementQuery};
 
 /// A store that reports no block when it is opened, and then has all of them. Records the first height of each read.

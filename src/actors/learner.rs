@@ -9,8 +9,8 @@ use tracing::debug;
 
 use super::message::{ROLE_MAILBOX, Stop};
 use super::neighbours::Neighbours;
+use crate::paxos::roles::ToLearner;
 use crate::paxos::{Learner, LearnerAction};
-use crate::roles::ToLearner;
 
 /// The actor of the Learner role.
 pub struct LearnerActor {

@@ -1,9 +1,9 @@
 use super::*;
-use crate::effect::{HaltReason, Urgency};
 use crate::ledger::Block;
+use crate::ledger::effect::{HaltReason, Urgency};
+use crate::node::testing::{Recorder, Role, Sent, TestNode, ballot, chain, node, to};
+use crate::paxos::roles::RoleMessage::{Applied, Apply, AskedFor, CompareTip, Fetched, Gap, Halt, Proposed};
 use crate::paxos::{Accepted, Commit, Message};
-use crate::roles::RoleMessage::{Applied, Apply, AskedFor, CompareTip, Fetched, Gap, Halt, Proposed};
-use crate::testing::{Recorder, Role, Sent, TestNode, ballot, chain, node, to};
 use crate::types::{Ballot, Hash, Height};
 
 /// Starts the learner of a node at genesis.

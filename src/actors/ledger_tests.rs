@@ -6,16 +6,18 @@ use actix::WrapFuture;
 
 use super::super::message::{Examine, StopWaiting, Submit};
 use super::*;
-use crate::effect::{HaltReason, Record, Urgency};
+use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::ledger::{
     Action, Answer, Answers, Approval, Block, Candidate, Composition, EntryFault, Genesis, LogOffer, Logs, Operation,
     Reason, Refusal, Request, Value, Wait,
 };
-use crate::paxos::{CollectionOutcome, EntryFailed, KnownOfYou, PrepareView};
-use crate::roles::RoleMessage::{
+use crate::node::testing::{
+    Recorder, Role, Sent, TestNode, ballot, bank, block, chain, genesis, node, prepare, transfer,
+};
+use crate::paxos::roles::RoleMessage::{
     Applied, Apply, Chosen, CollectionDone, Compose, Composed, EntriesDurable, Halt, Ready, Settle, Witness,
 };
-use crate::testing::{Recorder, Role, Sent, TestNode, ballot, bank, block, chain, genesis, node, prepare, transfer};
+use crate::paxos::{CollectionOutcome, EntryFailed, KnownOfYou, PrepareView};
 use crate::types::{Amount, CollectionNumber};
 
 const AGE: Duration = Duration::from_secs(20);

@@ -21,7 +21,7 @@ use super::counts::{CountWith, Counts};
 use super::index::{NO_INDEX, Statements};
 use super::message::ReadClock;
 use super::task::Task;
-use crate::access::Access;
+use crate::wire::access::Access;
 use crate::wire::client::{Failure, FailureCode, Reply, Told};
 use crate::wire::frame::frame_of;
 

@@ -3,16 +3,17 @@
 //! - [`AcceptorActor`], [`LearnerActor`], [`ProposerActor`]: Paxos. [`LedgerActor`]: decides requests, applies blocks.
 //! - [`PersistenceActor`]: writes the store. [`ReconcileActor`]: fetches missing blocks. [`PeerLinkActor`]: one peer.
 //! - [`TcpNetwork`], [`ListenerActor`], [`Board`]: the sockets of peers and of clients, and the node's status.
-//! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::testing`] a single role.
+//! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::node::testing`] a single role.
 //!
 //! Each actor passes its messages to the role's core, writes the records that the core returns, and then performs its
 //! actions. An action waits in the [`outbox`] until Persistence has confirmed the writes before it.
 //!
-//! A role does not know who receives its messages: `src/roles/route.rs` says so. Actors share no state, with one
+//! A role does not know who receives its messages: `src/paxos/roles/route.rs` says so. Actors share no state, with one
 //! exception: the Listener sees when the connections of its clients were last active.
 
 pub(crate) mod accept;
 pub mod acceptor;
+pub(crate) mod advice;
 pub mod board;
 #[doc(hidden)]
 pub mod client_connection;
@@ -33,6 +34,7 @@ pub mod peer_link;
 pub mod persistence;
 pub mod proposer;
 pub mod reconcile;
+mod released;
 #[doc(hidden)]
 pub mod steady;
 pub(crate) mod task;

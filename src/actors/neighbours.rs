@@ -4,7 +4,7 @@ use super::message::{Persist, ReadBlocks, RoleMessage};
 
 /// The receiver of everything that a role sends within its node: the other actors, or a recorder in a test.
 pub(crate) trait Neighbours: Send + Sync {
-    /// Sends a message to the roles that [`route`](crate::roles::route) names.
+    /// Sends a message to the roles that [`route`](crate::paxos::roles::route) names.
     fn send(&self, message: RoleMessage);
 
     /// Sends records to Persistence.

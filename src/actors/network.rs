@@ -8,7 +8,7 @@
 //! node dials only while it is connected to no peer.
 //!
 //! Both sides begin with a HELLO, which says who they are. Each peer has a link: an actor, PeerLink, that outlives the
-//! connections. It accepts or refuses each new connection ([`crate::handshake::Link::judge`]). So a wrong address,
+//! connections. It accepts or refuses each new connection ([`crate::paxos::handshake::Link::judge`]). So a wrong address,
 //! another bank or an older process does not disturb a working link, and a restarted peer replaces the connection of
 //! its older process at once.
 //!
@@ -29,12 +29,12 @@ use super::accept::LogLimiter;
 use super::board::{PeerTrouble, StoreShown};
 use super::message::{Connected, Incoming, Outgoing};
 use super::task::Task;
-use crate::access::Access;
 use crate::actors::links::LinkPort;
-use crate::entropy::Entropy;
 use crate::paxos::{Commit, Hello, Message};
+use crate::types::entropy::Entropy;
 use crate::types::{Hash, Height, Incarnation, NodeId};
 use crate::wire::FrameLimits;
+use crate::wire::access::Access;
 
 mod connection;
 mod dialler;
@@ -520,7 +520,7 @@ mod tests {
 
     #[test]
     fn a_commit_brings_no_block_that_the_peer_was_shown_before() {
-        let blocks = crate::testing::chain(4);
+        let blocks = crate::node::testing::chain(4);
         let commit = |of: usize, has_block: bool| {
             let block = has_block.then(|| blocks[of].clone());
             Message::Commit(Commit { height: blocks[of].height(), hash: blocks[of].hash(), block })

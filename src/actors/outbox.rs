@@ -9,7 +9,7 @@ use actix::Recipient;
 
 use super::message::{Durable, Persist, RoleMessage};
 use super::neighbours::Neighbours;
-use crate::effect::{Effect, ReleaseQueue, Released, Urgency, Write};
+use crate::ledger::effect::{Effect, ReleaseQueue, Released, Urgency, Write};
 
 /// The queue of one role. Its core returns actions of type `A`.
 pub struct Outbox<A> {

@@ -1,8 +1,8 @@
 use super::*;
-use crate::effect::{HaltReason, Record};
 use crate::ledger::Block;
-use crate::roles::RoleMessage::Halt;
-use crate::testing::{Recorder, Sent, ballot, chain};
+use crate::ledger::effect::{HaltReason, Record};
+use crate::node::testing::{Recorder, Sent, ballot, chain};
+use crate::paxos::roles::RoleMessage::Halt;
 
 fn outbox(recorder: &Recorder) -> Outbox<u8> {
     Outbox::new(recorder.neighbours(), recorder.recipient())

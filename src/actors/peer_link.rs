@@ -1,5 +1,5 @@
 //! The link to one peer. A HELLO opens it, and then it carries messages both ways. It follows R3, R11 and R13 through
-//! [`crate::handshake::Link`], and waits on Persistence.
+//! [`crate::paxos::handshake::Link`], and waits on Persistence.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use super::message::{
 };
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
-use crate::effect::Effect;
-use crate::handshake::{Link, LinkAction, LinkRefusal};
+use crate::actors::advice::link_refusal_text;
+use crate::ledger::effect::Effect;
 use crate::ledger::{Block, Change};
+use crate::paxos::handshake::{Link, LinkAction, LinkRefusal};
+use crate::paxos::roles::ToLink;
 use crate::paxos::{Hello, Message, ReconcileRequest};
-use crate::render::link_refusal_text;
-use crate::roles::ToLink;
 use crate::types::{Epoch, NodeId};
 
 /// The number of messages that wait for a store that does not answer. Further ones are dropped, and the peer repeats

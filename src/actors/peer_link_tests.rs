@@ -1,9 +1,9 @@
 use super::*;
-use crate::effect::Record;
+use crate::ledger::effect::Record;
+use crate::node::testing::{Recorder, Role, Sent, TestNode, ballot, chain, genesis, node, prepare};
 use crate::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
+use crate::paxos::roles::RoleMessage::{Applied, Delivered, Transmit, Witness};
 use crate::paxos::{Accepted, KnownOfYou, Message, ReconcileAck, ReconcileRequest};
-use crate::roles::RoleMessage::{Applied, Delivered, Transmit, Witness};
-use crate::testing::{Recorder, Role, Sent, TestNode, ballot, chain, genesis, node, prepare};
 use crate::types::{Hash, Height, Incarnation};
 
 const HEARTBEAT: Duration = Duration::from_secs(10);

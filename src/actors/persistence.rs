@@ -23,8 +23,8 @@ use super::message::{
     BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop, StoreView,
 };
 use super::task::next_turn;
-use crate::effect::{HaltReason, Record, Urgency};
-use crate::render::store_error_text;
+use crate::actors::advice::store_error_text;
+use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::store::{DamagedBlocks, Head, Journal, Plan, StoreError, StoreFuture, StoreHost};
 use search::Search;
 

@@ -1,7 +1,7 @@
 //! Tests that writes of [`Urgency::Later`] are combined with urgent ones.
 
 use super::*;
-use crate::testing::transfer;
+use crate::node::testing::transfer;
 
 impl Fixture {
     /// Requests a write of [`Urgency::Later`] for B.

@@ -8,7 +8,7 @@
 
 use super::*;
 use crate::ledger::{Action, Reason, Refusal};
-use crate::testing::transfer;
+use crate::node::testing::transfer;
 use crate::types::Amount;
 
 impl Fixture {

@@ -6,12 +6,12 @@ use tokio::sync::oneshot;
 
 use super::super::message::BlocksRead;
 use super::*;
-use crate::effect::{Record, Urgency};
+use crate::ledger::effect::{Record, Urgency};
 use crate::ledger::{Block, Checkpoint, Memory, SettledAt};
+use crate::node::testing::{Recorder, Sent, TestNode, ballot, bank, chain, node};
+use crate::paxos::roles::RoleMessage::Halt;
 use crate::paxos::{BlocksRequest, SentBlock};
-use crate::roles::RoleMessage::Halt;
 use crate::store::{RecoverOptions, Recovered, Store, Stream, Write};
-use crate::testing::{Recorder, Sent, TestNode, ballot, bank, chain, node};
 use crate::types::{Epoch, Height, Incarnation, Seq};
 
 const RETRY: Duration = Duration::from_secs(10);

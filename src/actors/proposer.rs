@@ -20,10 +20,10 @@ use super::counts::{CountWith, Counts};
 use super::distance::Distances;
 use super::message::{ROLE_MAILBOX, Stop};
 use super::neighbours::Neighbours;
-use crate::entropy::Entropy;
 use crate::ledger::{Composition, Value};
+use crate::paxos::roles::{Step, ToProposer};
 use crate::paxos::{Message, Proposer, ProposerAction, ProposerTimer};
-use crate::roles::{Step, ToProposer};
+use crate::types::entropy::Entropy;
 use crate::types::{Ballot, CollectionNumber};
 use patience::Patience;
 

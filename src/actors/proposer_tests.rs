@@ -1,14 +1,14 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::effect::{HaltReason, Slot};
+use crate::ledger::effect::{HaltReason, Slot};
 use crate::ledger::{Block, Candidate, LogOffer, Logs};
-use crate::paxos::{Accept, CollectionOutcome, Idle, Nack, NackKind, Prepare, Promise};
-use crate::roles::RoleMessage::{
+use crate::node::testing::{Recorder, Role, Sent, TestNode, ballot, chain, node, to};
+use crate::paxos::roles::RoleMessage::{
     Chosen, CollectionDone, Compose, Composed, Delivered, Gap, Halt, Overtaken, Proposed, Settle, Transmit,
 };
-use crate::roles::{Distance, LinkChanged, RoleMessage};
-use crate::testing::{Recorder, Role, Sent, TestNode, ballot, chain, node, to};
+use crate::paxos::roles::{Distance, LinkChanged, RoleMessage};
+use crate::paxos::{Accept, CollectionOutcome, Idle, Nack, NackKind, Prepare, Promise};
 use crate::types::{Hash, Height, NodeId};
 
 const REPEAT: Duration = Duration::from_secs(30);

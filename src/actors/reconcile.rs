@@ -8,7 +8,7 @@
 //! A *baby* is a node with a new store, which does not vote until it is admitted. A *zombie* is an admitted node that
 //! has yet to learn which blocks it missed.
 //!
-//! The rules R2, R11 and R13 are in [`crate::reconcile::Reconcile`]. The actor waits for Persistence, and for the
+//! The rules R2, R11 and R13 are in [`crate::paxos::reconcile::Reconcile`]. The actor waits for Persistence, and for the
 //! Learner to apply the blocks that it fetched.
 
 mod mending;
@@ -28,11 +28,11 @@ use super::distance::Distances;
 use super::message::{BlocksReader, Durable, LinkChanged, ROLE_MAILBOX, ReadBlocks, RoleMessage, Stop, StoredRead};
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
-use crate::effect::Effect;
+use crate::actors::advice::store_error_text;
+use crate::ledger::effect::Effect;
+use crate::paxos::reconcile::{Reconcile, ReconcileAction, ReconcileTimer, Standing};
+use crate::paxos::roles::{ReconcileTask, Step, ToReconcile};
 use crate::paxos::{BlocksRequest, BlocksResponse, Message, SentBlock};
-use crate::reconcile::{Reconcile, ReconcileAction, ReconcileTimer, Standing};
-use crate::render::store_error_text;
-use crate::roles::{ReconcileTask, Step, ToReconcile};
 use crate::store::DamagedBlocks;
 use crate::types::{Height, NodeId};
 

@@ -1,11 +1,11 @@
 use super::*;
-use crate::effect::{HaltReason, Record};
 use crate::ledger::Block;
+use crate::ledger::effect::{HaltReason, Record};
+use crate::node::testing::{Recorder, Role, Sent, TestNode, chain, genesis, node, to};
+use crate::paxos::roles::HelloHeard;
+use crate::paxos::roles::RoleMessage::{Admitted, Applied, CompareTip, Fetched, Gap, Halt, Ready};
 use crate::paxos::{ReconcileAck, ReconcileRequest};
-use crate::roles::HelloHeard;
-use crate::roles::RoleMessage::{Admitted, Applied, CompareTip, Fetched, Gap, Halt, Ready};
 use crate::store::StoreError;
-use crate::testing::{Recorder, Role, Sent, TestNode, chain, genesis, node, to};
 use crate::types::{Hash, Incarnation};
 
 const RETRY: Duration = Duration::from_secs(10);

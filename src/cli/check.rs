@@ -8,9 +8,10 @@ use clap::Args;
 use serde_json::json;
 
 use super::{Failure, RedisLogin, Report};
-use crate::genesis_file::{self, GenesisFileError};
+use crate::actors::advice::store_error_text;
+use crate::cli::files::genesis_file::{self, GenesisFileError};
+use crate::client::render::set_balances;
 use crate::ledger::Genesis;
-use crate::render::{set_balances, store_error_text};
 use crate::store::{
     ArchivedRedis, Audit, RedbStore, RedisAddress, RedisStore, Store as _, StoreAddress, StoreError, audit,
 };

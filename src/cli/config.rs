@@ -16,7 +16,7 @@ use self::file::{ConfigFile, Setting};
 pub(super) use self::show::ShowConfig;
 use super::node::NodeFlags;
 use super::{Arguments, ArgumentsError, CliCommand, Failure};
-use crate::toml_file::{TomlFileError, TomlText};
+use crate::cli::files::toml_file::{TomlFileError, TomlText};
 
 /// Returns the flags that can be keys of the file, by name: all flags of a node except `--config`.
 fn flags() -> BTreeMap<String, Arg> {
@@ -153,7 +153,7 @@ mod tests {
         ] {
             let message = read(text).unwrap_err();
             assert!(message.contains(expected), "{expected:?} is not in {message:?}");
-            assert_eq!(crate::text::printable(&message), message);
+            assert_eq!(crate::types::text::printable(&message), message);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use clap::ValueEnum;
 use deunicode::deunicode;
 
-use crate::table::{has_mark, is_misread, note_has_mark};
+use crate::cli::files::table::{has_mark, is_misread, note_has_mark};
 use crate::types::Unit;
 
 /// The form of a table, named after the program that reads it.
@@ -58,7 +58,7 @@ impl Dialect {
     }
 }
 
-/// Returns the cells of a reference and a note in a file for [`crate::triplets`], which reads the same texts again.
+/// Returns the cells of a reference and a note in a file for [`crate::cli::files::triplets`], which reads the same texts again.
 pub(super) fn to_read_back<'a>(reference: &'a str, note: &'a str) -> [Cow<'a, str>; 2] {
     [marked(reference, has_mark(reference)), marked(note, note_has_mark(note))]
 }
@@ -185,7 +185,7 @@ mod tests {
             ["'24-001", "24-001", "''5", "'", "'tis", "=1", "INV#1042", "#17", "a, \"b\"", "1,5", "-", "1E5", "17"];
         for text in texts.into_iter().chain(["'90s night", "90s night", "5 May", "#N/A"]) {
             let file = format!("from,to,amount,reference,note\nA,B,4,{}", to_read_back(text, text).join(","));
-            let line = crate::triplets::Reader::new(file.as_bytes()).next().unwrap().unwrap();
+            let line = crate::cli::files::triplets::Reader::new(file.as_bytes()).next().unwrap().unwrap();
             let details = line.details.unwrap();
             assert_eq!([details.reference.as_deref(), details.note.as_deref()], [Some(text); 2], "{file}");
         }

@@ -9,19 +9,18 @@ use serde_json::json;
 use tempfile::TempDir;
 use tracing::Level;
 
-use super::ask::converse;
+use super::commands::converse;
 use super::node::cannot_start;
 use super::node::http::Sockets;
 use super::session::SessionArgs;
 use super::signals::Signals;
 use super::{Failure, Finished, Output, Report, conclude, log};
+use crate::cli::shell::Command;
 use crate::client::{Client, ClientOptions};
-use crate::demo::{Demo, DemoError, DemoOrder, Orders, cut_into};
 use crate::ledger::Genesis;
 use crate::node::abort_on_panic;
-use crate::render::nodes_text;
-use crate::shell::Command;
-use crate::types::{Amount, NodeId};
+use crate::node::demo::{Demo, DemoError, DemoOrder, Orders, cut_into};
+use crate::types::{Amount, NodeId, nodes_text};
 
 const EXAMPLES: &str = "Examples:
   paxbank demo

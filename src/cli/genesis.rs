@@ -9,9 +9,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{Failure, Finished, Report, remark};
-use crate::genesis_table::{GenesisTable, Renamed};
-use crate::render::set_totals;
-use crate::text::printable;
+use crate::cli::files::genesis_table::{GenesisTable, Renamed};
+use crate::client::render::set_totals;
+use crate::types::text::printable;
 use crate::types::{FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
 
 const EXAMPLES: &str = "Examples:

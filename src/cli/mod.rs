@@ -3,16 +3,18 @@
 //! - [`main`] reads the arguments, runs a command, and prints its result in the [`Output`] that was asked for
 //! - A command ends as [`Finished`], with a [`Report`] for people and programs, or as a [`Failure`] with an exit status
 //! - [`session`] runs prompts and scripts, and [`show_page`] the demo, also for the examples
+//! - `commands` has the commands for a running bank, [`shell`] the language of prompts, [`files`] what people write
 //! - [`say`] and [`LogWriter`] write to stdout and stderr; [`RedisLogin`] has the flags for a Redis
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
-mod ask;
 mod bench;
 mod certs;
 mod check;
+mod commands;
 mod config;
 mod csv;
 mod demo;
+pub mod files;
 mod genesis;
 mod help;
 mod log;
@@ -21,6 +23,7 @@ mod moment;
 mod node;
 mod redis_login;
 pub mod session;
+pub mod shell;
 mod signals;
 
 use std::fmt::Display;
@@ -61,7 +64,7 @@ enum CliCommand {
     Config(config::ShowConfig),
     Genesis(genesis::MakeGenesis),
     #[command(flatten)]
-    Ask(ask::BankCommand),
+    Bank(commands::BankCommand),
     Certs(certs::Certificates),
     Check(check::Check),
     Demo(demo::RunDemo),
@@ -74,7 +77,7 @@ impl CliCommand {
     /// Returns true if the command changes nothing, so that it has failed if its result cannot be written.
     fn is_read_only(&self) -> bool {
         match self {
-            Self::Ask(ask) => ask.is_read_only(),
+            Self::Bank(ask) => ask.is_read_only(),
             Self::Man(manual) => manual.is_read_only(),
             Self::Node(_) | Self::Demo(_) | Self::Certs(_) => false,
             Self::Config(_) | Self::Genesis(_) | Self::Check(_) | Self::Bench(_) | Self::Completions(_) => true,
@@ -120,7 +123,7 @@ impl Failure {
 /// Returns the error message of `paxbank import`.
 #[doc(hidden)]
 pub fn check_export(input: impl std::io::BufRead) -> Result<(), String> {
-    ask::check_export(input)
+    commands::check_export(input)
 }
 
 /// Parses an argument that must be a number of 1 or more.
@@ -277,7 +280,7 @@ fn execute(Arguments { command, output }: Arguments) -> ExitCode {
         CliCommand::Node(node) => node.run().map(Finished::from),
         CliCommand::Config(config) => config.run(),
         CliCommand::Genesis(genesis) => genesis.run(),
-        CliCommand::Ask(ask) => ask.run(output),
+        CliCommand::Bank(ask) => ask.run(output),
         CliCommand::Certs(certs) => certs.run().map(Finished::from),
         CliCommand::Check(check) => check.run().map(Finished::from),
         CliCommand::Demo(demo) => demo.run(output),

@@ -27,13 +27,13 @@ use self::supervisor::{KeepAlive, Supervisor};
 use super::check::files;
 use super::signals::Signals;
 use super::{Failure, Report, log};
+use crate::actors::advice::store_error_text;
 use crate::actors::network::NetworkTiming;
-use crate::entropy::Entropy;
 use crate::node::server::{MoreListeners, Server, ServerConfig};
 use crate::node::{NodeConfig, Others, Timing, abort_on_panic};
-use crate::render::{nodes_text, store_error_text};
 use crate::store::{Disk, STORE_WAIT, Store, StoreAddress, StoreError, patiently};
-use crate::types::{Hash, NodeId};
+use crate::types::entropy::Entropy;
+use crate::types::{Hash, NodeId, nodes_text};
 use crate::wire::client::{State, Status};
 
 /// Time that a node waits for other nodes at its start.

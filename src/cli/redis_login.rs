@@ -9,7 +9,7 @@ use clap::Args;
 
 use super::remark;
 use crate::store::{RedisCredentials, RedisPlace, RedisTls, StoreAddress};
-use crate::text_file::TextReader;
+use crate::types::text_file::TextReader;
 
 /// The environment variable with the password. It is not declared as an argument, so help and errors never print it.
 pub(super) const PASSWORD_VARIABLE: &str = "PAXBANK_REDIS_PASSWORD";

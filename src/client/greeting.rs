@@ -8,9 +8,9 @@ use tokio::net::TcpStream;
 
 use super::connection::{REPLY_LIMITS, locked};
 use super::error::NodeError;
-use crate::access::tls::{self, Shown};
-use crate::access::{Identity, Party};
 use crate::types::FurtherUnit;
+use crate::wire::access::tls::{self, Shown};
+use crate::wire::access::{Identity, Party};
 use crate::wire::client::{
     Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, FailureCode, ReplyFrame, Told, Welcome, common_version,
 };

@@ -15,8 +15,7 @@ use super::reads::{Heard, MoreAnswers, Retry};
 use super::status::STATUS_WITHIN;
 use super::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
-use crate::render::nodes_text;
-use crate::types::{Height, Incarnation, NodeId};
+use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Ask, Failure, FailureCode, MemberStatus, PeerStatus, State, Status, Told};
 use crate::wire::members::{NO_ROOM, name_is_used_up};
 

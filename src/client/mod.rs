@@ -7,6 +7,7 @@
 //! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
 //! - [`Outcome`], [`Receipt`], [`Heard`], [`ClientError`]: the results of these calls.
+//! - [`render`]: the same as JSON and as text. `history`: compares recorded calls with the chain.
 //!
 //! A [`Client`] gets the client addresses of some nodes, and learns those of the others from them. It has one
 //! connection with each node that it uses, for many calls at the same time. Clones share these connections. A client
@@ -49,8 +50,11 @@ mod directory;
 mod error;
 mod findings;
 mod greeting;
+#[doc(hidden)]
+pub mod history;
 mod hold_state;
 mod holds;
+pub(crate) mod json;
 mod lists;
 mod members;
 mod older_nodes;
@@ -61,6 +65,8 @@ mod reads;
 mod receipt;
 mod recorded;
 mod refunds;
+mod released;
+pub mod render;
 mod replacing;
 #[cfg(feature = "cli")]
 mod sending;
@@ -107,9 +113,9 @@ pub use crate::wire::client::{
     Status, Transfer,
 };
 
-use crate::access::Identity;
-use crate::entropy::Entropy;
+use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
+use crate::wire::access::Identity;
 use crate::wire::client::TRANSFERS_MAX;
 
 /// Maximum number of addresses that a client accepts.

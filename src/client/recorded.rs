@@ -3,7 +3,7 @@
 use super::error::{ClientError, Outcome};
 use super::reads::Heard;
 use super::receipt::Receipt;
-use crate::history::{Line, Told};
+use crate::client::history::{Line, Told};
 use crate::wire::client::Balance;
 
 /// Returns the line of a transfer or an opening. `asked` is the request, and `result` its outcome at the time `ret`.

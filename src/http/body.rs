@@ -17,7 +17,7 @@ use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor}
 use tokio::time::timeout;
 
 use super::answer::Problem;
-use crate::text::printable;
+use crate::types::text::printable;
 
 /// Maximum length of a body: the most transfers in one call, with long names and notes.
 pub(crate) const BODY_BYTES_MAX: usize = 4 << 20;

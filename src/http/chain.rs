@@ -9,7 +9,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
 use super::waiting::{TimeoutParams, Within};
-use crate::json::{BlockJson, EntryJson};
+use crate::client::json::{BlockJson, EntryJson};
 use crate::ledger;
 use crate::types::{Height, NodeId, Seq};
 

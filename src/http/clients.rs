@@ -20,11 +20,11 @@ use tokio::time::{Instant, sleep};
 
 use super::ServerState;
 use super::answer::Problem;
-use crate::access::identity::Fingerprint;
-use crate::access::rights::Grants;
-use crate::access::{Access, Credentials};
 use crate::client::{Client, ClientOptions, locked};
 use crate::types::ClientName;
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::rights::Grants;
+use crate::wire::access::{Access, Credentials};
 use crate::wire::client::Ask;
 
 /// Maximum number of concurrent requests, and of idle clients in the pool. The number of clients of a node is limited,

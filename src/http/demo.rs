@@ -4,7 +4,7 @@ use actix_web::web::ServiceConfig;
 use actix_web::{HttpResponse, web};
 
 use super::answer::Problem;
-use crate::demo::{DemoError, DemoOrder, Link, Orders};
+use crate::node::demo::{DemoError, DemoOrder, Link, Orders};
 use crate::types::NodeId;
 
 async fn give(orders: &Orders, order: DemoOrder) -> Result<HttpResponse, Problem> {

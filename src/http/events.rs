@@ -27,7 +27,7 @@ use super::answer::{Failed, NumberParam, Problem, Problems};
 use super::clients::{HttpCaller, wait_for_slot};
 use super::feed::{BlockFeed, Numbered, POLL_INTERVAL, READ_TIMEOUT};
 use super::place::Mark;
-use crate::json::StatementEntryJson;
+use crate::client::json::StatementEntryJson;
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Ask, State, StatementQuery};
 

@@ -13,7 +13,7 @@ use super::answer::Problem;
 use super::chain::limit_entries;
 use super::clients::HttpCaller;
 use super::events::event;
-use crate::json::BlockJson;
+use crate::client::json::BlockJson;
 use crate::types::Height;
 
 /// Interval between two reads of the chain's height.

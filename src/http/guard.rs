@@ -16,10 +16,10 @@ use tracing::info;
 
 use super::answer::Problem;
 use super::clients::token;
-use crate::access::Access;
-use crate::access::identity::Fingerprint;
 use crate::actors::client_connection::audit::TARGET as AUDIT;
-use crate::text::printable;
+use crate::types::text::printable;
+use crate::wire::access::Access;
+use crate::wire::access::identity::Fingerprint;
 
 /// The names of this server, which each request must use.
 pub(super) struct Guard {

@@ -7,8 +7,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
 use super::waiting::Within;
+use crate::client::json::{ListedAccountJson, ListedPaymentJson};
 use crate::client::{AccountsQuery, Client, CursorError, Heard, PaymentCursor, PaymentsQuery};
-use crate::json::{ListedAccountJson, ListedPaymentJson};
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
 

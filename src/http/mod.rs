@@ -44,10 +44,10 @@ use actix_web::{App, HttpServer, web};
 use utoipa_actix_web::AppExt as _;
 
 use self::clients::Clients;
-use crate::access::Access;
 use crate::actors::listener::files_max;
-use crate::demo::Orders;
+use crate::node::demo::Orders;
 use crate::node::monitor::Monitor;
+use crate::wire::access::Access;
 
 /// Maximum number of connections. Further ones wait until another one is closed.
 pub(crate) const CONNECTIONS_MAX: usize = 512;

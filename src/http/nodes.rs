@@ -12,8 +12,8 @@ use super::body::Body;
 use super::clients::HttpCaller;
 use super::units::check_unambiguous;
 use super::waiting::{TimeoutParams, Within};
+use crate::client::json::{Digits, MemberJson, SettledJson, StatusJson, UnitJson, Units};
 use crate::client::{ClientError, NodeError};
-use crate::json::{Digits, MemberJson, SettledJson, StatusJson, UnitJson, Units};
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::FailureCode;
 

@@ -14,11 +14,11 @@ use tokio::time::Instant;
 use super::answer::Problem;
 use super::clients::HttpCaller;
 use super::watch::MessageSummary;
-use crate::access::identity::Fingerprint;
+use crate::client::json::{BalanceJson, BlockJson, EntryJson, StatusJson};
 use crate::client::{Client, ClientError, Heard, ReadLevel};
-use crate::json::{BalanceJson, BlockJson, EntryJson, StatusJson};
 use crate::ledger;
 use crate::types::{AccountId, Height, NodeId};
+use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{SentMessage, State};
 
 /// Time for which the data is cached.

@@ -17,10 +17,9 @@ use super::clients::{Borrowed, HttpCaller};
 use super::key::{DAY_MS, Key, OneKey};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{TimeoutParams, WaitParams, Within};
+use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{self, Client, ClientError, Details, Payment, Receipt};
-use crate::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
-use crate::triplets::Triplet;
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -135,9 +134,8 @@ impl NewPayment {
             return Err(refused(id, "details", why.to_owned()));
         }
         let details = Details { from_hold, ..details };
-        let asked = Triplet { from, to, amount: amount.amount };
-        let paid = at.map_or(Ok(asked), |site| asked.paid_at(site, &details));
-        let payer = paid.map_err(|why| refused(id, "at", why))?.from;
+        let payer = at.map_or(Ok(from), |site| details.payer_at(from, to, site));
+        let payer = payer.map_err(|error| refused(id, "at", error.to_string()))?;
         Ok((id, Payment::new(id.unwrap_or_else(|| client.new_id_for(payer)), payer, to, amount.amount).with(details)))
     }
 }

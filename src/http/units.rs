@@ -8,7 +8,7 @@ use super::answer::Problem;
 use super::clients::HttpCaller;
 use super::payments::NewPayment;
 use crate::client::Client;
-use crate::json;
+use crate::client::json;
 use crate::types::UnitTable;
 
 /// Timeout for reading the bank's units.

@@ -11,9 +11,9 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
 use super::waiting::Within;
-use crate::access::rights::{Accounts, Grants};
-use crate::json::{Digits, FurtherUnitJson, UnitJson};
+use crate::client::json::{Digits, FurtherUnitJson, UnitJson};
 use crate::types::{Amount, Hash, Height, NodeId, Seq, Unit};
+use crate::wire::access::rights::{Accounts, Grants};
 use crate::wire::client::SentMessage;
 
 /// Timeout for reading the unit. The rights are also returned while no node is ready.

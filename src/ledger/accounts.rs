@@ -282,7 +282,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::entropy::Entropy;
+    use crate::types::entropy::Entropy;
 
     #[test]
     fn accounts_behave_as_an_ordered_map_in_any_insertion_order() {

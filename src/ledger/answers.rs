@@ -136,8 +136,8 @@ impl<const N: usize> From<[(u64, Answer); N]> for Answers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entropy::Entropy;
     use crate::ledger::Reason;
+    use crate::types::entropy::Entropy;
     use crate::types::{Height, Seq};
 
     fn approved(seq: u64, height: Option<u64>) -> Answer {

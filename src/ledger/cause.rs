@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::request::Reason;
-use crate::text;
+use crate::types::text;
 use crate::types::{Amount, TransferId};
 
 /// A time on the steady clock of one home, in milliseconds. It cannot be compared with other clocks.

@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization as _;
 
-use crate::codec::Reader;
-use crate::types::{Amount, Hasher, TransferId};
+use crate::types::codec::Reader;
+use crate::types::{AccountId, Amount, Hasher, NoShare, NodeId, TransferId};
 
 /// The longest reference of a payment, in bytes.
 pub const REFERENCE_BYTES_MAX: usize = 64;
@@ -56,6 +56,26 @@ pub enum DetailsError {
     Refund,
 }
 
+/// The reason why a site cannot make a payment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SiteError {
+    /// A payment out of a hold has a reference, and names a site.
+    #[error(
+        "the hold is not at the account's own site, and each site could pay the reference once; write it as a note"
+    )]
+    ReferenceOutOfHold,
+    /// Payer and payee are parts of one account.
+    #[error("payer and payee are the same account")]
+    SameAccount,
+    /// The payment is a refund.
+    #[error("a refund comes out of the account that was paid, at its own node; leave out the site")]
+    Refund,
+    /// The payer can have no share at the site.
+    #[error(transparent)]
+    NoShare(#[from] NoShare),
+}
+
 impl Details {
     /// Creates details without the blanks around the texts. A text of blanks is left out.
     ///
@@ -91,6 +111,20 @@ impl Details {
     #[must_use]
     pub fn out_of(self, hold: TransferId) -> Self {
         Self { from_hold: Some(hold), ..self }
+    }
+
+    /// Returns the part of `from` that `site` debits for a payment to `to` with these details.
+    ///
+    /// # Errors
+    ///
+    /// [`SiteError`] if the payment cannot name a site.
+    pub fn payer_at(&self, from: AccountId, to: AccountId, site: NodeId) -> Result<AccountId, SiteError> {
+        match self {
+            Self { reference: Some(_), from_hold: Some(_), .. } => Err(SiteError::ReferenceOutOfHold),
+            _ if from.purse() == to.purse() => Err(SiteError::SameAccount),
+            Self { refund_of: Some(_), .. } => Err(SiteError::Refund),
+            _ => Ok(from.at(site)?),
+        }
     }
 
     /// Returns true for a hold, and for the release of a hold.
@@ -249,7 +283,7 @@ impl TryFrom<StoredDetails> for Details {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec;
+    use crate::types::codec;
 
     #[test]
     fn references_that_look_the_same_are_the_same_and_no_others() {

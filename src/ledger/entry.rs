@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::extras::Extras;
-use crate::codec::Reader;
+use crate::types::codec::Reader;
 use crate::types::{AccountId, Amount, Hasher, NodeId, Seq, TransferId};
 
 /// The effect of an operation.

@@ -9,7 +9,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::details::Details;
-use crate::codec::Reader;
+use crate::types::codec::Reader;
 use crate::types::{Hasher, Seq};
 
 /// The room that details need in a block, as a number of entries.

@@ -1,6 +1,6 @@
 use super::*;
-use crate::codec;
-use crate::entropy::Entropy;
+use crate::types::codec;
+use crate::types::entropy::Entropy;
 
 fn note(text: &str) -> Details {
     Details::new("", text, None).unwrap()

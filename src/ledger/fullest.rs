@@ -5,7 +5,7 @@
 
 use super::accounts::Place;
 use super::prefetch::prefetch;
-use crate::entropy::Entropy;
+use crate::types::entropy::Entropy;
 
 /// All shelves, grouped into classes by size. The sizes within a class differ by less than a quarter. `None` stands for
 /// the shared shelf.
@@ -134,8 +134,8 @@ fn index_of(shelf: Option<Place>) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entropy::Entropy;
     use crate::ledger::Accounts;
+    use crate::types::entropy::Entropy;
 
     #[test]
     fn sizes_of_one_class_differ_by_less_than_a_quarter() {

@@ -194,7 +194,7 @@ fn assert_consistent(memory: &Memory) {
 #[test]
 fn r10_counts_and_records_stay_true_whatever_is_decided_opened_and_forgotten() {
     for seed in 0..20 {
-        let mut entropy = crate::entropy::Entropy::from_seed(seed);
+        let mut entropy = crate::types::entropy::Entropy::from_seed(seed);
         let (mut memory, mut open) = (Memory::new(30), BTreeSet::new());
         for step in 0..400 {
             let name = ["A", "x@A", "y@A", "z@A"][usize::try_from(entropy.below(4)).unwrap()];

@@ -4,7 +4,7 @@ use super::cause::Deadline;
 use super::entry::AccountState;
 use super::home::{Described, Home, HomeAction, UpTo};
 use super::request::{Opening, Request, Ticket, Wait};
-use crate::effect::Effect;
+use crate::ledger::effect::Effect;
 use crate::types::{AccountId, TransferId};
 
 /// The requests of one call. Each of them gets one answer.

@@ -169,7 +169,7 @@ impl<V: Copy> Changes<V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entropy::Entropy;
+    use crate::types::entropy::Entropy;
 
     #[test]
     fn few_or_many_changes_keep_their_values_and_come_in_account_order() {

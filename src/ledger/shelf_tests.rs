@@ -1,6 +1,6 @@
 use super::*;
-use crate::entropy::Entropy;
 use crate::ledger::Reason;
+use crate::types::entropy::Entropy;
 
 /// Returns the accounts that exist in these tests. Their positions are not in account order.
 fn existing() -> Existing {

@@ -86,7 +86,7 @@ impl<F: Fn(Place, Place) -> bool> ExactSizeIterator for InOrder<'_, F> {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entropy::Entropy;
+    use crate::types::entropy::Entropy;
 
     #[test]
     fn places_stay_sorted_across_insertions_and_merges() {

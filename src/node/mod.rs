@@ -3,13 +3,19 @@
 //! - [`Node::start`] recovers a node from its store, with a [`NodeConfig`] and the [`Seams`] to the world.
 //! - [`Node::transfer`], [`Node::open`] and [`Node::collect`] ask the bank; [`Node::bank`] and [`Node::blocks`] read.
 //! - [`server::Server`] is a node with sockets, and [`monitor::Monitor`] has its figures.
+//! - [`cluster`] runs several nodes in one process, and [`testing`] one role between recorders.
+//! - `demo` is a bank whose nodes can be killed and cut off.
 //!
 //! `start.rs` creates the roles, `wiring.rs` connects them, and `root.rs` stops them together.
 
+pub mod cluster;
+#[cfg(feature = "cli")]
+pub(crate) mod demo;
 pub mod monitor;
 mod root;
 pub mod server;
 pub(crate) mod start;
+pub mod testing;
 mod wiring;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,10 +41,10 @@ use crate::actors::proposer::ProposerTiming;
 use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
-use crate::entropy::Entropy;
 use crate::ledger::{Answer, Answers, Deadline, Described, Genesis, HomeLimits, Opening, Order, Request};
 use crate::paxos::BlocksRequest;
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
+use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Epoch, Height, Incarnation, NodeId, TransferId};
 use root::{Root, WhenLetIn};
 

@@ -8,13 +8,13 @@ use tokio::sync::oneshot;
 use tracing::error;
 
 use crate::actors::PeerLinkActor;
+use crate::actors::advice::halt_text;
 use crate::actors::message::{Halt, Happened, LinkChanged, NodeEvent, Stop};
 use crate::actors::network::Acquainted;
 use crate::actors::peer_link::{LetIn, WaitOutside};
-use crate::effect::HaltReason;
 use crate::ledger::Change;
-use crate::render::halt_text;
-use crate::roles::ToRoot;
+use crate::ledger::effect::HaltReason;
+use crate::paxos::roles::ToRoot;
 use crate::types::NodeId;
 
 /// Time for a second, more serious reason to stop.

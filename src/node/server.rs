@@ -13,7 +13,6 @@ use tracing::{info, warn};
 
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
-use crate::access::{Access, OrdinaryAccounts};
 use crate::actors::board::{HadLink, ReadStatus, Serve, WhenHalted};
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
@@ -23,11 +22,12 @@ use crate::actors::listener::Drain;
 use crate::actors::network::{AttachTo, NetworkTiming};
 use crate::actors::steady::SteadyClock;
 use crate::actors::{Board, ListenerActor, TcpNetwork};
-use crate::effect::HaltReason;
-use crate::entropy::Entropy;
 use crate::ledger::Genesis;
+use crate::ledger::effect::HaltReason;
 use crate::store::{Store, StoreError, StoreThread};
 use crate::types::NodeId;
+use crate::types::entropy::Entropy;
+use crate::wire::access::{Access, OrdinaryAccounts};
 use crate::wire::client::Status;
 use crate::wire::wall_clock_ms;
 

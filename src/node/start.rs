@@ -13,14 +13,14 @@ use crate::actors::neighbours::Neighbours;
 use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
-use crate::effect::{Effect, Slot};
-use crate::entropy::Entropy;
-use crate::handshake::{Identity, Link};
+use crate::ledger::effect::{Effect, Slot};
 use crate::ledger::{Bank, Home, HomeAction};
+use crate::paxos::handshake::{Identity, Link};
+use crate::paxos::reconcile::Reconcile;
 use crate::paxos::{Acceptor, Learner, Proposer};
-use crate::reconcile::Reconcile;
 use crate::store::record::Peer;
 use crate::store::{DamagedBlocks, Journal, Recovered, StoreError, StoreHost};
+use crate::types::entropy::Entropy;
 use crate::types::{Ballot, Epoch, Incarnation, NodeId};
 
 /// State of a node at its start, from which its roles are created.

@@ -15,10 +15,10 @@ use crate::actors::steady::SteadyClock;
 use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
-use crate::entropy::Entropy;
-use crate::roles::{Mail, RoleMessage, route};
+use crate::paxos::roles::{Mail, RoleMessage, route};
 use crate::store::{Recovered, StoreError, StoreHost};
 use crate::types::NodeId;
+use crate::types::entropy::Entropy;
 
 /// Contexts of all roles of a node. With them, each role has an address before any of them runs.
 struct Contexts {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::message::{Accept, Accepted, Message, Nack, NackKind, Prepare, Promise};
-use crate::effect::{Effect, HaltReason, Record, Slot, WaitsFor};
+use crate::ledger::effect::{Effect, HaltReason, Record, Slot, WaitsFor};
 use crate::ledger::{Block, BlockFault, LogOffer};
 use crate::types::{Ballot, CollectionNumber, Hash, Height, NodeId};
 

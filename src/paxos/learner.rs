@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::message::{Accepted, Commit, Message};
-use crate::effect::{HaltReason, Slot, Urgency};
+use crate::ledger::effect::{HaltReason, Slot, Urgency};
 use crate::ledger::{Block, HomeLimits, Voters};
 use crate::types::{Ballot, Hash, Height, NodeId};
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::effect::Slot;
+use crate::ledger::effect::Slot;
 use crate::ledger::{
     Block, BlockBytesError, EntryFault, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Lack, LogOffer,
 };
@@ -384,9 +384,9 @@ impl From<Hello> for Message {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec;
     use crate::ledger::{Action, Operation, Run};
     use crate::types::Amount;
+    use crate::types::codec;
 
     fn block(amount: u64) -> Arc<Block> {
         let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());

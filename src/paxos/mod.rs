@@ -2,7 +2,8 @@
 //!
 //! - [`Message`]: all messages between nodes.
 //! - [`Acceptor`] promises and votes, [`Proposer`] collects logs and proposes blocks, and [`Learner`] counts votes.
-//! - Each has `new`, and an `on_` function for each event, which returns its actions. `src/roles/cores.rs` calls these.
+//! - Each has `new`, and an `on_` function for each event, which returns its actions. `roles/cores.rs` calls these.
+//! - `handshake` opens a link, `reconcile` catches a node up, and `roles` routes the messages inside a node.
 //!
 //! There is one instance of Paxos for each height, and one height is in progress at a time. A ballot is valid for all
 //! heights, and a proposer keeps it until it is outbid (Lamport, *Paxos Made Simple*, section 3). In reading order:
@@ -11,10 +12,16 @@
 #[doc(hidden)]
 pub mod acceptor;
 #[doc(hidden)]
+pub mod handshake;
+#[doc(hidden)]
 pub mod learner;
 pub mod message;
 #[doc(hidden)]
 pub mod proposer;
+#[doc(hidden)]
+pub mod reconcile;
+#[doc(hidden)]
+pub mod roles;
 
 #[doc(hidden)]
 pub use acceptor::{Acceptor, AcceptorAction, PrepareView, Verdict};

@@ -1,5 +1,5 @@
 use super::*;
-use crate::effect::Slot;
+use crate::ledger::effect::Slot;
 use crate::ledger::{Action, Change, EntryFault, LogOffer, Operation, Removal, Run, Voters};
 use crate::types::{Amount, Seq};
 

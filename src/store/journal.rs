@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::plan::{Payload, Plan};
 use super::record::{self, Horizon, Identity, Kind, Peer, RefusedBatch};
 use super::{Append, Stream, Write, field};
-use crate::effect::{Record, Slot};
+use crate::ledger::effect::{Record, Slot};
 use crate::ledger::level;
 use crate::ledger::members::watermark_after;
 use crate::ledger::{Block, Change, Checkpoint, Extras, Genesis, Operation, Refusal};

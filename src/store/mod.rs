@@ -15,6 +15,7 @@
 //! - [`mod@recover`] and `replay`: load a node and its chain from a store
 //! - [`memory`], [`redb`] and [`redis`]: the stores
 //! - [`address`]: selects a store
+//! - `index`: the file from which statements and lists are read; `durable`: files that survive a power failure
 //!
 //! This module implements the word "durable" in the rules R3, R7, R8, R10, R11 and R13 of `docs/protocol.md`.
 
@@ -27,7 +28,9 @@ pub mod address;
 pub mod audit;
 mod check;
 mod damage;
+pub(crate) mod durable;
 pub mod host;
+pub(crate) mod index;
 #[doc(hidden)]
 pub mod journal;
 pub mod memory;

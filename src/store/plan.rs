@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::record::{self, Horizon, Kind, RefusedBatch};
 use super::{Append, Write};
-use crate::effect::Slot;
+use crate::ledger::effect::Slot;
 use crate::ledger::{Block, Checkpoint, Extras, Operation};
 use crate::types::Seq;
 

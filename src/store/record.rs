@@ -12,11 +12,11 @@ use serde::ser::SerializeSeq as _;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Head, StoreError, field};
-use crate::codec;
-use crate::effect::Slot;
+use crate::ledger::effect::Slot;
 use crate::ledger::{
     Block, Checkpoint, Extras, Genesis, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Operation, Refusal,
 };
+use crate::types::codec;
 use crate::types::{Ballot, Hash, Hasher, Incarnation, NodeId, Seq, TransferId};
 
 /// The first format of each kind of record. [`Kind::newest`] returns the newest one.

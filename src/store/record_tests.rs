@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::effect::Slot;
+use crate::ledger::effect::Slot;
 use crate::ledger::{Action, Block, Genesis, Reason, Run};
 use crate::store::{Accepted, Head, Saved, field};
 use crate::types::{Amount, Ballot, Height};

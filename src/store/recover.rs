@@ -12,7 +12,7 @@ use super::journal::{Accepted, Head, Journal, creation_write, horizon_field};
 use super::record::{self, Horizon, Identity, Kind, LogBatch, Peer, RefusedBatch};
 use super::replay::{ChainReplay, Replayed};
 use super::{Store, StoreError, Stream, field};
-use crate::effect::{Record, Slot};
+use crate::ledger::effect::{Record, Slot};
 use crate::ledger::{Bank, Block, Extras, Genesis, HomeStart, LEVEL_NEWEST, Memory, Operation};
 use crate::paxos::SentBlock;
 use crate::types::{AccountId, Ballot, Epoch, Hash, Height, Incarnation, NodeId, Seq, TransferId};

@@ -5,16 +5,25 @@
 //! - [`UnitTable`], [`FurtherUnit`], [`UnitWord`]: the units of a bank, and which accounts count in each.
 //! - [`Height`], [`Seq`], [`Hash`](struct@Hash): the position of a block and of an entry, and the identity of a block.
 //! - [`Ballot`], [`CollectionNumber`]: rounds of Paxos. [`Incarnation`], [`Epoch`]: a node's store, and its process.
+//! - [`entropy`]: the one source of randomness. `codec`: values as bytes. `text`, `text_file`: untrusted text.
 //!
 //! All of them are small, ordered and hashable, and are checked when they are created. They do not depend on messages
 //! or stores.
 
 pub(crate) mod amount;
 mod ballot;
+#[doc(hidden)]
+pub mod codec;
 pub(crate) mod currency;
+pub mod entropy;
 mod hash;
 mod names;
 mod shares;
+#[doc(hidden)]
+pub mod text;
+#[cfg(feature = "client")]
+#[doc(hidden)]
+pub mod text_file;
 mod transfer_id;
 pub(crate) mod unit;
 mod unit_table;
@@ -22,7 +31,7 @@ mod unit_table;
 pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
 pub use hash::{Hash, HashError, Hasher};
-pub use names::{ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId};
+pub use names::{ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, nodes_text};
 pub use shares::NoShare;
 pub use transfer_id::{TransferId, TransferIdError};
 pub use unit::{Sum, SumError, Unit, UnitError};

@@ -351,6 +351,11 @@ impl<T: FromStr<Err = NameError>> serde::de::Visitor<'_> for FromText<T> {
     }
 }
 
+/// Returns the names of nodes as text: `A, B`.
+pub fn nodes_text<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
+    nodes.into_iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
-pub use super::access::AccessStatus;
+pub use super::access_status::AccessStatus;
 pub use super::account::{Balance, Hold, HoldPage};
 pub use super::envelope::{CallFrame, ReplyFrame};
 pub use super::failure::{Failure, FailureCode};
@@ -32,8 +32,8 @@ pub use super::version::{
 };
 pub(crate) use super::version::{KNOWS_FURTHER_UNITS, STANDS_IN};
 pub use super::welcome::Welcome;
-use crate::codec::{DecodeError, Reader};
 use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance};
+use crate::types::codec::{DecodeError, Reader};
 use crate::types::{AccountId, Amount, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
 /// Limits for the frames of clients.
@@ -73,7 +73,7 @@ impl Call {
     /// Reads the call in a frame, whose content is not trusted.
     ///
     /// # Errors
-    /// The errors of [`crate::codec::decode`].
+    /// The errors of [`crate::types::codec::decode`].
     pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
         let CallFrame { tag, ask, .. } = CallFrame::from_bytes(frame)?;
         Ok(Self { tag, ask })

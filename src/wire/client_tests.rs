@@ -1,8 +1,8 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::codec;
 use crate::ledger::{Answer, Approval, Reason};
+use crate::types::codec;
 use crate::wire::frame::frame_of;
 
 fn round_trip(reply: &Reply) -> Reply {

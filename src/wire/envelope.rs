@@ -4,8 +4,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::client::{Ask, Told};
-use crate::codec::{self, DecodeError, Reader};
 use crate::types::FurtherUnit;
+use crate::types::codec::{self, DecodeError, Reader};
 
 /// A [`Call`](super::client::Call) with all its fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-use crate::codec::{self, DecodeError};
+use crate::types::codec::{self, DecodeError};
 
 /// Size of a frame's length prefix, in bytes.
 const LENGTH_BYTES: usize = 4;

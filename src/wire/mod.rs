@@ -4,12 +4,13 @@
 //! - [`client::Call`], [`client::Reply`]: a client's [`client::Ask`] with its tag, and the node's [`client::Told`].
 //! - `Ask::row` in `calls.rs`: name, first version, right, audit line, weight and handler of each call.
 //! - [`client::common_version`]: the version of the protocol that a connection uses.
-//! - `connect`, `socket`: connections with and without TLS.
+//! - `connect`, `socket`: connections with and without TLS. [`access`]: who connects, and what they may do.
 //!
 //! [`crate::paxos::Message`] has the messages between nodes. `docs/wire` describes every byte, and `tests/wire_golden`
 //! checks that page.
 
-mod access;
+pub mod access;
+mod access_status;
 mod account;
 pub(crate) mod calls;
 pub mod client;

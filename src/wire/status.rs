@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::access::AccessStatus;
+use super::access_status::AccessStatus;
 use super::members::PeerStatuses;
 use super::welcome::homes;
 use crate::ledger::{Totals, Voters};
-use crate::text;
+use crate::types::text;
 use crate::types::{AccountId, Amount, Ballot, FurtherUnit, Hash, Height, NodeId, Unit, UnitTable};
 
 /// State of a node. An unknown state of a later version is read as [`State::Zombie`].

@@ -2,8 +2,8 @@
 
 use serde::Deserialize;
 
-use crate::codec;
 use crate::ledger::{LEVEL_FIRST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use crate::types::codec;
 
 /// Lowest version of the client protocol that this program speaks.
 pub const CLIENT_PROTOCOL_VERSION: u32 = 2;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::text;
+use crate::types::text;
 use crate::types::{Hash, NodeId, Unit};
 
 /// The answer to a client's `hello`.

@@ -10,8 +10,8 @@ use tracing::info;
 
 use super::caller::Caller;
 use crate::ledger::{Answer, Cause};
-use crate::text::printable;
 use crate::types::TransferId;
+use crate::types::text::printable;
 use crate::wire::calls::{Audit, CallRow};
 use crate::wire::client::{Ask, Failure};
 

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use super::failure;
-use crate::access::identity::Fingerprint;
-use crate::access::rights::{Grants, PLAIN};
-use crate::access::tls::Shown;
-use crate::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
 use crate::ledger::{Details, Found, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, ClientName};
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::rights::{Grants, PLAIN};
+use crate::wire::access::tls::Shown;
+use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
 use crate::wire::client::{Ask, Failure, FailureCode, Hold, KNOWS_FURTHER_UNITS, Status, Told, client_protocol_for};
 
 /// The client of a connection.
@@ -212,8 +212,8 @@ fn unknown_client(name: ClientName) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::index::ReadAccess as _;
     use crate::ledger::{Bank, Genesis, PartBalance, WholeBalance};
+    use crate::store::index::ReadAccess as _;
     use crate::types::{Amount, FurtherUnit, Seq, UnitTable};
     use crate::wire::client::{StatementEntry, StatementPage};
 

@@ -7,7 +7,7 @@ use super::caller::Reads;
 use super::questions::{Answerer, PATIENCE, SEARCH, await_reply};
 use super::stopped;
 use crate::actors::message::ReadListed;
-use crate::index::{Names, Question, ReadAccess};
+use crate::store::index::{Names, Question, ReadAccess};
 use crate::types::AccountId;
 use crate::wire::client::{AccountsPage, AccountsQuery, Failure, PaymentsQuery, Told};
 

@@ -13,8 +13,7 @@ use crate::actors::message::{ChangeBank, Collected, ReadMembers, Wish};
 use crate::ledger::block::NODES_MAX;
 use crate::ledger::members::{Objection, View};
 use crate::ledger::{LEVEL_WITH_EXTRAS, Members};
-use crate::render::nodes_text;
-use crate::types::{Height, Incarnation, NodeId};
+use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, Status, Told};
 use crate::wire::members::{NO_ROOM, name_is_used_up};
 

@@ -10,8 +10,8 @@ use super::caller::{Authentication, Caller};
 use super::questions::Answerer;
 use super::socket::{CallReader, FrameWriter, HELLO_WITHIN};
 use super::{ANSWERS_MAX, ClientConnection, QUESTION, WINDOW};
-use crate::access::served::Whose;
 use crate::actors::task::Task;
+use crate::wire::access::served::Whose;
 use crate::wire::socket::Socket;
 
 impl ClientConnection {

@@ -16,13 +16,13 @@ use super::{ClientConnection, Service, WITHIN_MAX, failure, request_number, stop
 use crate::actors::index::{ReadPast, Statements};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::{Collected, SubmitOrder};
-use crate::index::{PastQuery, Question};
 use crate::ledger::entry::EXPIRY_ID;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{
     AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_FOURTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT,
     Opening, Order, Past, Wait,
 };
+use crate::store::index::{PastQuery, Question};
 use crate::types::Height;
 use crate::wire::client::{Ask, DESCRIBED_MAX, Failure, FailureCode, STANDS_IN, Transfer};
 use crate::wire::wall_clock_ms;

@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::WINDOW;
-use crate::access::identity::Fingerprint;
+use crate::wire::access::identity::Fingerprint;
 
 /// Activity and greeting of one connection.
 pub(crate) struct Pulse {

@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::caller::Reads;
 use super::units::{KnownUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
+use crate::actors::advice::store_error_text;
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
@@ -20,12 +21,11 @@ use crate::actors::message::{
     ReadTrace, StoreView, Wish,
 };
 use crate::actors::network::ReadSent;
-use crate::index::{self, PastQuery, Statement};
 use crate::ledger::{
     Approval, Block, Details, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Verdict, Voters,
 };
 use crate::paxos::BlocksRequest;
-use crate::render::store_error_text;
+use crate::store::index::{self, PastQuery, Statement};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Height, Seq, TransferId};
 use crate::wire::calls::Route;

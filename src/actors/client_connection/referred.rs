@@ -7,9 +7,9 @@ use tokio::sync::oneshot;
 use super::Service;
 use super::caller::Reads;
 use super::questions::{Answerer, SEARCH, await_reply};
-use crate::index;
 use crate::ledger::details::canonical;
 use crate::ledger::{Action, Entry};
+use crate::store::index;
 use crate::types::{AccountId, Amount, Height, Seq, TransferId};
 use crate::wire::client::{Failure, FailureCode, REFERRED_MAX, REFERS_TO_LOGS, Referred, Told};
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use actix::Recipient;
 
 use super::ChainSearches;
-use crate::access::OrdinaryAccounts;
 use crate::actors::board::ReadStatus;
 use crate::actors::ledger::{AddUnit, SubmitChecked};
 use crate::actors::message::{
@@ -16,6 +15,7 @@ use crate::actors::network::ReadSent;
 use crate::actors::steady::SteadyClock;
 use crate::ledger::Genesis;
 use crate::types::{Incarnation, NodeId};
+use crate::wire::access::OrdinaryAccounts;
 
 /// Addresses of the roles (actors) of a node, and its constants.
 #[expect(missing_docs, reason = "each field takes the message of its type")]

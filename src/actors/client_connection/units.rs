@@ -1,8 +1,8 @@
 //! Keeps a client from reading or writing amounts in a unit that it does not know (U5, U7).
 
 use super::failure;
-use crate::access::OrdinaryAccounts;
 use crate::types::{AccountId, UnitTable};
+use crate::wire::access::OrdinaryAccounts;
 use crate::wire::client::{Ask, Failure, FailureCode, KNOWS_FURTHER_UNITS, ReplyFrame, Told};
 use crate::wire::frame::frame_of;
 

@@ -64,7 +64,7 @@ impl Batches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Recorder;
+    use crate::node::testing::Recorder;
 
     #[actix_rt::test]
     async fn a_batch_is_found_by_client_and_first_tag_until_it_is_answered() {

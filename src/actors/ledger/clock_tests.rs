@@ -1,7 +1,7 @@
 use super::super::tests::{approved, ledger, log, submit};
 use super::*;
 use crate::ledger::{Answer, Answers};
-use crate::testing::{Recorder, transfer};
+use crate::node::testing::{Recorder, transfer};
 use crate::types::TransferId;
 
 const NOW_MS: u64 = 1_800_000_000_000;

@@ -2,7 +2,7 @@
 
 use super::{HeldAction, LedgerActor, VIEWS_MAX};
 use crate::actors::message::{Examine, Examined};
-use crate::effect::WaitsFor;
+use crate::ledger::effect::WaitsFor;
 use crate::paxos::{PrepareView, Verdict};
 use crate::types::Height;
 

@@ -6,12 +6,12 @@ use tokio::sync::oneshot;
 use super::super::tests::{HOURS, applied, approved, chosen, collection_done, ledger, ledger_of, log, submit};
 use super::*;
 use crate::actors::message::{Collect, RoleMessage, SettleNow};
-use crate::effect::{Record, Urgency};
+use crate::ledger::effect::{Record, Urgency};
 use crate::ledger::{Answers, Genesis, Lack, LogOffer, Wait};
+use crate::node::testing::{Recorder, Sent, ballot, bank, block, chain, genesis, node, prepare, transfer};
+use crate::paxos::roles::Distance;
+use crate::paxos::roles::RoleMessage::{Apply, Chosen, Settle, Witness};
 use crate::paxos::{Accept, KnownOfYou};
-use crate::roles::Distance;
-use crate::roles::RoleMessage::{Apply, Chosen, Settle, Witness};
-use crate::testing::{Recorder, Sent, ballot, bank, block, chain, genesis, node, prepare, transfer};
 use crate::types::{Amount, Seq};
 
 #[actix_rt::test]

@@ -12,7 +12,7 @@ use actix::{Context, Handler};
 
 use super::LedgerActor;
 use crate::actors::message::StoreMissing;
-use crate::effect::{Effect, HaltReason};
+use crate::ledger::effect::{Effect, HaltReason};
 
 /// Number of successive checks that must find the log empty. In the seconds between them, peers receive the last
 /// COMMIT, and the operator may move the files back.

@@ -6,7 +6,7 @@
 use actix::{Context, Handler, Message as ActixMessage};
 
 use super::LedgerActor;
-use crate::access::OrdinaryAccounts;
+use crate::wire::access::OrdinaryAccounts;
 
 /// Asks the Ledger to keep this set up to date. The set is complete once the message is answered.
 #[derive(Clone, Debug, ActixMessage)]

@@ -12,7 +12,7 @@ use crate::actors::message::{
     ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance, Wish,
 };
 use crate::actors::task::next_turn;
-use crate::effect::Effect;
+use crate::ledger::effect::Effect;
 use crate::ledger::home::{Tracing, sum};
 use crate::ledger::{Action, Change, Found, Home, HomeAction, Ticket};
 use crate::wire::client::{AccountsPage, ListedAccount};

@@ -6,8 +6,8 @@ use super::super::tests::{SLACK, approved, collection_done, ledger, ledger_of, l
 use super::*;
 use crate::actors::message::Submit;
 use crate::ledger::{AccountState, Answer, Answers, Genesis, Request, Verdict, Wait};
-use crate::roles::RoleMessage::Settle;
-use crate::testing::{Recorder, Sent, node, transfer};
+use crate::node::testing::{Recorder, Sent, node, transfer};
+use crate::paxos::roles::RoleMessage::Settle;
 use crate::types::{AccountId, Amount, Height, Seq};
 
 #[actix_rt::test]

@@ -5,13 +5,13 @@ use super::super::tests::{approved, ledger, log, stop_waiting, submit};
 use super::*;
 use crate::actors::ledger::turns::{LONG_TURN, TURN, UNDECIDED_MAX, UNWRITTEN_MAX};
 use crate::actors::message::{Examine, Examined, ReadBank, RoleMessage};
-use crate::effect::{Record, Urgency};
+use crate::ledger::effect::{Record, Urgency};
 use crate::ledger::{
     Action, Answers, Bank, Block, Change, Described, Details, LEVEL_NEWEST, LOOKUP_BATCH, Opening, Operation, Past,
     Reason, Refusal, Wait,
 };
-use crate::roles::RoleMessage::Apply;
-use crate::testing::{Recorder, Sent, ballot, genesis, node, prepare, transfer};
+use crate::node::testing::{Recorder, Sent, ballot, genesis, node, prepare, transfer};
+use crate::paxos::roles::RoleMessage::Apply;
 use crate::types::{AccountId, Height};
 
 const HOURS: Duration = Duration::from_secs(10_000);

@@ -6,11 +6,11 @@ use actix::{Context, Handler};
 use tracing::debug;
 
 use super::{HeldAction, LedgerActor};
-use crate::effect::{Effect, Urgency, WaitsFor};
+use crate::ledger::effect::{Effect, Urgency, WaitsFor};
 use crate::ledger::home::own_entries_wait_for;
 use crate::ledger::{Block, Change, Logs};
+use crate::paxos::roles::{RoleMessage, ToLedger};
 use crate::paxos::{CollectionOutcome, KnownOfYou};
-use crate::roles::{RoleMessage, ToLedger};
 use crate::types::{Amount, CollectionNumber, NodeId};
 
 impl Handler<ToLedger> for LedgerActor {

@@ -282,7 +282,7 @@ impl Turns {
 mod tests {
     use super::super::tests::submit;
     use super::*;
-    use crate::testing::Recorder;
+    use crate::node::testing::Recorder;
 
     /// Returns the batch of each request that is decided in a turn.
     fn decided(turns: &mut Turns) -> Vec<u64> {

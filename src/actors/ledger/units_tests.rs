@@ -2,10 +2,10 @@ use std::sync::Arc;
 
 use super::super::tests::ledger_of;
 use super::*;
-use crate::effect::Urgency;
+use crate::ledger::effect::Urgency;
 use crate::ledger::{Bank, Block, Deadline, Described, Details, Genesis, Opening, Order, Past, Request, UpTo, Wait};
-use crate::roles::RoleMessage::Apply;
-use crate::testing::{Recorder, Sent, node};
+use crate::node::testing::{Recorder, Sent, node};
+use crate::paxos::roles::RoleMessage::Apply;
 use crate::types::{Amount, Height, UnitTable};
 
 fn further(word: &str, unit: &str) -> FurtherUnit {

@@ -20,21 +20,21 @@ use super::{
     Acquainted, Closed, ConnectionReport, NetworkTiming, Opened, OwnBank, PEER_FRAME_BYTES_MAX, QUEUE_MAX, Queued,
     TcpNetwork,
 };
-use crate::access::served::Whose;
-use crate::access::tls::{self, Shown};
-use crate::access::{Access, Party};
 use crate::actors::accept::{LogLimiter, accept};
+use crate::actors::advice::link_refusal_text;
 use crate::actors::board::StoreShown;
 use crate::actors::distance::Arriving;
 use crate::actors::links::LinkPort;
 use crate::actors::message::{Incoming, Introduced};
-use crate::codec;
-use crate::handshake::LinkRefusal;
+use crate::paxos::handshake::LinkRefusal;
 use crate::paxos::message::PROTOCOL_VERSION;
 use crate::paxos::{Hello, Message, Refused};
-use crate::render::link_refusal_text;
-use crate::text::brief;
 use crate::types::NodeId;
+use crate::types::codec;
+use crate::types::text::brief;
+use crate::wire::access::served::Whose;
+use crate::wire::access::tls::{self, Shown};
+use crate::wire::access::{Access, Party};
 use crate::wire::frame::{READ_BYTES, frame_of, read_frame_in_parts};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 use crate::wire::{FrameError, read_frame};

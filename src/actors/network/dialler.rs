@@ -12,15 +12,15 @@ use tracing::warn;
 
 use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
 use super::{ConnectionReport, NetworkTiming, TcpNetwork};
-use crate::access::{Access, tls};
+use crate::actors::advice::link_refusal_text;
 use crate::actors::links::LinkPort;
 use crate::actors::message::{Introduce, Introduced};
-use crate::entropy::Entropy;
 use crate::paxos::Hello;
-use crate::render::link_refusal_text;
-use crate::text::brief;
 use crate::types::NodeId;
+use crate::types::entropy::Entropy;
+use crate::types::text::brief;
 use crate::wire::FrameError;
+use crate::wire::access::{Access, tls};
 use crate::wire::connect::connect;
 
 /// The interval at which a node checks if it has any connection. If it has none, it also dials the peers that should

@@ -11,12 +11,12 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::time::{Instant, sleep};
 
 use super::BenchStore;
-use crate::access::Identity;
 use crate::cli::{Failure, certs};
 use crate::client::{Client, ClientOptions};
-use crate::demo::TcpProxy;
+use crate::node::demo::TcpProxy;
 use crate::store::RedisStore;
 use crate::types::{AccountId, NodeId};
+use crate::wire::access::Identity;
 use crate::wire::client::{State, Status};
 
 /// Opening balance of each account. No run moves that much.

@@ -12,11 +12,11 @@ use super::report::{BenchReport, Measured};
 use super::usage::{Usage, own_cpu};
 use super::workloads::{ENTRY_BYTES, WARM_UP};
 use super::{RunBench, Workload};
-use crate::access::Identity;
 use crate::cli::Failure;
 use crate::client::{Client, ClientOptions, Outcome};
 use crate::ledger::{Opening, Request, Wait};
 use crate::types::{AccountId, Amount};
+use crate::wire::access::Identity;
 
 /// Time limit for one transfer.
 const WITHIN: Duration = Duration::from_secs(30);

@@ -4,11 +4,11 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::access::Identity;
-use crate::codec;
-use crate::entropy::Entropy;
 use crate::ledger::Wait;
+use crate::types::codec;
+use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount, TransferId};
+use crate::wire::access::Identity;
 use crate::wire::client::{Ask, Call, TRANSFERS_MAX, Transfer};
 
 /// Time limit of a call. Afterwards the node returns the outcomes that it has.

@@ -17,8 +17,8 @@ use super::report::{BenchReport, grouped};
 use super::target::Target;
 use super::workloads::WARM_UP;
 use crate::cli::Failure;
-use crate::entropy::Entropy;
 use crate::ledger::Wait;
+use crate::types::entropy::Entropy;
 
 /// Default number of callers.
 const CALLERS: usize = 50;

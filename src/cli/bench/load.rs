@@ -12,12 +12,12 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::frames::{Frames, IdSequence, LoadSpec};
-use crate::access::{Identity, tls};
 use crate::cli::Failure;
-use crate::codec;
-use crate::entropy::Entropy;
 use crate::ledger::Answer;
 use crate::types::NodeId;
+use crate::types::codec;
+use crate::types::entropy::Entropy;
+use crate::wire::access::{Identity, tls};
 use crate::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, REPLY_BYTES_MAX, Reply, Told};
 use crate::wire::frame::frame_of;
 

@@ -24,7 +24,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use tokio::task::LocalSet;
 
-use super::ask::KnownBy;
+use super::commands::KnownBy;
 use super::signals::Signals;
 use super::{Failure, Finished, Output, count};
 

@@ -26,8 +26,8 @@ use super::report::{BenchReport, grouped, time};
 use super::{BenchStore, RunBench};
 use crate::cli::{Failure, remark};
 use crate::client::{Client, Outcome, Payment};
-use crate::entropy::Entropy;
 use crate::ledger::{Opening, Wait};
+use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount};
 
 const ROUND_TRIP: Duration = Duration::from_millis(40);

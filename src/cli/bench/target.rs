@@ -8,11 +8,11 @@ use std::time::Duration;
 use super::RunBench;
 use super::bank::{self, LocalBank};
 use super::frames::{Encoded, LoadSpec};
-use crate::access::Identity;
 use crate::cli::Failure;
 use crate::client::{Client, ClientOptions};
 use crate::ledger::Wait;
 use crate::types::{AccountId, Amount};
+use crate::wire::access::Identity;
 
 /// Time limit for the query about a running bank.
 const WITHIN: Duration = Duration::from_secs(30);

@@ -20,8 +20,8 @@ use super::target::Target;
 use super::workloads::WARM_UP;
 use super::{RunBench, Workload};
 use crate::cli::Failure;
-use crate::entropy::Entropy;
 use crate::ledger::Wait;
+use crate::types::entropy::Entropy;
 
 /// Pairs of transfers in each call, and callers. TigerBeetle accepts no larger calls than the last one.
 const SIZES: [(usize, usize); 4] = [(1, 1), (1, 32), (100, 16), (8_189, 4)];

@@ -18,8 +18,8 @@ use super::target::{Target, TargetHome};
 use super::usage::{Usage, own_cpu};
 use super::{RunBench, Workload, verify};
 use crate::cli::{Failure, remark};
-use crate::entropy::Entropy;
 use crate::ledger::Wait;
+use crate::types::entropy::Entropy;
 use crate::wire::client::State;
 
 /// Time for which calls run before they are measured.

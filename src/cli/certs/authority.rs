@@ -9,8 +9,8 @@ use rcgen::{
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
-use crate::access::Party;
-use crate::access::identity::day;
+use crate::wire::access::Party;
+use crate::wire::access::identity::day;
 use crate::wire::wall_clock_ms;
 
 const DAY: u64 = 24 * 3_600;

@@ -6,12 +6,12 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use super::authority::{Authority, blocks, is_certificate};
-use crate::access::identity::Fingerprint;
-use crate::access::rights::PLAIN;
-use crate::access::{Identity, Party};
-use crate::access_file;
-use crate::durable::{create_parents, sync_name};
+use crate::cli::files::access_file;
+use crate::store::durable::{create_parents, sync_name};
 use crate::types::ClientName;
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::rights::PLAIN;
+use crate::wire::access::{Identity, Party};
 
 /// The file with the key of the authority.
 pub(in crate::cli) const AUTHORITY: &str = "authority.pem";

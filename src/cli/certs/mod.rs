@@ -17,8 +17,8 @@ use serde_json::json;
 pub(super) use self::folder::AUTHORITY;
 use self::folder::{Folder, Made, bare_host};
 use super::{Failure, Report, remark};
-use crate::access::{Identity, Party};
 use crate::types::{ClientName, NodeId};
+use crate::wire::access::{Identity, Party};
 
 const EXAMPLES: &str = "Examples:
   paxbank certs new keys A=10.0.0.1 B=10.0.0.2 C=10.0.0.3 --client admin --client shop

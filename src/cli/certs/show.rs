@@ -6,12 +6,12 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::AUTHORITY;
-use crate::access::Identity;
-use crate::access::identity::day;
-use crate::access::rights::{Accounts, Grants, PLAIN};
-use crate::access_file;
+use crate::cli::files::access_file;
 use crate::cli::{Report, remark};
-use crate::render::set_amount;
+use crate::client::render::set_amount;
+use crate::wire::access::Identity;
+use crate::wire::access::identity::day;
+use crate::wire::access::rights::{Accounts, Grants, PLAIN};
 
 /// Shows the owners of identity files, and when their certificates expire.
 #[derive(Args)]

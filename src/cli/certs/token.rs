@@ -3,8 +3,8 @@
 use clap::Args;
 use serde_json::json;
 
-use crate::access::identity::Fingerprint;
 use crate::cli::Report;
+use crate::wire::access::identity::Fingerprint;
 
 /// Creates a token for a client without a certificate, and shows the line for the access file.
 #[derive(Args)]

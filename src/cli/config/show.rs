@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 
 use super::file::{ConfigFile, SettingType};
 use super::flags;
+use crate::cli::files::genesis_file;
 use crate::cli::node::NodeFlags;
 use crate::cli::redis_login::PASSWORD_VARIABLE;
 use crate::cli::{Failure, Finished, Report};
-use crate::genesis_file;
-use crate::render::set_totals;
+use crate::client::render::set_totals;
 
 const EXAMPLES: &str = "Examples:
   paxbank config --config a.toml                   what a node would be run with, and where each value comes from

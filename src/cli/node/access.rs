@@ -12,13 +12,13 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::flags::NodeFlags;
-use crate::access::identity::{Fingerprint, day};
-use crate::access::served::SecuredPeers;
-use crate::access::{Access, Credentials, Identity, Rights};
-use crate::access_file::{self, AccessFileError};
 use crate::cli::Failure;
 use crate::cli::certs::AUTHORITY;
+use crate::cli::files::access_file::{self, AccessFileError};
 use crate::types::NodeId;
+use crate::wire::access::identity::{Fingerprint, day};
+use crate::wire::access::served::SecuredPeers;
+use crate::wire::access::{Access, Credentials, Identity, Rights};
 
 /// Pause between two checks of the files. A change counts after two equal checks, because the file may still be
 /// written.

@@ -8,8 +8,8 @@ use std::str::FromStr;
 use clap::{ArgAction, Args, ValueEnum};
 
 use crate::cli::Failure;
+use crate::cli::files::genesis_file;
 use crate::cli::redis_login::RedisLogin;
-use crate::genesis_file;
 use crate::ledger::Genesis;
 use crate::store::StoreAddress;
 use crate::types::{Amount, NodeId};

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use super::flags::NodeFlags;
-use crate::access::Access;
 use crate::cli::Failure;
 use crate::node::server::Server;
+use crate::wire::access::Access;
 
 #[cfg(feature = "http")]
 mod served {
@@ -17,8 +17,8 @@ mod served {
 
     use super::{Access, Failure, NodeFlags, PathBuf, Server, SocketAddr};
     use crate::cli::node::{listen, local_address};
-    use crate::demo::Demo;
     use crate::http::{Front, Http};
+    use crate::node::demo::Demo;
 
     /// Sockets for HTTP.
     pub(in crate::cli) struct Sockets(Vec<std::net::TcpListener>);
@@ -104,7 +104,7 @@ mod served {
 
     use super::{Access, Failure, NodeFlags, PathBuf, Server, SocketAddr};
 
-    use crate::demo::Demo;
+    use crate::node::demo::Demo;
 
     pub(in crate::cli) enum Sockets {}
 

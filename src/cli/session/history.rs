@@ -6,7 +6,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
-use crate::durable::sync_name;
+use crate::store::durable::sync_name;
 
 /// Number of remembered lines.
 pub(super) const HISTORY_MAX: usize = 1_000;

@@ -8,8 +8,8 @@ use tokio::sync::oneshot;
 use super::KnownNames;
 use super::prompt::{Prompt, Terminal};
 use crate::cli::Failure;
-use crate::shell::Grammar;
-use crate::text_file::TextReader;
+use crate::cli::shell::Grammar;
+use crate::types::text_file::TextReader;
 
 /// Limit of a line in a script. Commands are much shorter.
 const LINE_BYTES_MAX: usize = 64 << 10;

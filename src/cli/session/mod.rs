@@ -1,4 +1,4 @@
-//! A session of commands in the language of [`crate::shell`]. They come from a prompt, an argument or a pipe.
+//! A session of commands in the language of [`crate::cli::shell`]. They come from a prompt, an argument or a pipe.
 //!
 //! An [`Executor`] executes the commands. This module reads them, prints their results, and decides when the session
 //! ends.
@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 
 use super::signals::Signals;
 use super::{Failure, Finished, Output, Report, conclude, remark_at};
-use crate::shell::{Command, Grammar, Names, help, nearest, parse_each};
+use crate::cli::shell::{Command, Grammar, Names, help, nearest, parse_each};
 use crate::types::AccountId;
 use lines::{LineSource, ReadLine};
 

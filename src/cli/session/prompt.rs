@@ -11,7 +11,7 @@ use rustyline::{CompletionType, Config, Context, Editor};
 use super::KnownNames;
 use super::history::{HISTORY_MAX, History};
 use super::lines::ReadLine;
-use crate::shell::{Grammar, complete};
+use crate::cli::shell::{Grammar, complete};
 
 /// A prompt at the terminal.
 pub(super) struct Prompt {

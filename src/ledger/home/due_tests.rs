@@ -1,6 +1,6 @@
 use super::super::tests::{answer, approved, block, from_b, home, home_with, node, request, submit, ticket, traces};
 use super::*;
-use crate::effect::Record;
+use crate::ledger::effect::Record;
 use crate::ledger::home::HomeLimits;
 use crate::ledger::{Answer, Ticket, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height};

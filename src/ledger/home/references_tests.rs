@@ -1,9 +1,9 @@
 use super::super::tests::{home, node, request, start, ticket};
 use super::*;
-use crate::entropy::Entropy;
 use crate::ledger::Action;
 use crate::ledger::home::{HomeLimits, HomeStart};
 use crate::ledger::{Bank, Block, Candidate, Change, Entry, LEVEL_NEWEST, LogOffer, Logs, Memory, Value};
+use crate::types::entropy::Entropy;
 use std::sync::Arc;
 
 /// A home, its chain, and an index that is some blocks behind.

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use super::{Home, HomeAction};
-use crate::effect::{Effect, Record};
 use crate::ledger::checkpoint::Saving;
+use crate::ledger::effect::{Effect, Record};
 use crate::ledger::settled_at::SettledAt;
 use crate::types::{Height, Seq};
 

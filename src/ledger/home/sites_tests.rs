@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::tests::{node, start, ticket};
 use super::{Described, Home, HomeAction, HomeLimits, HomeStart, Past, Used};
-use crate::effect::Effect;
+use crate::ledger::effect::Effect;
 use crate::ledger::{
     Answer, Bank, Block, Candidate, Cause, Change, Deadline, Details, Entry, Extras, Genesis, LogOffer, Logs, Memory,
     Request, Value, Wait,

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use super::{Home, HomeAction, Step};
-use crate::effect::Effect;
 use crate::ledger::cause::{Cause, Grounds};
+use crate::ledger::effect::Effect;
 use crate::ledger::entry::{AccountState, Action, Operation};
 use crate::ledger::{Answer, Reason, Ticket, Wait};
 use crate::types::{AccountId, Amount, TransferId};

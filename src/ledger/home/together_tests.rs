@@ -2,7 +2,7 @@ use super::super::HomeAction;
 use super::super::sites::{Sites, account, outcomes, payment};
 use super::super::tests::{answer, ticket};
 use super::*;
-use crate::effect::Effect;
+use crate::ledger::effect::Effect;
 use crate::ledger::{Deadline, Reason};
 
 const END_MS: u64 = 1_000_000;

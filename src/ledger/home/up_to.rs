@@ -9,7 +9,7 @@
 use super::decide::IncomingRequest;
 use super::rules::{missing_accounts, opens_share};
 use super::{Described, Home, HomeAction, Step};
-use crate::effect::Effect;
+use crate::ledger::effect::Effect;
 use crate::ledger::{Action, Answer, Details, Request, Ticket, Wait};
 use crate::types::Amount;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::super::StoreError;
 use super::database::{DatabaseHandle, Opener};
 use super::file::{LockError, LockedFile};
-use crate::durable::{create_parents, sync_name};
+use crate::store::durable::{create_parents, sync_name};
 
 /// A store or archive that consists of a database file.
 pub(super) trait DatabaseFile: Sized {

@@ -9,7 +9,7 @@ use ::redb::StorageBackend;
 
 use super::file::{Lock, LockError, LockedFile, WritePriority, is_same_file};
 use super::wal::WalPlace;
-use crate::durable::sync_name;
+use crate::store::durable::sync_name;
 
 /// The file of the write-ahead log.
 #[derive(Debug)]

@@ -12,7 +12,7 @@ use super::super::{Append, StoreError, Stream, Write, field};
 use super::blocks::SettledBlocks;
 use super::database::Snapshot;
 use super::mark::MARK_BYTES;
-use crate::codec::{self, DecodeError};
+use crate::types::codec::{self, DecodeError};
 
 /// A record of the write-ahead log: the changes of one write, which has passed all checks.
 ///

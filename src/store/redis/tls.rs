@@ -16,7 +16,7 @@ use rustls::sign::CertifiedKey;
 use rustls::{AlertDescription, CertificateError, ClientConfig, ClientConnection, RootCertStore};
 
 use super::address::{RedisAddress, RedisPlace};
-use crate::access::pem::{has_key, pem_text, private_key};
+use crate::wire::access::pem::{has_key, pem_text, private_key};
 
 /// Trusted authorities and the client certificate for `rediss://`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,0 +1,46 @@
+//! Explains to operators why a node stops, or rejects a store or a peer, with the commands that help.
+
+use crate::ledger::effect::HaltReason;
+use crate::paxos::handshake::LinkRefusal;
+use crate::store::StoreError;
+
+/// The command that lets the bank accept a node with a new store.
+const REPLACE_HINT: &str = " (paxbank members replace)";
+
+/// Returns a store error as text, with the command that helps.
+pub(crate) fn store_error_text(error: &StoreError) -> String {
+    use StoreError::{Corrupt, Gap, OtherArchive, Unsafe, WentBack};
+    match error {
+        Corrupt { .. } | Gap { archive: Some(_), .. } | OtherArchive { .. } | WentBack { .. } => {
+            format!("{error}{REPLACE_HINT}")
+        }
+        Unsafe { address, .. } => format!("{error}; `paxbank doctor --store {address}` says more"),
+        _ => error.to_string(),
+    }
+}
+
+/// Returns the reason why a node stops for good, with the commands that help.
+pub(crate) fn halt_text(reason: &HaltReason) -> String {
+    use HaltReason::{ForeignOwnEntry, LostDisk, Overtaken, WentBack};
+    match reason {
+        ForeignOwnEntry(_) | WentBack { .. } | Overtaken { .. } => format!("{reason}{REPLACE_HINT}"),
+        LostDisk { nothing_settled: false, .. } => {
+            format!(
+                "{reason}. paxbank members replace lets it in; paxbank members lost lists what it had approved and \
+                 nobody else has"
+            )
+        }
+        _ => reason.to_string(),
+    }
+}
+
+/// Returns the reason why a link rejects its peer, with the command that lets the bank accept it.
+pub(crate) fn link_refusal_text(refusal: &LinkRefusal) -> String {
+    match refusal {
+        LinkRefusal::Incarnation { peer, .. } => {
+            format!("{refusal}; for a new one, run paxbank members replace {peer}")
+        }
+        LinkRefusal::Outside { own } => format!("{refusal}: run paxbank members replace {own}"),
+        _ => refusal.to_string(),
+    }
+}

@@ -1,0 +1,49 @@
+//! Formats commands that repeat the lost approvals of a node, for people to copy.
+
+use crate::client::json;
+use crate::ledger::{Details, Held};
+use crate::types::text::printable;
+use crate::types::{AccountId, Amount, TransferId, Unit};
+
+/// Returns the command that holds money again.
+pub(super) fn hold_command(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> String {
+    let (amount, until, note) =
+        (Unit::of(from).digits(*amount), json::time(*until_ms), option("note", note.as_deref()));
+    format!("paxbank hold {from} {to} {amount} --until {until}{note}")
+}
+
+/// Returns the command that charges a hold again.
+pub(super) fn charge_command(
+    (from, to, amount): (AccountId, AccountId, Amount),
+    hold: TransferId,
+    Details { reference, note, .. }: &Details,
+) -> String {
+    let options = option("reference", reference.as_deref()) + &option("note", note.as_deref());
+    format!("paxbank transfer {from} {to} {} --from-hold {hold}{options}", Unit::of(from).digits(amount))
+}
+
+/// Returns an option with its text quoted for a shell, or an empty string if there is no text.
+fn option(name: &str, text: Option<&str>) -> String {
+    text.map_or_else(String::new, |text| format!(" --{name} '{}'", printable(text).replace('\'', "'\\''")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_are_quoted_for_a_shell() {
+        let (from, to) = ("uma@A".parse().unwrap(), "rental@A".parse().unwrap());
+        let note = Some("Uma's $(boat); \"Ida\"".into());
+        let held = Held { to, amount: Amount::new(50), until_ms: 1_798_675_200_000, note };
+        let expected =
+            r#"paxbank hold uma@A rental@A 50 --until 2026-12-31T00:00:00Z --note 'Uma'\''s $(boat); "Ida"'"#;
+        assert_eq!(hold_command(from, &held), expected);
+        let details = Details::new("R-1", "", None).unwrap();
+        let charge = charge_command((from, to, Amount::new(3)), 7.into(), &details);
+        assert_eq!(
+            charge,
+            "paxbank transfer uma@A rental@A 3 --from-hold 00000000000000000000000007 --reference 'R-1'"
+        );
+    }
+}

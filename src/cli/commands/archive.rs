@@ -1,0 +1,174 @@
+//! Reads the file of an exported chain: a line of JSON for the genesis, then one for each block (docs/export.md).
+
+use std::io::BufRead;
+use std::sync::Arc;
+
+use serde::Deserialize;
+
+use crate::cli::Failure;
+use crate::client::json::export::{BlockLine, GenesisLine, NEWEST};
+use crate::ledger::{Block, Genesis, Replay};
+use crate::types::Height;
+use crate::types::text::brief;
+use crate::types::text_file::{TextError, TextFault, TextLine, TextReader};
+
+/// First bytes of every exported file.
+const HEADER: &[u8] = b"{\"format\":";
+/// The content of the first line, for messages.
+const FIRST_LINE: &str = "the genesis of an exported chain";
+/// Longest line in bytes: room for a block of the largest reply, each byte of which takes less than four in JSON.
+const LINE_BYTES_MAX: usize = 64 << 20;
+
+/// Number of the file format, which the first line has in every format.
+#[derive(Deserialize)]
+struct FormatLine {
+    format: u32,
+}
+
+/// Verified content of a whole file.
+pub(super) struct Archive {
+    pub(super) genesis: Genesis,
+    /// The chain of the file, and the state of the bank at its end.
+    pub(super) replay: Replay,
+    /// Number of entries in all blocks.
+    pub(super) entries: usize,
+}
+
+impl Archive {
+    /// Reads and verifies a file: every hash, parent, state and entry, the sum of all balances, and that nothing is
+    /// missing at the end.
+    ///
+    /// Error messages call the file `name`, and have the line of the first fault.
+    pub(super) fn read(name: &str, input: impl BufRead) -> Result<Self, Failure> {
+        Self::read_each(name, input, |_, _| Ok(()))
+    }
+
+    /// Like [`Self::read`], and calls `each` with every verified block.
+    pub(super) fn read_each(
+        name: &str,
+        input: impl BufRead,
+        mut each: impl FnMut(&Genesis, &Arc<Block>) -> Result<(), String>,
+    ) -> Result<Self, Failure> {
+        let mut lines = FileLines { name, text: TextReader::new(input, LINE_BYTES_MAX) };
+        let (genesis, announced) = lines.read_genesis()?;
+        let (mut replay, mut entries) = (Replay::new(&genesis), 0);
+        let (mut last, mut blank) = (1, None);
+        while let Some(line) = lines.next()? {
+            last = line.text.number();
+            // Editors may leave blank lines at the end. A blank line before a block stands for a lost line.
+            if line.text.is_blank() {
+                blank = blank.or_else(|| Some(line.damage("this is not a block: it is blank")));
+                continue;
+            }
+            if let Some(damage) = blank {
+                return Err(damage);
+            }
+            // `paxbank export --follow` may still be writing the last line.
+            if announced.is_none() && !line.text.is_ended() {
+                break;
+            }
+            let block: BlockLine = line.parse("a block")?;
+            if let Some(height) = announced.filter(|height| replay.height() == *height) {
+                return Err(line.damage(&format!("the first line says that block {height} is the last")));
+            }
+            let block = Arc::new(block.block().map_err(|what| line.damage(&what))?);
+            replay.apply(&block).map_err(|what| line.damage(&format!("block {}: {what}", block.height())))?;
+            entries += block.entry_count();
+            each(&genesis, &block).map_err(|what| line.damage(&what))?;
+        }
+        if let Some(announced) = announced.filter(|height| replay.height() != *height) {
+            let here = replay.height();
+            return Err(Failure::damage(format!(
+                "{name}, line {}: the file ends after block {here}, its first line says {announced}: it was cut",
+                last + 1
+            )));
+        }
+        Ok(Self { genesis, replay, entries })
+    }
+}
+
+/// A reader that keeps only the current line of a file in memory.
+struct FileLines<'a, R> {
+    name: &'a str,
+    text: TextReader<R>,
+}
+
+/// A line, with the name of its file for error messages.
+struct FileLine<'a> {
+    name: &'a str,
+    text: TextLine<'a>,
+}
+
+impl<R: BufRead> FileLines<'_, R> {
+    /// Reads and verifies the first line. Returns the genesis, and the height of the last block unless the file grows.
+    fn read_genesis(&mut self) -> Result<(Genesis, Option<Height>), Failure> {
+        let name = self.name;
+        let Some(header) = self.next()? else {
+            return Err(Failure::usage(format!("{name} is empty; give a file that paxbank export wrote")));
+        };
+        header.check_format()?;
+        let first: GenesisLine = header.parse(FIRST_LINE)?;
+        let height = first.height;
+        Ok((first.genesis().map_err(|what| header.damage(&what))?, height))
+    }
+
+    /// Returns the next line, or `None` at the end of the file.
+    fn next(&mut self) -> Result<Option<FileLine<'_>>, Failure> {
+        let name = self.name;
+        let wrong = |error: TextError| match error.fault {
+            TextFault::TooLong(_) if error.line > 1 => Failure::damage(format!("{name}, {error}")),
+            // The user gave a wrong file, or the disk failed.
+            _ => Failure::usage(format!("{name}, {error}")),
+        };
+        Ok(self.text.next_line().map_err(wrong)?.map(|text| FileLine { name, text }))
+    }
+}
+
+impl FileLine<'_> {
+    /// Fails if the first line is no header at all, or one of a later format. Such a file is not reported as damaged.
+    fn check_format(&self) -> Result<(), Failure> {
+        let (name, line) = (self.name, self.text.bytes());
+        if !line.starts_with(HEADER) && serde_json::from_slice::<FormatLine>(line).is_err() {
+            let message =
+                format!("{name} is no exported chain: its first line does not begin as one; was it exported?");
+            return Err(Failure::usage(message));
+        }
+        // The format number is parsed alone, because a later format may have other fields.
+        let FormatLine { format } = self.parse(FIRST_LINE)?;
+        if format > NEWEST {
+            let message = format!("{name} has format {format}, this program reads up to {NEWEST}; use a newer one");
+            return Err(Failure::usage(message));
+        }
+        Ok(())
+    }
+
+    /// Parses the line. Error messages call the expected content `what`.
+    fn parse<T: for<'de> Deserialize<'de>>(&self, what: &str) -> Result<T, Failure> {
+        let wrong = |error: serde_json::Error| match error.is_eof() && !self.text.is_ended() {
+            true => self.damage("the file ends inside of this line: it was cut"),
+            false => self.damage(&format!("this is not {what}: {}", reason(&error))),
+        };
+        serde_json::from_slice(self.text.bytes()).map_err(wrong)
+    }
+
+    fn damage(&self, what: &str) -> Failure {
+        Failure::damage(format!("{}, line {}: {what}", self.name, self.text.number()))
+    }
+}
+
+/// Longest reason in an error message, in characters. A reason may quote the file.
+const REASON_MAX: usize = 300;
+
+/// Returns the message of the JSON parser with the column only. The parser gets single lines, so its line number is
+/// always 1.
+fn reason(error: &serde_json::Error) -> String {
+    let text = brief(&error.to_string(), REASON_MAX);
+    match text.split_once(" at line ") {
+        Some((what, _)) => format!("{what}, at column {}", error.column()),
+        None => text,
+    }
+}
+
+#[cfg(test)]
+#[path = "archive_tests.rs"]
+mod tests;

@@ -1,0 +1,163 @@
+//! `paxbank balance`: shows the balance of an account.
+
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use futures_util::future::join_all;
+
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::moment::{Moment, Zone, moment};
+use crate::cli::{Failure, Finished, Report, remark};
+use crate::client::json;
+use crate::client::render::balance_text;
+use crate::client::{Client, ClientError, Heard, PastBalance, ReadLevel, WholeBalance};
+use crate::types::{AccountId, Amount, Unit, nodes_text};
+
+const EXAMPLES: &str = "Examples:
+  paxbank balance A                   what it can spend now, what is held, and its money at each site
+  paxbank balance A --read settled    the settled balance first
+  paxbank balance A --read fresh      like the default, after asking all nodes for unsettled entries
+  paxbank balance A --at 2026-11-30   what was settled at the end of that day";
+
+const NOTES: &str = "\
+Any node answers. The money at a site that does not respond is shown as of the last block.
+
+Exit status: 0 answered, 1 there is no such account, 2 wrong use, or --at and no node keeps an index, 3 no node could
+answer.";
+
+/// Longest time that a command spends on a warning about unknown accounts.
+const WARN_WITHIN: Duration = Duration::from_secs(3);
+
+/// Shows the balance of an account.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct ShowBalance {
+    /// The account, NAME@NODE; A stands for A@A, node A's own account.
+    account: AccountId,
+    /// How current the balance must be.
+    #[arg(long, value_enum, default_value_t)]
+    read: ReadLevelArg,
+    /// Show the settled balance at the end of this day, such as 2026-11-30, or at a time, such as 2026-11-30T17:00:00.
+    #[arg(long, value_name = "DAY", value_parser = moment, conflicts_with = "read")]
+    at: Option<Moment>,
+    #[command(flatten)]
+    zone: Zone,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+enum ReadLevelArg {
+    /// Money that the account can spend now. Credits from other homes arrive with the next block.
+    #[default]
+    Local,
+    /// Settled balance in the chain of one node.
+    Settled,
+    /// Like local, after asking all nodes that can be reached for unsettled entries.
+    Fresh,
+}
+
+impl ShowBalance {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        if let Some(at) = self.at {
+            let heard = self
+                .nodes
+                .client()?
+                .whole_balance_at(self.account, self.zone.of(&at).1, self.deadline.deadline)
+                .await?;
+            return Ok(past_report(&heard, &at).into());
+        }
+        let read = match self.read {
+            ReadLevelArg::Local => ReadLevel::Local,
+            ReadLevelArg::Settled => ReadLevel::Settled,
+            ReadLevelArg::Fresh => ReadLevel::Fresh,
+        };
+        ask(&self.nodes.client()?, self.account, read, self.deadline.deadline).await
+    }
+}
+
+/// Asks the nodes for the balance of an account.
+pub(super) async fn ask(
+    client: &Client,
+    account: AccountId,
+    read: ReadLevel,
+    within: Duration,
+) -> Result<Finished, Failure> {
+    let heard = client.whole_balance(account, read, within).await?;
+    let form = json::BalanceJson::whole(&heard, read);
+    Ok(Report { human: text(&heard, read) + &total_text(&heard.told, read, &form), json: json::value(&form) }.into())
+}
+
+/// Warns about accounts that the bank lacks. A filter with a mistyped account would find nothing, without an error.
+pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Item = AccountId>) {
+    let look_up = async |account| (account, client.whole_balance(account, ReadLevel::Settled, WARN_WITHIN).await.err());
+    for (account, error) in join_all(accounts.map(look_up)).await {
+        if error.is_some_and(|error| matches!(error, ClientError::UnknownNode(_)) || error.code() == "unknown_account")
+        {
+            remark(format_args!("the bank has no account {account}"));
+        }
+    }
+}
+
+/// Returns the beginning of the answer: `A  can spend 70; settled 80 at height 2 (from node A)`.
+fn text(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> String {
+    let (account, settled, height) =
+        (told.parts.first().map_or(told.account, |part| part.account), told.settled(), told.height);
+    let can_spend = (told.state.is_open() && told.current_parts().next().is_some()).then(|| told.can_spend());
+    let mut text = match (read, can_spend) {
+        // The balance that the user asked for comes first.
+        (ReadLevel::Settled, Some(can_spend)) => {
+            let [settled, can_spend] = [settled, can_spend].map(|amount| Unit::of(account).show(amount));
+            format!("{account}  settled {settled} at height {height}; can spend {can_spend} (from node {node})")
+        }
+        _ => balance_text(account, can_spend, settled, height, *node),
+    };
+    if !told.state.is_open() {
+        text.push_str(&format!("; {}", told.state.name()));
+    }
+    if !told.not_heard.is_empty() {
+        text.push_str(&format!("; not heard: {}", nodes_text(&told.not_heard)));
+    }
+    text
+}
+
+/// Returns the total and the sites, if they add something: `; 30 in all, 4 of it held: 25 at A, 5 at B as of block 7`.
+fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson) -> String {
+    let (unit, sites) = (Unit::of(balance.account), || form.sites.iter());
+    let is_outdated = read != ReadLevel::Settled && sites().any(|site| site.as_of.is_some());
+    let has_sites = sites().count() > 1 || is_outdated;
+    let mut text = String::new();
+    if has_sites || balance.held > Amount::ZERO || (!balance.state.is_open() && balance.total != balance.settled()) {
+        text.push_str(&format!("; {} in all", unit.show(balance.total)));
+    }
+    if balance.held > Amount::ZERO {
+        text.push_str(&format!(", {} of it held", unit.show(balance.held)));
+    }
+    if has_sites {
+        let amounts = sites().map(|site| {
+            let as_of = site.as_of.map(|height| format!(" as of block {height}")).unwrap_or_default();
+            format!("{} at {}{as_of}", unit.show(site.amount), site.site)
+        });
+        text.push_str(&format!(": {}", amounts.collect::<Vec<_>>().join(", ")));
+    }
+    text
+}
+
+fn past_report(heard: &Heard<PastBalance>, at: &Moment) -> Report {
+    let Heard { node, told } = heard;
+    let PastBalance { account, settled, uncovered, height, .. } = told;
+    let mut human = format!(
+        "{account}  settled {} at the end of {}, by the chain up to height {height} (from node {node})",
+        Unit::of(*account).show(*settled),
+        at.text
+    );
+    if uncovered.units() > 0 {
+        human.push_str(&format!(
+            "; {} of what it had paid came in later, by the times of the ids",
+            Unit::of(*account).show(*uncovered)
+        ));
+    }
+    Report { human, json: json::value(&json::BalanceJson::past(heard, &at.text)) }
+}

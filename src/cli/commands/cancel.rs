@@ -1,0 +1,93 @@
+//! `paxbank cancel`: cancels a payment for good, or reports that it was approved.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::{Failure, Finished, Report};
+use crate::client::Payer;
+use crate::client::json::{self, OutcomeCode};
+use crate::client::render::{account_arguments, account_text, outcome_text, refunded_text, request_text};
+use crate::types::{AccountId, NodeId, TransferId};
+
+const EXAMPLES: &str = "Examples:
+  paxbank cancel ID A                  ID as printed by paxbank transfer; A is the paying account
+  paxbank cancel ID alice@A --at B     a payment that was sent with --at B: only B is asked";
+
+const NOTES: &str = "\
+From now on, every site refuses requests of this account with this id, including those still in transit. An approved
+payment stays approved: to undo it, refund it.
+
+Cancel a payment with a reference without --at: another site than the named one may make it.
+
+Exit status: 0 it will never be executed, 1 it was approved before, 2 wrong use, also where the id is a payment out of
+another account, 3 no site can be reached: nothing is cancelled, 4 a site gave no answer, and may still make the
+payment: run the same command again.";
+
+/// Time limit for looking up the request that used the id.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Cancels a transfer, unless it was approved.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct CancelTransfer {
+    /// The transfer's id.
+    id: TransferId,
+    /// The account that was to pay.
+    from: AccountId,
+    /// The only site that the transfer was sent to. Its answer is final. Leave it out for a payment with a reference
+    /// [default: all sites are asked].
+    #[arg(long, value_name = "NODE")]
+    at: Option<NodeId>,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl CancelTransfer {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let Self { id, from, at, .. } = self;
+        let payer = Payer::new(from, at).map_err(|error| Failure::usage(error.to_string()))?;
+        let client = self.nodes.client()?;
+        let receipt = client.cancel_of(id, payer, self.deadline.deadline).await.map_err(|error| {
+            let failure = Failure::from(error);
+            let site = at.unwrap_or(from.home());
+            let message = format!(
+                "{}; nothing is cancelled, and the payment may still be executed: run this again when node {site} answers",
+                failure.message,
+            );
+            Failure { message, ..failure }
+        })?;
+        let account = receipt.payer.unwrap_or(from);
+        let mut outcome = json::OutcomeJson { from: Some(account), ..json::OutcomeJson::of(id, &receipt, account) };
+        let findings = client.find(id, LOOKUP_TIMEOUT).await.ok();
+        let found = findings.as_ref().and_then(|findings| findings.of(account));
+        if let Some(found) = found {
+            outcome = outcome.described_by(found);
+        } else if !receipt.is_approved() {
+            outcome.from = Some(from);
+        }
+        let is_used = found.is_some_and(|found| !found.was_never_seen());
+        let mut others = findings.iter().flat_map(|findings| &findings.found);
+        let other = others.find(|found| found.from.purse() != from.purse() && !found.was_never_seen());
+        if let (false, false, Some(other)) = (receipt.is_approved(), is_used, other) {
+            let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.purse());
+            let from = account_text(from);
+            return Err(Failure::usage(format!(
+                "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: paxbank cancel {id} {account}"
+            )));
+        }
+        let text = outcome_text(&outcome);
+        let (status, text) = match outcome.outcome {
+            OutcomeCode::Refused => (0, text.replacen("refused", "never will be executed", 1)),
+            OutcomeCode::Approved => (1, format!("{text}{}; it is too late to cancel it", refunded_text(&outcome))),
+            OutcomeCode::Unknown | OutcomeCode::NotSent => {
+                (4, format!("{text}\nRun it again: paxbank cancel {id} {}", account_arguments(from)))
+            }
+        };
+        let human = format!("{}  {text}\nid {id}", request_text(&outcome));
+        Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })
+    }
+}

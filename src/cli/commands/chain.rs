@@ -1,0 +1,93 @@
+//! `paxbank chain`: shows the blocks of a node.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use super::listing::{Layout, Listing};
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::{Failure, Finished, Output};
+use crate::client::Client;
+use crate::client::render::{block_json, block_text, genesis_json, genesis_text};
+use crate::types::{Height, NodeId};
+
+const EXAMPLES: &str = "Examples:
+  paxbank chain                        the whole chain of the first node that answers
+  paxbank chain B --from 3 --to 5      blocks 3 to 5 as node B holds them
+  paxbank chain --output json";
+
+const NOTES: &str = "\
+Blocks are fetched and printed page by page, however long the chain is. JSON output is still one value, with one block
+per line. If a page cannot be fetched, the last field is \"error\", and the exit status is not 0.
+
+Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
+
+/// Shows the blocks of the chain.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct ShowChain {
+    /// The node [default: the first that answers].
+    node: Option<NodeId>,
+    /// The first block; 0 is the genesis.
+    #[arg(long, value_name = "HEIGHT", default_value_t = 0)]
+    from: u64,
+    /// The last block [default: the end of the chain].
+    #[arg(long, value_name = "HEIGHT")]
+    to: Option<u64>,
+    /// How long to try for each page before giving up: 500ms, 10s, 2m.
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl ShowChain {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let Self { node, from, to, .. } = self;
+        if let Some(to) = to.filter(|to| *to < from) {
+            return Err(Failure::usage(format!("--from {from} is after --to {to}; give the lower height first")));
+        }
+        let blocks = BlocksToPrint { node, from: Height(from), to: to.map(Height), within: self.deadline.deadline };
+        blocks.show(&self.nodes.client()?, output.into()).await
+    }
+}
+
+/// Blocks to print, the node to ask, and the time limit for each page.
+pub(super) struct BlocksToPrint {
+    pub(super) node: Option<NodeId>,
+    pub(super) from: Height,
+    pub(super) to: Option<Height>,
+    pub(super) within: Duration,
+}
+
+impl BlocksToPrint {
+    /// Prints the blocks page by page.
+    pub(super) async fn show(self, client: &Client, layout: Layout) -> Result<Finished, Failure> {
+        let Self { node, from, to, within } = self;
+        let mut pages = client.chain(node, from, to, within);
+        let mut page = pages.next().await?;
+        // The genesis comes from the node that sends the blocks.
+        let source = pages.node().or(node);
+        let genesis = if from == Height(0) { Some(client.genesis(source, within).await?) } else { None };
+        let mut listing = Listing::begin(layout, &[], "blocks");
+        if let Some(genesis) = genesis {
+            listing.item(|| genesis_text(&genesis.told), || genesis_json(&genesis.told));
+        }
+        while let Some(blocks) = page.filter(|_| listing.is_read()) {
+            for block in &blocks {
+                listing.item(|| block_text(block), || block_json(block));
+            }
+            page = match pages.next().await {
+                Ok(page) => page,
+                Err(error) => return listing.fail(error.into()),
+            };
+        }
+        let empty_text = match (pages.node(), pages.height()) {
+            (Some(node), Some(height)) => {
+                format!("There is no block {from}: the chain of {node} has the height {height}.")
+            }
+            _ => "There is no such block.".to_owned(),
+        };
+        Ok(listing.end(&empty_text))
+    }
+}

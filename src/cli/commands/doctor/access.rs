@@ -1,0 +1,60 @@
+//! Checks who can connect to the nodes, and whether their access files agree.
+
+use std::collections::BTreeMap;
+
+use super::CheckResults;
+use crate::client::Status;
+use crate::types::{NodeId, nodes_text};
+
+const OPEN_ACCESS_ADVICE: &str =
+    "let only nodes and clients reach its ports, or start it with --identity and --access (paxbank certs)";
+
+pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
+    let mut files: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
+    for status in statuses {
+        let Some(access) = &status.access else { continue };
+        let subject = format!("node {}", status.node);
+        if access.open {
+            let message =
+                "other machines can reach it, and whoever does may spend from every account, and pose as a node";
+            findings.warning(&subject, message, OPEN_ACCESS_ADVICE);
+        }
+        if let Some(trouble) = &access.trouble {
+            findings.warning(&subject, trouble.as_str(), None);
+        }
+        if access.plain_nodes {
+            let plain: Vec<_> = status.peers_up.iter().filter(|peer| !is_secured(status, peer)).collect();
+            match plain.is_empty() {
+                true => {
+                    let advice = "delete plain-nodes from its access file";
+                    findings.warning(&subject, "nodes may speak without TLS, but no connected node does", advice);
+                }
+                false => {
+                    let message = format!("speaks without TLS with {}", nodes_text(plain));
+                    findings.warning(&subject, message, "start these with --identity and --access, too");
+                }
+            }
+        }
+        if access.plain_clients {
+            let advice = "delete [client.plain] from its access file once all clients have an identity";
+            findings.warning(&subject, "clients may speak without TLS", advice);
+        }
+        if let Some(file) = &access.file {
+            files.entry(file).or_default().push(status.node);
+        }
+    }
+    if files.len() > 1 {
+        let groups: Vec<_> = files.values().map(nodes_text).collect();
+        let message = format!("the access files differ: {}", groups.join(" / "));
+        findings.warning("bank", message, "take the same file to all nodes, or rights depend on who is asked");
+    }
+}
+
+/// Returns true if a node rejected the client because of its credentials, and not because of its version.
+pub(super) fn is_credentials_error(why: &str) -> bool {
+    ["TLS", "certificate", "authority", "[client.", "token", "renew it", "clocks"].iter().any(|word| why.contains(word))
+}
+
+fn is_secured(status: &Status, peer: &NodeId) -> bool {
+    status.peers.get(peer).is_some_and(|peer| peer.secured)
+}

@@ -1,0 +1,229 @@
+//! Checks a running bank: which nodes answer, their state, and whether they agree.
+
+use std::collections::BTreeMap;
+
+use super::{CheckResults, access};
+use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
+use crate::client::{Client, NodeError, State, Status, StatusReport};
+use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_UNIT};
+use crate::types::{Height, NodeId, nodes_text};
+
+const UNREACHABLE_ADVICE: &str = "start it, or see whether its client port can be reached from here";
+const VERSION_ADVICE: &str = "run this program in the version of the nodes";
+
+pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
+    match client.status().await {
+        Ok(report) => check_bank(&report, findings),
+        Err(error) => match error.node_error().as_deref() {
+            Some(NodeError::Nobody { failed }) => {
+                failed.iter().for_each(|error| report_unreachable("node", error, findings));
+            }
+            Some(error) => report_unreachable("node", error, findings),
+            None => findings.problem("nodes", error.to_string(), None),
+        },
+    }
+}
+
+fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
+    let statuses: Vec<&Status> = report.nodes.values().flatten().collect();
+    let mut failed = report.failed.clone();
+    let of_another_bank = failed.values().any(|error| matches!(error, NodeError::WrongCluster { .. }));
+    let unknown = if of_another_bank { "see which node answers for another bank below" } else { UNREACHABLE_ADVICE };
+    for (node, status) in &report.nodes {
+        let subject = format!("node {node}");
+        match status {
+            Some(status) => check_node(&subject, status, findings),
+            None => match statuses.iter().find_map(|status| failed.remove(status.homes.get(node)?.as_ref()?)) {
+                Some(error) => report_unreachable(&subject, &error, findings),
+                None => findings.problem(&subject, "nobody knows where it listens for clients", unknown),
+            },
+        }
+    }
+    for (address, error) in &failed {
+        report_unreachable(address, error, findings);
+    }
+    let ready_nodes = || statuses.iter().filter(|status| status.state == State::Ready).map(|status| &status.node);
+    // The node with the longest chain knows the members of the bank best.
+    let newest = statuses.iter().max_by_key(|status| status.height);
+    let majority = newest.map_or(report.nodes.len() / 2 + 1, |status| status.majority());
+    match !newest.is_some_and(|status| status.are_a_majority(ready_nodes())) {
+        true => {
+            let verb = if majority == 1 { "is" } else { "are" };
+            let message =
+                format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report.nodes.len()));
+            findings.problem("bank", message, "nothing is settled until more of them are up");
+        }
+        false => findings.ok("bank", ready_text(ready_nodes().count(), report.nodes.len())),
+    }
+    check_tips(&statuses, findings);
+    check_versions(&statuses, findings);
+    check_level(&statuses, findings);
+    check_clocks(report, findings);
+    access::check_all(&statuses, findings);
+}
+
+fn ready_text(ready: usize, nodes: usize) -> String {
+    match nodes {
+        1 => format!("{ready} of 1 node is ready"),
+        _ => format!("{ready} of {nodes} nodes are ready"),
+    }
+}
+
+fn blocks_behind(behind: u64) -> String {
+    if behind == 1 { "1 block behind".to_owned() } else { format!("{behind} blocks behind") }
+}
+
+/// Reports a node that gave no answer.
+fn report_unreachable(subject: &str, error: &NodeError, findings: &mut CheckResults) {
+    let advice = match error {
+        // A node that rejects the client's credentials also gives advice.
+        NodeError::Version { why, .. } if access::is_credentials_error(why) => None,
+        NodeError::Unreachable { why, .. } if why.contains("serves no clients") => None,
+        NodeError::Version { .. } => Some(VERSION_ADVICE),
+        NodeError::WrongNode { .. } => Some("correct the addresses in --nodes"),
+        NodeError::WrongCluster { .. } => Some(
+            "correct the addresses in --nodes; if it should be the same bank, compare its --genesis, --opening and --peer \
+             with the others'",
+        ),
+        _ => Some(UNREACHABLE_ADVICE),
+    };
+    findings.problem(subject, error.to_string(), advice);
+}
+
+fn check_node(subject: &str, status: &Status, findings: &mut CheckResults) {
+    let Status { state, height, behind, reason, .. } = status;
+    let reason = reason.as_deref();
+    match state {
+        State::Stopped => {
+            let advice = "check whether it was started with the right store";
+            return findings.problem(subject, format!("stopped for good: {}", reason.unwrap_or("no reason")), advice);
+        }
+        State::Baby => {
+            let message = reason.unwrap_or("it is new, and waits for its peers");
+            findings.warning(subject, message, "start all nodes of the bank, and check the links between them");
+        }
+        State::Zombie => {
+            let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+            let message = format!("catches up from height {height}, {}{why}", blocks_behind(*behind));
+            findings.warning(subject, message, "wait; if that does not change, look at its links");
+        }
+        State::Ready => match reason {
+            // A ready node gives a reason if it is limited: its store takes no writes, or there is no majority.
+            Some(reason) => findings.problem(subject, reason, None),
+            None => findings.ok(subject, format!("ready at height {height}, speaks the same version")),
+        },
+    }
+    if *behind > 0 && *state == State::Ready {
+        let message = format!("{} the longest chain", blocks_behind(*behind));
+        findings.warning(subject, message, "wait; if that does not change, look at its links");
+    }
+    check_links(subject, status, findings);
+    if status.store == "memory" {
+        findings.warning(subject, "keeps everything in memory", "give it a --store, or its data is lost when it stops");
+    }
+}
+
+fn check_links(subject: &str, status: &Status, findings: &mut CheckResults) {
+    let missing: Vec<&NodeId> =
+        status.homes.keys().filter(|peer| **peer != status.node && !status.peers_up.contains(*peer)).collect();
+    if missing.is_empty() {
+        return;
+    }
+    let message = format!("has no link with {}", nodes_text(missing.iter().copied()));
+    let advice = "see whether they run; of two nodes, the one that was added later must reach the other's peer port, or else the one \
+                  with the smaller name";
+    match !status.are_a_majority(status.peers_up.iter().chain([&status.node])) {
+        true => findings.problem(subject, format!("{message}: it is without a majority"), advice),
+        false => findings.warning(subject, message, advice),
+    }
+}
+
+/// Checks that nodes with the same height have the same tip.
+fn check_tips(statuses: &[&Status], findings: &mut CheckResults) {
+    let mut tips: BTreeMap<Height, &Status> = BTreeMap::new();
+    for status in statuses {
+        let other = tips.entry(status.height).or_insert(status);
+        if other.tip != status.tip {
+            let message =
+                format!("{} and {} hold different blocks at height {}", other.node, status.node, status.height);
+            findings.problem("bank", message, "there are two histories: stop the nodes, and see paxbank verify");
+        }
+    }
+}
+
+/// Checks that all nodes run the same version. If not, an update was begun and not finished. Old programs do not report
+/// their version.
+fn check_versions(statuses: &[&Status], findings: &mut CheckResults) {
+    let mut nodes: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
+    for status in statuses {
+        let program = status.program.as_deref().unwrap_or("an older version, which is not told");
+        nodes.entry(program).or_default().push(status.node);
+    }
+    let has_versions = statuses.iter().any(|status| status.program.is_some());
+    match nodes.len() {
+        _ if !has_versions => {}
+        1 => findings.ok("bank", "all nodes that answer run the same version"),
+        _ => {
+            let each = |(program, nodes): (&&str, &Vec<NodeId>)| format!("{}: {program}", nodes_text(nodes));
+            let message = format!(
+                "not all nodes run the same version; {}",
+                nodes.iter().map(each).collect::<Vec<_>>().join("; ")
+            );
+            let advice = "finish the update: restart the others with the newer program, one after the other";
+            findings.warning("bank", message, advice);
+        }
+    }
+}
+
+/// Checks the format level of the chain. In a bank that began with an older program, only an operator raises it.
+fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
+    let levels = || statuses.iter().filter_map(|status| status.levels.as_ref());
+    let Some(level) = levels().map(|levels| levels.chain).max() else { return };
+    let message = format!("its chain has the format level {level}");
+    if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST) {
+        let advice = match level < LEVEL_WITH_UNIT {
+            true => {
+                "run paxbank upgrade once all nodes run this version and none will go back: until then, no lost \
+                 card can be frozen, and nothing can be held"
+            }
+            false => {
+                "run paxbank upgrade once all nodes run this version and none will go back: until then, payments \
+                 with a reference need the account's own node"
+            }
+        };
+        return findings.warning("bank", message, advice);
+    }
+    findings.ok("bank", message);
+}
+
+const CLOCK_ADVICE: &str = "have the machines keep time (NTP): a home takes no id that is more than a minute ahead of its clock, nor one \
+                      that is older than those that it has forgotten";
+
+fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
+    let before = findings.0.len();
+    let here = local_clock_error(&report.clocks);
+    if let Some(wrong) = &here {
+        findings.warning("this machine", format!("its clock is {}", wrong.sentence()), CLOCK_ADVICE);
+    }
+    // If this machine's clock is wrong, the nodes that contradict it are right.
+    let right = here.map(|wrong| wrong.nodes).unwrap_or_default();
+    for (node, clock) in report.clocks.iter().filter(|(node, _)| !right.contains(node)) {
+        if clock.apart_ms() > SKEW_MAX_MS {
+            let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };
+            let message = format!("its clock is {} {side} this machine's", seconds(clock.apart_ms()));
+            findings.warning(&format!("node {node}"), message, CLOCK_ADVICE);
+        }
+    }
+    // Network delays make each lead a range. Only the gap between the ranges of two nodes is certain.
+    let first = report.clocks.iter().min_by_key(|(_, clock)| clock.most_ms);
+    let last = report.clocks.iter().max_by_key(|(_, clock)| clock.least_ms);
+    let (Some((slow, behind)), Some((fast, ahead))) = (first, last) else { return };
+    let apart = ahead.least_ms.saturating_sub(behind.most_ms).max(0).unsigned_abs();
+    if apart > SKEW_MAX_MS {
+        let message = format!("the clock of {fast} is {} ahead of that of {slow}", seconds(apart));
+        findings.warning("bank", message, CLOCK_ADVICE);
+    }
+    if findings.0.len() == before {
+        findings.ok("bank", "the clocks of the nodes that report them agree with this machine's");
+    }
+}

@@ -1,0 +1,265 @@
+//! Checks stores, and the machine below them. Changes no record, and does not disturb a running node.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::CheckResults;
+use crate::actors::advice::store_error_text;
+use crate::cli::check::{files, verify};
+use crate::ledger::Run;
+use crate::ledger::home::is_of_home;
+use crate::store::{
+    Audit, RedbStore, RedisAddress, RedisMemory, RedisStore, Store, StoreAddress, StoreError, read_blocks,
+};
+use crate::types::{AccountId, Height, nodes_text};
+
+/// Maximum number of bytes of a chain to read at once.
+const READ_BYTES_MAX: usize = 4 << 20;
+
+pub(super) fn check_all(store: &StoreAddress, replicas: u8, findings: &mut CheckResults) {
+    let subject = store.to_string();
+    match store {
+        StoreAddress::Redb(directory) => check_redb(&subject, directory, findings),
+        StoreAddress::Redis(address) => check_redis(&subject, address, replicas, findings),
+        StoreAddress::Memory => {
+            findings.warning(
+                &subject,
+                "is lost when its process ends",
+                "for money, give redb:DIR, redis://... or unix:...",
+            );
+        }
+    }
+}
+
+fn check_redb(subject: &str, directory: &Path, findings: &mut CheckResults) {
+    if !directory.is_dir() {
+        let advice =
+            "correct the address, unless the node is to be a new one: to the others, an empty store is a lost disk";
+        return findings.problem(subject, "there is no such directory", advice);
+    }
+    machine::check_directory(subject, directory, findings);
+    match files(directory) {
+        Ok(files) => files.iter().for_each(|path| check_redb_file(path, findings)),
+        Err(failure) if failure.status == 5 => findings.problem(subject, failure.message, None),
+        Err(failure) => findings.warning(subject, failure.message, None),
+    }
+}
+
+fn check_redb_file(path: &Path, findings: &mut CheckResults) {
+    let subject = path.display().to_string();
+    machine::check_file_access(&subject, path, findings);
+    let blocks = path.with_extension("redb.blocks");
+    if blocks.exists() {
+        machine::check_file_access(&blocks.display().to_string(), &blocks, findings);
+    }
+    match verify(path) {
+        Ok(audit) => {
+            let bank = &audit.home.bank;
+            let message =
+                format!("intact, node {} of bank {}, height {}", audit.node, audit.genesis.id(), bank.height());
+            findings.ok(&subject, message);
+            let named = RedbStore::open(path).and_then(|mut store| opened_by_clients(&mut store, &audit));
+            for account in named.unwrap_or_default() {
+                let message = format!("{account} is what {} can spend of {}", account.home(), account.purse());
+                let advice = "whoever may spend that account may spend this one: if it belongs to somebody else, pay it out to \
+                              an account with another name";
+                findings.warning(&subject, message, advice);
+            }
+        }
+        Err(found) => match *found {
+            // A running node has locked its store. It checks the store itself whenever it reads.
+            (StoreError::Locked { .. }, _) => {
+                findings.ok(&subject, "in use by another process, so it was not checked");
+            }
+            (StoreError::Unused, text) => findings.warning(&subject, text, None),
+            (_, text) => findings.problem(&subject, text, None),
+        },
+    }
+}
+
+fn check_redis(subject: &str, address: &RedisAddress, replicas: u8, findings: &mut CheckResults) {
+    match RedisStore::fault(address) {
+        Ok(None) => findings.ok(subject, "answers, and keeps what it acknowledged"),
+        Ok(Some(fault)) => findings.problem(subject, fault.to_string(), None),
+        Err(error) => return findings.problem(subject, store_error_text(&error), None),
+    }
+    check_redis_memory(subject, address, findings);
+    if replicas > 0 {
+        check_redis_replicas(subject, address, replicas, findings);
+    }
+    let nodes = match RedisStore::nodes(&RedisAddress { accept_unsafe: true, ..address.clone() }) {
+        Ok(nodes) => nodes,
+        Err(error) => return findings.problem(subject, store_error_text(&error), None),
+    };
+    if let Err(error) = RedisStore::check_unread(address, &nodes) {
+        findings.problem(subject, store_error_text(&error), None);
+    }
+    if nodes.is_empty() {
+        findings.warning(subject, "there is no store in it", "to the others, an empty store is a lost disk");
+    } else {
+        findings.ok(subject, format!("holds what was stored by {}", nodes_text(&nodes)));
+    }
+}
+
+fn check_redis_memory(subject: &str, address: &RedisAddress, findings: &mut CheckResults) {
+    match RedisStore::memory(address) {
+        Ok(RedisMemory { used, max: Some(max) }) if used >= max => {
+            let message =
+                format!("its memory is full, {used} bytes of the {max} of its maxmemory: nodes cannot write to it");
+            let advice = "raise maxmemory there, remove what else it holds, or give its nodes an --archive; they go on by \
+                          themselves";
+            findings.problem(subject, message, advice);
+        }
+        Ok(_) => {}
+        Err(error) => findings.problem(subject, store_error_text(&error), None),
+    }
+}
+
+fn check_redis_replicas(subject: &str, address: &RedisAddress, needed: u8, findings: &mut CheckResults) {
+    match RedisStore::replicas(address) {
+        Ok(online) if online < usize::from(needed) => {
+            let message = format!("a replica is missing: {online} of {needed} connected");
+            findings.problem(subject, message, "start it, and see its log: a node approves nothing without it");
+        }
+        Ok(online) => findings.ok(subject, format!("replicas connected: {online}")),
+        Err(error) => findings.problem(subject, store_error_text(&error), None),
+    }
+}
+
+#[cfg(unix)]
+mod machine {
+    use std::os::unix::fs::PermissionsExt as _;
+    use std::path::Path;
+
+    use rustix::fs::{Access, access};
+
+    use super::CheckResults;
+    use crate::store::room::{HARDLY_ANY_ROOM, LITTLE_ROOM, free_bytes};
+
+    pub(super) fn check_directory(subject: &str, directory: &Path, findings: &mut CheckResults) {
+        if access(directory, Access::WRITE_OK | Access::EXEC_OK).is_err() {
+            let advice = "start the node as the user who owns it, or give that user the right to write there";
+            findings.problem(subject, "this user may not write into the directory", advice);
+        }
+        check_permissions(subject, directory, findings);
+        match free_bytes(directory) {
+            Some(bytes) => check_free_space(subject, bytes, findings),
+            None => findings.warning(subject, "the free disk space cannot be determined", None),
+        }
+    }
+
+    pub(super) fn check_file_access(subject: &str, file: &Path, findings: &mut CheckResults) {
+        if access(file, Access::READ_OK | Access::WRITE_OK).is_err() {
+            let advice = "start the node as the user who owns it";
+            findings.problem(subject, "this user may not read and write it", advice);
+        }
+        check_permissions(subject, file, findings);
+    }
+
+    pub(super) fn check_free_space(subject: &str, bytes: u64, findings: &mut CheckResults) {
+        let message = format!("{} MiB of room on the disk", bytes >> 20);
+        let less = |than: u64| format!("{message}, less than {} MiB", than >> 20);
+        let advice = "make room: a node whose disk is full approves and settles nothing, until there is some again";
+        match bytes {
+            bytes if bytes < HARDLY_ANY_ROOM => findings.problem(subject, less(HARDLY_ANY_ROOM), advice),
+            bytes if bytes < LITTLE_ROOM => findings.warning(subject, less(LITTLE_ROOM), advice),
+            _ => findings.ok(subject, message),
+        }
+    }
+
+    fn check_permissions(subject: &str, path: &Path, findings: &mut CheckResults) {
+        let Ok(metadata) = path.metadata() else { return };
+        if metadata.permissions().mode() & 0o022 != 0 {
+            let message = "other users of this machine may change it";
+            findings.warning(subject, message, "take that right away: chmod go-w");
+        }
+    }
+}
+
+#[cfg(not(unix))]
+mod machine {
+    use std::path::Path;
+
+    use super::CheckResults;
+
+    pub(super) fn check_directory(_: &str, _: &Path, _: &mut CheckResults) {}
+
+    pub(super) fn check_file_access(_: &str, _: &Path, _: &mut CheckResults) {}
+}
+
+/// Returns the shares that were opened by a client, and not by a home. They may have been ordinary accounts of other
+/// customers (S1).
+fn opened_by_clients(store: &mut dyn Store, audit: &Audit) -> Result<BTreeSet<AccountId>, StoreError> {
+    let bank = &audit.home.bank;
+    let accounts = bank.balances().unordered().map(|(account, _)| *account);
+    let mut found: BTreeSet<_> = accounts.filter(|account| bank.share_of(*account).is_some()).collect();
+    let mut next = Height(1);
+    while !found.is_empty() && next <= bank.height() {
+        for block in read_blocks(store, next, bank.height(), READ_BYTES_MAX)? {
+            next = block.height().next();
+            for entry in block.runs().iter().flat_map(Run::entries).filter(is_of_home) {
+                found.remove(&entry.operation.account());
+            }
+        }
+    }
+    Ok(found)
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::super::Level;
+    use super::*;
+
+    fn levels(findings: &CheckResults) -> Vec<Level> {
+        findings.0.iter().map(|finding| finding.level).collect()
+    }
+
+    #[test]
+    fn a_disk_that_is_nearly_full_is_a_warning_and_a_full_one_a_problem() {
+        let mut findings = CheckResults::default();
+        for bytes in [5 << 30, 500 << 20, 1 << 20] {
+            machine::check_free_space("redb:A", bytes, &mut findings);
+        }
+        assert_eq!(levels(&findings), [Level::Ok, Level::Warning, Level::Problem]);
+        assert_eq!(findings.0[2].message, "1 MiB of room on the disk, less than 100 MiB");
+    }
+
+    #[test]
+    fn a_store_that_is_not_there_is_not_made() {
+        let directory = tempfile::tempdir().unwrap();
+        let missing = directory.path().join("A");
+        let mut findings = CheckResults::default();
+        check_all(&StoreAddress::Redb(missing.clone()), 0, &mut findings);
+        assert_eq!(levels(&findings), [Level::Problem]);
+        assert!(!missing.exists());
+        let mut findings = CheckResults::default();
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), 0, &mut findings);
+        assert!(findings.0.iter().any(|finding| finding.message.contains("there is no store in")), "{findings:?}");
+        assert_eq!(directory.path().read_dir().unwrap().count(), 0);
+    }
+
+    #[test]
+    fn half_a_store_is_a_problem() {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("A.redb.wal"), "").unwrap();
+        let mut findings = CheckResults::default();
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), 0, &mut findings);
+        let problem = findings.0.iter().find(|finding| finding.level == Level::Problem).unwrap();
+        assert!(problem.message.contains("A.redb.wal is there without"), "{findings:?}");
+    }
+
+    #[test]
+    fn a_world_writable_file_and_a_damaged_store_are_reported() {
+        use std::os::unix::fs::PermissionsExt as _;
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("A.redb");
+        std::fs::write(&file, "no store").unwrap();
+        std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o666)).unwrap();
+        let mut findings = CheckResults::default();
+        check_all(&StoreAddress::Redb(directory.path().to_owned()), 0, &mut findings);
+        let about: Vec<_> = findings.0.iter().filter(|finding| finding.subject.ends_with("A.redb")).collect();
+        assert_eq!(about.iter().map(|finding| finding.level).collect::<Vec<_>>(), [Level::Warning, Level::Problem]);
+        assert!(about[0].advice.unwrap().contains("chmod go-w"), "{about:?}");
+        assert_eq!(std::fs::read(&file).unwrap(), b"no store");
+    }
+}

@@ -1,0 +1,56 @@
+//! `paxbank drain`: moves a site's part of shared accounts to the other sites, before the site is stopped.
+//!
+//! A site is a node at which customers can pay. Each site keeps a part of the money of a shared account.
+
+use clap::Args;
+
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::{Failure, Finished, Report};
+use crate::client::Heard;
+use crate::client::render::settled_json;
+use crate::types::{NodeId, nodes_text};
+
+const EXAMPLES: &str = "Examples:
+  paxbank drain B && ssh site-b systemctl stop paxbank";
+
+const NOTES: &str = "\
+Customers who pay at several sites have a part of their money at each of them. While a site is stopped, nobody can
+spend its part, so move it to the other sites first. The site takes no such money until it is started again. Accounts
+that only this site can spend stay as they are.
+
+Drain a site while the others are up. If this fails, the site keeps working as before.
+
+Exit status: 0 the move is settled, 2 wrong use, 3 the node could not do it in time.";
+
+/// Moves a node's part of shared accounts to the other sites, before you stop the node.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct Drain {
+    /// The node that is to be stopped.
+    node: NodeId,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Drain {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let Heard { node, told: (height, not_heard) } =
+            self.nodes.client()?.drain(self.node, self.deadline.deadline).await?;
+        let human = format!(
+            "what {node} could spend of accounts of all sites is at the others, by block {height}; it takes none until it is started again"
+        );
+        let human = match not_heard.is_empty() {
+            true => human,
+            false => {
+                let missing = nodes_text(&not_heard);
+                format!(
+                    "{human}; not heard: {missing}. Accounts that only these sites share with {node} keep their money there, and \
+                     what these sites had given may still arrive"
+                )
+            }
+        };
+        Ok(Report { human, json: settled_json(height, &not_heard, node) }.into())
+    }
+}

@@ -1,0 +1,271 @@
+//! `paxbank export`: writes the whole chain to a file.
+
+mod follow;
+
+use std::fs::File;
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::feed::{ChainFollower, FollowError};
+use super::unsettled::{ApprovalCounts, UnsettledCounts};
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::signals::Signals;
+use crate::cli::{Failure, Finished, Output, Report, remark, say};
+use crate::client::json::export::{block_line, genesis_line};
+use crate::client::{Client, State, Status, StatusReport};
+use crate::ledger::{Genesis, LEVEL_FIRST, Replay};
+use crate::store::durable::sync_name;
+use crate::types::Height;
+use follow::GrowingFile;
+
+const EXAMPLES: &str = "Examples:
+  paxbank export bank.jsonl
+  paxbank export - | gzip > bank.jsonl.gz
+  paxbank export --follow bank.jsonl           a backup of the history that is always up to date
+  paxbank import bank.jsonl --compare          what it holds, and whether the nodes hold the same";
+
+const NOTES: &str = "\
+The file holds the genesis and every block up to the height that the longest chain had at the beginning, a line of
+JSON each (docs/export.md). Every block is verified as it is written. The blocks come from any nodes; if one fails,
+another one is asked. Unsettled approvals are not in the file: they are counted by home, and paxbank settle settles
+them.
+
+The file gets its name once it is complete and durable, so that name never refers to a partial chain. With --follow it
+grows instead; if the command or the machine fails, start it again, and it resumes.
+
+Exit status: 0 written, or --follow was ended, 2 wrong use, or the file cannot be written, 3 no node reachable that
+could answer, 5 a node sent an invalid chain, 130 interrupted.";
+
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Verifies the whole chain and writes it into a file.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct Export {
+    /// The file to write; - is stdout.
+    file: PathBuf,
+    /// Overwrite an existing file.
+    #[arg(long)]
+    force: bool,
+    /// Keep the file up to date until Ctrl-C: create it, or continue it, and add each new block.
+    #[arg(long, conflicts_with = "force")]
+    follow: bool,
+    /// How long to try for the next blocks before giving up: 500ms, 10s, 2m.
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+/// The exported chain, for the report.
+struct ExportedChain {
+    replay: Replay,
+    genesis: Genesis,
+    entries: usize,
+    unsettled: UnsettledCounts,
+}
+
+impl Export {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let to_stdout = self.file.as_os_str() == "-";
+        if to_stdout && output == Output::Json {
+            let message =
+                "the file would be mixed with the one JSON value on stdout; give a file, or omit --output json";
+            return Err(Failure::usage(message));
+        }
+        let mut signals = Signals::new()?;
+        if self.follow {
+            return self.run_follow(client, signals, to_stdout).await;
+        }
+        let written = async {
+            if to_stdout {
+                let write = |line: &str| {
+                    say(line);
+                    Ok(())
+                };
+                return self.write(&client, write).await;
+            }
+            let mut partial = PartialFile::new(&self.file, self.force)?;
+            let written = self.write(&client, |line| partial.line(line)).await?;
+            partial.finish()?;
+            Ok(written)
+        };
+        let written = tokio::select! {
+            biased;
+            signal = signals.next() => {
+                let message = format!("{signal}: the chain was not written to its end");
+                return Err(Failure { code: "interrupted", status: 130, message });
+            }
+            written = written => written?,
+        };
+        let report = written.report(&self.file);
+        if to_stdout {
+            remark(report.human);
+            return Ok(Finished { report: None, status: 0 });
+        }
+        Ok(report.into())
+    }
+
+    async fn run_follow(&self, client: Client, mut signals: Signals, to_stdout: bool) -> Result<Finished, Failure> {
+        if to_stdout {
+            return Err(Failure::usage("--follow needs a file; for stdout, use paxbank follow --from 1"));
+        }
+        let mut growing = GrowingFile::open(&self.file, &client, self.deadline.deadline).await?;
+        remark(format_args!("{} has blocks up to {}", self.file.display(), growing.replay.height()));
+        tokio::select! {
+            biased;
+            // Lines are written without an await, so a signal never leaves a partial line.
+            _ = signals.next() => {}
+            followed = growing.follow(client) => followed?,
+        }
+        let (height, tip, entries) = (growing.replay.height(), growing.replay.tip(), growing.entries);
+        let human = format!("{}: {height} blocks with {entries} entries, tip {}", self.file.display(), tip.short());
+        let json = json!({ "file": self.file.display().to_string(), "height": height, "tip": tip, "entries": entries });
+        Ok(Report { human, json }.into())
+    }
+
+    /// Calls `write` with all lines of the file, in their order.
+    async fn write(
+        &self,
+        client: &Client,
+        mut write: impl FnMut(&str) -> Result<(), Failure>,
+    ) -> Result<ExportedChain, Failure> {
+        let within = self.deadline.deadline;
+        let genesis = client.genesis(None, within).await?.told;
+        let report = client.status().await?;
+        let (last, level) = longest(&report);
+        let mut approved = ApprovalCounts::new(genesis.nodes(), &report);
+        write(&genesis_line(&genesis, last, level))?;
+        let mut feed = ChainFollower::new(client.clone(), Height(1), Some(genesis.id()));
+        let (mut replay, mut entries) = (Replay::new(&genesis), 0);
+        approved.observe(replay.bank());
+        let (mut last_progress, mut pause) = (Instant::now(), PAUSE_MIN);
+        while replay.height() < last {
+            let blocks = match feed.poll(Some(last)).await {
+                Ok(blocks) => blocks,
+                Err(FollowError::Permanent(failure)) => return Err(failure),
+                Err(FollowError::Transient(error)) if last_progress.elapsed() >= within => return Err(error.into()),
+                Err(FollowError::Transient(_)) => Vec::new(),
+            };
+            if blocks.is_empty() {
+                if last_progress.elapsed() >= within {
+                    return Err(block_unavailable(feed.next()));
+                }
+                sleep(pause).await;
+                pause = (pause * 2).min(PAUSE_MAX);
+                continue;
+            }
+            (last_progress, pause) = (Instant::now(), PAUSE_MIN);
+            for block in &blocks {
+                feed.step(block)?;
+                replay.apply(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
+                approved.observe(replay.bank());
+                entries += block.entry_count();
+                write(&block_line(block))?;
+            }
+        }
+        let unsettled = approved.beyond(replay.bank());
+        Ok(ExportedChain { replay, genesis, entries, unsettled })
+    }
+}
+
+/// Returns the height and the format level of the longest chain among the ready nodes.
+fn longest(report: &StatusReport) -> (Height, u8) {
+    let ready = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
+    let level = |status: &Status| status.levels.as_ref().map_or(LEVEL_FIRST, |levels| levels.chain);
+    ready.map(|status| (status.height, level(status))).max().unwrap_or((Height(0), LEVEL_FIRST))
+}
+
+fn block_unavailable(height: Height) -> Failure {
+    let message = format!("no node that answers has block {height} any more; try again when all nodes are up");
+    Failure { code: "no_node", status: 3, message }
+}
+
+impl ExportedChain {
+    fn report(&self, file: &Path) -> Report {
+        let Self { replay, genesis, entries, unsettled } = self;
+        let (height, tip) = (replay.height(), replay.tip());
+        let (shown, missing) = (file.display(), unsettled.lines());
+        let human = format!("{shown}: {height} blocks with {entries} entries, tip {}{missing}", tip.short());
+        let json = json!({
+            "file": file.display().to_string(), "cluster": genesis.id(), "height": height, "tip": tip,
+            "entries": entries, "unsettled": unsettled.json(),
+        });
+        Report { human, json }
+    }
+}
+
+/// A file that gets its final name when it is complete. An incomplete file is deleted.
+struct PartialFile<'a> {
+    file: &'a Path,
+    force: bool,
+    partial: PathBuf,
+    writer: BufWriter<File>,
+}
+
+impl<'a> PartialFile<'a> {
+    fn new(file: &'a Path, force: bool) -> Result<Self, Failure> {
+        let shown = file.display();
+        let Some(name) = file.file_name().filter(|_| !file.is_dir()) else {
+            return Err(Failure::usage(format!("{shown} is a directory; give the name of a file in it")));
+        };
+        check_destination(file, force)?;
+        let mut hidden = std::ffi::OsString::from(".");
+        hidden.push(name);
+        hidden.push(format!(".{}.partial", std::process::id()));
+        let partial = file.with_file_name(hidden);
+        let created = File::create_new(&partial).map_err(|error| write_error(file, &error))?;
+        Ok(Self { file, force, partial, writer: BufWriter::new(created) })
+    }
+
+    fn line(&mut self, line: &str) -> Result<(), Failure> {
+        writeln!(self.writer, "{line}").map_err(|error| write_error(self.file, &error))
+    }
+
+    fn finish(mut self) -> Result<(), Failure> {
+        // Another process may have created the file meanwhile.
+        check_destination(self.file, self.force)?;
+        let on_disk = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());
+        let named =
+            on_disk.and_then(|()| std::fs::rename(&self.partial, self.file)).and_then(|()| sync_name(self.file));
+        named.map_err(|error| write_error(self.file, &error))
+    }
+}
+
+impl Drop for PartialFile<'_> {
+    fn drop(&mut self) {
+        // There is nothing to delete after `finish` has renamed the file.
+        drop(std::fs::remove_file(&self.partial));
+    }
+}
+
+fn check_destination(file: &Path, force: bool) -> Result<(), Failure> {
+    let Ok(found) = file.symlink_metadata() else { return Ok(()) };
+    let shown = file.display();
+    if !found.is_file() {
+        // Renaming would replace a device, a pipe or a link that others may use.
+        return Err(Failure::usage(format!(
+            "{shown} is no file but something else; give another name, or - for stdout"
+        )));
+    }
+    if force {
+        Ok(())
+    } else {
+        Err(Failure::usage(format!("{shown} already exists; give another name, or --force to write over it")))
+    }
+}
+
+fn write_error(file: &Path, error: &std::io::Error) -> Failure {
+    let message = format!(
+        "{} cannot be written: {error}; give a file in a directory that is there, where you may write, with room",
+        file.display()
+    );
+    Failure::usage(message)
+}

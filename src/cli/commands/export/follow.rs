@@ -1,0 +1,144 @@
+//! `paxbank export --follow`: appends new blocks to a file as they are settled.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::super::archive::Archive;
+use super::super::feed::{ChainFollower, FollowError};
+use super::write_error;
+use crate::cli::{Failure, remark};
+use crate::client::Client;
+use crate::client::json::export::{block_line, growing_header, growing_line};
+use crate::ledger::{Block, Replay};
+use crate::store::durable::sync_name;
+
+/// Pause before the next request if there was no new block.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Longest pause while no node answers.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+
+/// An exported file that grows with the chain, and the state of the bank after its last block.
+pub(super) struct GrowingFile<'a> {
+    path: &'a Path,
+    file: File,
+    pub(super) replay: Replay,
+    pub(super) entries: usize,
+}
+
+impl<'a> GrowingFile<'a> {
+    /// Creates the file, or opens an existing one and verifies it.
+    pub(super) async fn open(path: &'a Path, client: &Client, within: Duration) -> Result<Self, Failure> {
+        let genesis = client.genesis(None, within).await?.told;
+        let mut options = File::options();
+        let file =
+            options.read(true).append(true).create(true).open(path).map_err(|error| write_error(path, &error))?;
+        if file.try_lock().is_err() {
+            return Err(Failure::usage(format!("{} is being written by another process", path.display())));
+        }
+        sync_name(path).map_err(|error| write_error(path, &error))?;
+        let mut growing = Self { path, file, replay: Replay::new(&genesis), entries: 0 };
+        let foreign = || {
+            let shown = path.display();
+            Failure::usage(format!(
+                "{shown} is no file of this bank that paxbank export --follow began; give another name"
+            ))
+        };
+        if !growing.is_ours(&growing_header(&genesis)).map_err(|error| write_error(path, &error))? {
+            return Err(foreign());
+        }
+        growing.cut_torn_line().map_err(|error| write_error(path, &error))?;
+        if growing.file.metadata().map_err(|error| write_error(path, &error))?.len() == 0 {
+            growing.write(&growing_line(&genesis))?;
+            return Ok(growing);
+        }
+        let shown = path.display().to_string();
+        let archive = Archive::read(&shown, BufReader::new(&growing.file))?;
+        if archive.genesis != genesis {
+            return Err(Failure::usage(format!(
+                "{shown} holds the chain of the bank {}, and the nodes are of the bank {}. If this one was restored, it has a chain of its \
+                 own: keep the file, and give another name",
+                archive.genesis.id().short(),
+                genesis.id().short()
+            )));
+        }
+        (growing.replay, growing.entries) = (archive.replay, archive.entries);
+        Ok(growing)
+    }
+
+    /// Returns true if the file is empty, or begins with `header` or a part of it. Other files must not be changed.
+    fn is_ours(&mut self, header: &str) -> io::Result<bool> {
+        let mut begin = Vec::new();
+        (&self.file).take(header.len() as u64).read_to_end(&mut begin)?;
+        Ok(header.as_bytes().starts_with(&begin))
+    }
+
+    /// Removes an incomplete last line, which a power failure may leave.
+    fn cut_torn_line(&mut self) -> io::Result<()> {
+        let mut end = self.file.metadata()?.len();
+        let mut part = vec![0; 1 << 16];
+        while end > 0 {
+            let begin = end.saturating_sub(part.len() as u64);
+            self.file.seek(SeekFrom::Start(begin))?;
+            let length = usize::try_from(end - begin).unwrap_or(part.len());
+            self.file.read_exact(&mut part[..length])?;
+            if let Some(line_feed) = part[..length].iter().rposition(|byte| *byte == b'\n') {
+                end = begin + line_feed as u64 + 1;
+                break;
+            }
+            end = begin;
+        }
+        self.file.set_len(end)?;
+        self.file.seek(SeekFrom::Start(0)).map(drop)
+    }
+
+    fn write(&mut self, lines: &str) -> Result<(), Failure> {
+        let written = self.file.write_all(format!("{lines}\n").as_bytes()).and_then(|()| self.file.sync_data());
+        written.map_err(|error| write_error(self.path, &error))
+    }
+
+    /// Appends new blocks until an error occurs. The future may be dropped at any time.
+    pub(super) async fn follow(&mut self, client: Client) -> Result<(), Failure> {
+        let mut feed = ChainFollower::new(client, self.replay.height().next(), Some(self.replay.tip()));
+        let (mut pause, mut is_disconnected, mut is_reported) = (POLL_INTERVAL, false, false);
+        loop {
+            match feed.poll(None).await {
+                Ok(blocks) if blocks.is_empty() => {
+                    if !std::mem::replace(&mut is_reported, true) {
+                        remark(format_args!("{} is up to date at block {}", self.path.display(), self.replay.height()));
+                    }
+                    (pause, is_disconnected) = (POLL_INTERVAL, false);
+                }
+                Ok(blocks) => {
+                    (pause, is_disconnected) = (POLL_INTERVAL, false);
+                    self.add(&mut feed, &blocks)?;
+                    continue;
+                }
+                Err(FollowError::Permanent(failure)) => return Err(failure),
+                Err(FollowError::Transient(error)) => {
+                    if !std::mem::replace(&mut is_disconnected, true) {
+                        remark(format_args!("waiting for a node to go on with block {}: {error}", feed.next()));
+                    }
+                    (pause, is_reported) = ((pause * 2).min(PAUSE_MAX), false);
+                }
+            }
+            sleep(pause).await;
+        }
+    }
+
+    fn add(&mut self, feed: &mut ChainFollower, blocks: &[Arc<Block>]) -> Result<(), Failure> {
+        let mut lines = Vec::with_capacity(blocks.len());
+        for block in blocks {
+            feed.step(block)?;
+            self.replay.apply(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
+            self.entries += block.entry_count();
+            lines.push(block_line(block));
+        }
+        self.write(&lines.join("\n"))
+    }
+}

@@ -1,0 +1,87 @@
+//! `paxbank find`: finds payments by their reference.
+
+use clap::Args;
+use serde_json::json;
+
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::moment::Zone;
+use crate::cli::{Failure, Finished, Report};
+use crate::client::json;
+use crate::client::render::{details_text, transfer_text};
+use crate::client::{Findings, Referred};
+use crate::types::{Amount, Height, Unit, nodes_text};
+
+const EXAMPLES: &str = "Examples:
+  paxbank find --reference R-1042
+  paxbank find --reference R-1042 --output json";
+
+const NOTES: &str = "\
+Up to 1,000 payments are listed, the newest first, from all accounts. All nodes are asked, because only the approving
+node knows an unsettled payment.
+
+If two sites that were cut off have paid the same reference for one account, the later payment is marked, with the
+command that refunds it, unless the earlier one is refunded.
+
+Exit status: 0 found, 1 there is none, 2 wrong use, or no node keeps an index, 3 no node could answer, 4 none was
+found, and a node could not be asked.";
+
+/// Finds payments by their reference.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct Find {
+    /// The reference, as it was given with the payment.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = super::transfer::parse_text)]
+    reference: String,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Find {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let (client, reference, within) = (self.nodes.client()?, self.reference.trim(), self.deadline.deadline);
+        let findings = client.find_referred(reference, within).await?;
+        let Findings { found, heard, not_heard, .. } = &findings;
+        let mut human: Vec<_> = found.iter().map(|paid| line(paid) + &duplicate_text(&findings, paid)).collect();
+        if found.is_empty() {
+            human.push("No payment with this reference was found.".to_owned());
+        }
+        if !not_heard.is_empty() {
+            let nodes = nodes_text(not_heard.keys());
+            human.push(format!("Not heard: {nodes}. What was approved there and is not settled may be missing."));
+        }
+        let mut json = json::value(&json::PaymentsJson::from(&findings));
+        json["node"] = json!(heard.first());
+        let status = match (found.is_empty(), not_heard.is_empty()) {
+            (false, _) => 0,
+            (true, true) => 1,
+            (true, false) => 4,
+        };
+        Ok(Finished { report: Some(Report { human: human.join("\n"), json }), status })
+    }
+}
+
+fn line(referred: &Referred) -> String {
+    let Referred { id, from, to, amount, height, time_ms, details, .. } = referred;
+    let what = transfer_text(*from, *to, *amount);
+    let settled = match height {
+        Height(0) => "not settled yet".to_owned(),
+        height => format!("settled in block {height}"),
+    };
+    format!("{}  {what}{}, {settled}  id {id}", Zone::UTC.text(*time_ms), details_text(Some(details)))
+}
+
+/// Returns the line that follows a payment if it has paid an order again. Empty for all other payments.
+fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
+    let Some(first) = findings.duplicate_of(paid) else { return String::new() };
+    let left = paid.amount.checked_sub(paid.refunded.unwrap_or_default()).filter(|left| *left > Amount::ZERO);
+    let advice = left.map_or_else(
+        || "this one is refunded".to_owned(),
+        |left| {
+            let (typed, account) = (Unit::of(paid.from).digits(left), paid.from.purse());
+            format!("to refund this one: paxbank transfer {} {account} {typed} --for {}", paid.to, paid.id)
+        },
+    );
+    format!("\n  Paid twice: another site was first, with the id {}; {advice}", first.id)
+}

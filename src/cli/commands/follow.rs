@@ -1,0 +1,168 @@
+//! `paxbank follow`: prints new blocks as they are settled, or sends their payments to a URL.
+
+mod endpoint;
+mod position;
+mod secrets;
+mod webhook;
+
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+use clap::Args;
+use tokio::task::yield_now;
+use tokio::time::sleep;
+
+use self::webhook::{Webhook, WebhookArgs};
+use super::balance::warn_of_unknown;
+use super::feed::{ChainFollower, FollowError};
+use super::{NodesArgs, parse_duration};
+use crate::cli::signals::Signals;
+use crate::cli::{Failure, Finished, count, remark, say};
+use crate::client::Client;
+use crate::client::render::block_json;
+use crate::types::Height;
+
+const EXAMPLES: &str = "Examples:
+  paxbank follow                       from now on, until Ctrl-C
+  paxbank follow --from 1              everything
+  paxbank follow --from 1 --count 10 | jq .entries
+  paxbank follow --post https://shop.example/paid --secret-file secret --position shop.position";
+
+const NOTES: &str = "\
+Each block is one line of JSON, in the form that paxbank chain --output json gives it, written at once. No height is
+left out, none comes twice, and each block is checked to follow on the one before. If a node fails, others are asked.
+If all are down, the command reports that on stderr and resumes as soon as one is back.
+
+With --post, each payment is one request, in the order of the chain. It is repeated until the receiver answers 2xx, also
+after a restart of either side, so it can arrive twice: with the same header webhook-id. docs/webhooks.md has a receiver.
+
+Exit status: 0 after Ctrl-C, SIGTERM or --count blocks, or when its output is closed; 1 the receiver answered 410, 2
+wrong use, 3 no node reachable at the start, 5 a block does not follow on the one before.";
+
+/// Longest pause between two requests while no node answers.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+const EVERY_MIN: Duration = Duration::from_millis(10);
+const EVERY_MAX: Duration = Duration::from_secs(60);
+/// How long to look for a node at the start.
+const START_WITHIN: Duration = Duration::from_secs(10);
+
+/// Prints new blocks as they are settled, each as a line of JSON; or sends their payments as webhooks.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct Follow {
+    /// The first block [default: the one after the end of the longest chain].
+    #[arg(long, value_name = "HEIGHT", value_parser = count::<NonZeroU64>)]
+    from: Option<NonZeroU64>,
+    /// How many blocks to print [default: no end].
+    #[arg(long, value_name = "COUNT", value_parser = count::<NonZeroU64>)]
+    count: Option<NonZeroU64>,
+    /// How long to wait before asking again if there was no new block: 10ms to 1m.
+    #[arg(long, value_name = "TIME", default_value = "200ms", value_parser = every)]
+    every: Duration,
+    #[command(flatten)]
+    webhook: WebhookArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+fn every(text: &str) -> Result<Duration, String> {
+    let every = parse_duration(text)?;
+    match every {
+        every if every < EVERY_MIN => Err("that interval is too short; give 10ms or more".to_owned()),
+        every if every > EVERY_MAX => Err("that interval is too long; give 1m or less".to_owned()),
+        every => Ok(every),
+    }
+}
+
+impl Follow {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let mut signals = Signals::new()?;
+        tokio::select! {
+            biased;
+            // Lines are written without an await, so a signal never leaves a partial line.
+            _ = signals.next() => {}
+            followed = self.follow(client) => followed?,
+        }
+        Ok(Finished { report: None, status: 0 })
+    }
+
+    async fn follow(&self, client: Client) -> Result<(), Failure> {
+        let mut webhook = self.webhook.open()?;
+        let (mut feed, first) = self.begin(client, webhook.as_mut()).await?;
+        let (mut left, mut pause, mut is_disconnected) = (self.count.map(NonZeroU64::get), self.every, false);
+        let mut is_wait_reported = false;
+        loop {
+            let blocks = match feed.poll(None).await {
+                Ok(blocks) => blocks,
+                Err(FollowError::Permanent(failure)) => return Err(failure),
+                Err(FollowError::Transient(error)) => {
+                    if !std::mem::replace(&mut is_disconnected, true) {
+                        remark(format_args!("waiting for a node to go on with block {}: {error}", feed.next()));
+                    }
+                    sleep(pause).await;
+                    pause = (pause * 2).min(PAUSE_MAX.max(self.every));
+                    continue;
+                }
+            };
+            pause = self.every;
+            if std::mem::replace(&mut is_disconnected, false) {
+                remark(format_args!("resuming with block {}", feed.next()));
+            }
+            if blocks.is_empty() {
+                if let Some(end) = feed.end().filter(|end| end.next() < first && !is_wait_reported) {
+                    is_wait_reported = true;
+                    remark(format_args!(
+                        "waiting for block {first}: the chain ends with block {end}. If the bank was restored, its blocks are counted \
+                         anew: --from 1"
+                    ));
+                }
+                sleep(pause).await;
+            }
+            for block in blocks.iter() {
+                feed.step(block)?;
+                if block.height() < first {
+                    continue;
+                }
+                match &mut webhook {
+                    Some(webhook) => webhook.deliver_block(block).await?,
+                    None => say(&block_json(block).to_string()),
+                }
+                left = left.map(|left| left - 1);
+                if left == Some(0) {
+                    return Ok(());
+                }
+                // Lets the task notice a signal between two lines, even if there are many blocks.
+                yield_now().await;
+            }
+        }
+    }
+
+    /// Returns a reader of the chain, and the height of the first block to print.
+    async fn begin(&self, client: Client, webhook: Option<&mut Webhook>) -> Result<(ChainFollower, Height), Failure> {
+        let resumed = webhook.as_deref().and_then(Webhook::resumes_at).map(|height| height.0);
+        let (next, tip, first) = match resumed.or(self.from.map(NonZeroU64::get)) {
+            Some(first) => {
+                client.nodes(START_WITHIN).await?;
+                // Reading begins with the parent of the first block, to check that the two belong together. The parent
+                // of block 1 is the genesis, whose hash is the cluster id.
+                match first {
+                    1 => (Height(1), client.cluster(), Height(1)),
+                    first => (Height(first - 1), None, Height(first)),
+                }
+            }
+            None => {
+                let report = client.status().await?;
+                let ends = report.nodes.values().flatten().map(|status| (status.height, status.tip));
+                let (height, tip) = ends.max_by_key(|(height, _)| *height).unwrap_or_default();
+                let next = Height(height.0.saturating_add(1));
+                (next, Some(tip), next)
+            }
+        };
+        if let Some(webhook) = webhook {
+            webhook.begin(client.cluster().expect("a node has answered"), first)?;
+            warn_of_unknown(&client, self.webhook.accounts.iter().copied()).await;
+        }
+        Ok((ChainFollower::new(client, next, tip), first))
+    }
+}

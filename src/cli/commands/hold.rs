@@ -1,0 +1,227 @@
+//! `paxbank hold`, `release` and `holds`: reserve money for a payee, release it, and list the holds of an account.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use serde_json::json;
+
+use super::listing::Listing;
+use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
+use super::transfer::{parse_text, paying_share};
+use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
+use crate::cli::files::triplets::Triplet;
+use crate::cli::moment::{Moment, Zone, moment};
+use crate::cli::signals::Signals;
+use crate::cli::{Failure, Finished, Output, remark};
+use crate::client::json;
+use crate::client::render::{account_text, action_text_of, details_text};
+use crate::client::{Client, Heard, Hold, Payment};
+use crate::ledger::{Action, Details, Wait};
+use crate::types::text::printable;
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit, nodes_text};
+use crate::wire::wall_clock_ms;
+
+const EXAMPLES: &str = "Examples:
+  paxbank hold guest@A inn@B 100 --until 2026-12-31
+  paxbank hold guest@A inn@B 150 --instead-of ID       raises it; with --until, extends it
+  paxbank transfer guest@A inn@B 80 --from-hold ID     charges 80 of it; the rest is free at once
+  paxbank release ID guest@A                           charges nothing
+  paxbank holds guest@A";
+
+const NOTES: &str = "\
+The money stays on the account, and nothing else can spend it. The hold ends with one payment out of it, when it is
+released, or when its time is over.
+
+With --instead-of, the old hold ends and the new one begins in one step; if the new one is refused, the old one stays.
+The new hold has a new id, and keeps the last day and the note of the old one unless it gets its own.
+
+Exit status: as for paxbank transfer.";
+
+/// Number of holds that `holds` fetches at a time.
+const PAGE: usize = 1_000;
+
+/// Reserves money for a payee, who can charge it later.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct HoldMoney {
+    /// The account whose money is held.
+    from: AccountId,
+    /// The account for which it is held.
+    to: AccountId,
+    /// The amount to hold.
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
+    amount: TypedAmount,
+    /// The last day of the hold, or a time, up to 400 days ahead [default: the seventh day from now].
+    #[arg(long, value_name = "DAY", value_parser = moment)]
+    until: Option<Moment>,
+    #[command(flatten)]
+    zone: Zone,
+    /// The site that holds the money, out of what it can spend of the account [default: the account's own node].
+    #[arg(long, value_name = "NODE")]
+    at: Option<NodeId>,
+    /// The id of the hold, a ULID. To repeat an earlier request safely, give its id [default: a new one].
+    #[arg(long, value_name = "ULID")]
+    id: Option<TransferId>,
+    /// The id of a hold for the same payee that this one replaces.
+    #[arg(long, value_name = "ULID", conflicts_with = "at")]
+    instead_of: Option<TransferId>,
+    /// The purpose of the hold, up to 140 bytes.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    note: String,
+    /// The event to wait for. A node that loses its disk loses the holds that are not settled.
+    #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
+    wait: WaitArg,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl HoldMoney {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let until_ms = self.until.as_ref().map(|until| self.zone.end(until));
+        // A hold with an id may be a retry. Its home knows the first answer.
+        if self.id.is_none() && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
+            return Err(Failure::usage("--until is in the past; give a later day"));
+        }
+        let mut signals = Signals::new()?;
+        let amount = self.amount.read(&client, self.from, self.deadline.deadline, signals.next()).await?;
+        if amount == Amount::ZERO {
+            return Err(Failure::usage("a hold keeps more than 0; to end one: paxbank release"));
+        }
+        let details = Details::new("", &self.note, None).map_err(|error| Failure::usage(error.to_string()))?;
+        let typed = Triplet { from: self.from, to: self.to, amount };
+        let payer = self.at.map_or(Ok(typed.from), |site| details.payer_at(typed.from, typed.to, site));
+        let triplet = Triplet { from: payer.map_err(|error| Failure::usage(error.to_string()))?, ..typed };
+        if let Some(old) = self.instead_of {
+            return self.replace(&client, old, (triplet, Details { until_ms, ..details }), &mut signals).await;
+        }
+        let until_ms = match until_ms {
+            Some(until_ms) => until_ms,
+            None => client.end_of_hold(self.id, self.from, self.deadline.deadline).await,
+        };
+        let hold = (self.id, (triplet, details.held_until(until_ms)), self.wait.into());
+        transfer::ask(&client, hold, self.deadline.deadline, signals.next(), Typed::CommandLine).await
+    }
+
+    /// Makes the hold in place of the hold `old`.
+    async fn replace(
+        &self,
+        client: &Client,
+        old: TransferId,
+        (Triplet { from, to, amount }, details): (Triplet, Details),
+        signals: &mut Signals,
+    ) -> Result<Finished, Failure> {
+        let (within, wait, typed) = (self.deadline.deadline, self.wait.into(), Typed::CommandLine);
+        let details = &client.details_instead_of(old, (from, to), details, within).await.map_err(nothing_sent)?;
+        let action = |from| Action::Hold { from, to, amount };
+        let what = |from| format!("{}{} instead of {old}", action_text_of(&action(from)), details_text(Some(details)));
+        let send = |id, within| async move {
+            client.hold_instead(old, &Payment::new(id, from, to, amount).with(details.clone()), wait, within).await
+        };
+        let sending = Sending { client, what: &what(from), action: action(from), id: self.id, within, typed };
+        let (id, result) = sending.run(send, signals.next()).await?;
+        transfer::finished(&what(paying_share(&result).unwrap_or(from)), (id, from, None), wait, result, typed)
+    }
+}
+
+/// Ends a hold without a payment.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct Release {
+    /// The id of the hold.
+    id: TransferId,
+    /// The account whose money is held, or the one for which it is held.
+    account: AccountId,
+    /// The id of the release, a ULID. To repeat an earlier request safely, give its id [default: a new one].
+    #[arg(long = "id", value_name = "ULID")]
+    release: Option<TransferId>,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Release {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let Self { id, account, release, .. } = self;
+        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let mut signals = Signals::new()?;
+        let open = client.open_hold(id, &[account], within).await?;
+        let parties = match (open, release) {
+            (Some(hold), None) => Some((hold.from, hold.to)),
+            // The first try may have released another site's hold with this id.
+            (Some(hold), Some(_)) => Some((if hold.from == account { account } else { hold.from.purse() }, hold.to)),
+            // The home of the account does not know unsettled holds of other sites, and a retry finds no open hold.
+            (None, _) => client.parties_of_hold(id, account, within).await?,
+        };
+        let not_held = || {
+            let message = format!("{account} has no hold {id}. It may have ended: paxbank holds {account}");
+            Failure { code: "not_held", status: 1, message }
+        };
+        let (from, to) = parties.ok_or_else(not_held)?;
+        let order = (Triplet { from, to, amount: Amount::ZERO }, Details::default().out_of(id));
+        let ended =
+            transfer::ask(&client, (release, order, Wait::Local), within, signals.next(), Typed::CommandLine).await?;
+        let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
+        if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
+    }
+}
+
+/// Lists the holds on an account, and those for it.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = "Exit status: 0 answered, 2 wrong use, 3 no node could answer.")]
+pub(in crate::cli) struct ShowHolds {
+    /// The account.
+    account: AccountId,
+    #[command(flatten)]
+    zone: Zone,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+/// Formats a hold for people.
+pub(super) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zone: &Zone) -> String {
+    let note = note.as_deref().map(|note| format!(" ({})", printable(note))).unwrap_or_default();
+    let until = format!("{} ({})", zone.text(*until_ms), zone.name());
+    format!(
+        "{} holds {} for {} until {until}{note}  id {id}",
+        account_text(*from),
+        Unit::of(*from).show(*amount),
+        to.purse()
+    )
+}
+
+impl ShowHolds {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let page_after = |after| client.hold_page(self.account, after, PAGE, self.deadline.deadline);
+        let Heard { node, told: mut page } = page_after(None).await?;
+        let (height, mut not_heard) = (page.height, BTreeSet::new());
+        let head = [("account", json!(self.account)), ("node", json!(node))];
+        let mut listing = Listing::begin(output.into(), &head, "holds");
+        loop {
+            not_heard.append(&mut page.not_heard);
+            for hold in &page.holds {
+                listing.item(|| line(hold, &self.zone), || json::value(&json::HoldJson::from(hold)));
+            }
+            if page.next.is_none() || !listing.is_read() {
+                break;
+            }
+            page = match page_after(page.next).await {
+                Ok(next) => next.told,
+                Err(error) => return listing.fail(error.into()),
+            };
+        }
+        if output == Output::Human && !not_heard.is_empty() {
+            remark(format_args!("holds at {} are as of block {height}", nodes_text(&not_heard)));
+        }
+        let silent_sites = [("not_heard", json!(not_heard)), ("height", json!(height))];
+        let tail = if not_heard.is_empty() { &[][..] } else { &silent_sites };
+        Ok(listing.end_with(tail, &format!("Nothing is held (from node {node}).")))
+    }
+}

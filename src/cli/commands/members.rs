@@ -1,0 +1,383 @@
+//! `paxbank members`: lists, adds, replaces and removes the nodes of a bank.
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use humantime::format_duration;
+use serde_json::json;
+
+use super::again::{charge_command, hold_command};
+use super::confirm::confirm;
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::check::audits;
+use crate::cli::csv::{Dialect, to_read_back};
+use crate::cli::{Failure, Finished, RedisLogin, Report};
+use crate::client::json;
+use crate::client::{Client, ClientError, Heard};
+use crate::ledger::{self, Action, Bank, Details, Entry, Held, Run};
+use crate::store::StoreAddress;
+use crate::types::{Amount, Height, Incarnation, NodeId, Seq, Unit};
+use crate::wire::client::MemberStatus;
+
+const EXAMPLES: &str = "Examples:
+  paxbank members
+  paxbank members replace C          node C has lost its store, and was started with an empty one
+  paxbank members add D              node D was started, and the bank does not have it yet
+  paxbank members remove C --heir B  node C leaves for good, and B serves its customers";
+
+const NOTES: &str = "Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
+
+const REPLACE_EXAMPLES: &str = "Examples:
+  paxbank members replace C
+  paxbank members replace C --yes --deadline 3m";
+
+const REPLACE_NOTES: &str = "\
+Do this only if the old store of the node is gone for good. Start the node with an empty store first: it stops, and
+waits to be let in. Then this command makes the other nodes accept the new store, and ends when the node serves
+clients.
+
+The unsettled approvals of the node are lost. If its old store is found later, a node that is started with it stops.
+
+Exit status: 0 the node is back, 2 wrong use, or the node has not lost its store, 3 not in time: run it again, which
+is safe.";
+
+/// Lists the nodes of the bank, adds or removes a node, and readmits a node that has lost its store.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES, args_conflicts_with_subcommands = true)]
+pub(in crate::cli) struct Members {
+    #[command(subcommand)]
+    change: Option<MembersCommand>,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+#[derive(Subcommand)]
+enum MembersCommand {
+    Replace(Replace),
+    Add(Add),
+    Remove(Remove),
+    Lost(Box<Lost>),
+}
+
+const REMOVE_EXAMPLES: &str = "Examples:
+  paxbank members remove C --heir B          B serves the customers of C from then on";
+
+const REMOVE_NOTES: &str = "\
+A running node stops approving, settles everything, and leaves; then stop it. If the node is permanently down, its
+unsettled approvals are lost: paxbank members lost lists them, if its store still exists. Its name is not used again.
+
+Exit status: 0 the node has left, 2 wrong use, or the node stopped before it had left, 3 not in time: run it again,
+which is safe.";
+
+/// Removes a node from the bank. Another one serves its customers.
+#[derive(Args)]
+#[command(before_long_help = REMOVE_EXAMPLES, after_long_help = REMOVE_NOTES)]
+struct Remove {
+    /// The node that leaves.
+    node: NodeId,
+    /// The node that takes over the customers of the leaving node.
+    #[arg(long, value_name = "NODE")]
+    heir: NodeId,
+    /// Do not ask for confirmation. If the node does not run, it counts as lost.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Remove {
+    async fn run(self) -> Result<Finished, Failure> {
+        let (client, gone, heir) = (self.nodes.client()?, self.node, self.heir);
+        let is_running = client.is_serving(gone).await?;
+        if !self.yes {
+            match is_running {
+                true => confirm(&format!("{gone} will leave for good."), "Remove it?")?,
+                false => confirm(&loss_warning(gone), "Is it off for good?")?,
+            }
+        }
+        let Heard { node, told } = client.remove_as(gone, heir, is_running, self.deadline.deadline).await?;
+        let rest = match is_running {
+            true => format!("All that it had approved is settled: stop it. {heir} serves its customers."),
+            false => format!(
+                "{heir} serves its customers. What {gone} had approved and no block holds is lost; from its store, paxbank members lost \
+                 --store STORE lists it."
+            ),
+        };
+        let human = format!("{gone} has left (from node {node} at height {told}). {rest}");
+        Ok(Report { human, json: json!({ "removed": gone, "heir": heir, "height": told, "node": node }) }.into())
+    }
+}
+
+fn loss_warning(node: NodeId) -> String {
+    format!("What {node} had approved and no block holds will be lost.")
+}
+
+const ADD_EXAMPLES: &str = "Examples:
+  paxbank node --id D --founders A,B,C --peer A=10.0.0.1:7001 --peer B=10.0.0.2:7001 --peer C=10.0.0.3:7001 ...
+  paxbank members add D";
+
+const ADD_NOTES: &str = "\
+Start the node first: it waits to be added. Its accounts are opened as usual (paxbank open alice@D), and have nothing
+at first. With an even number of nodes, the one that was added last has no vote until one more is added.
+
+Exit status: 0 the node takes part, 2 wrong use, 3 not in time: run it again, which is safe.";
+
+/// Adds a node to the bank.
+#[derive(Args)]
+#[command(before_long_help = ADD_EXAMPLES, after_long_help = ADD_NOTES)]
+struct Add {
+    /// The new node.
+    node: NodeId,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Add {
+    async fn run(self) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let Heard { node, told } = client.add(self.node, self.deadline.deadline).await?;
+        let settings = settings(&client, self.deadline.deadline).await?;
+        let human = format!(
+            "{} takes part, and serves customers (from node {node} at height {told}). Add this to the settings of the others, or one that loses \
+             its store may take itself for the first node of a new bank:\n{settings}",
+            self.node
+        );
+        Ok(Report { human, json: json!({ "added": self.node, "height": told, "node": node, "settings": settings }) }
+            .into())
+    }
+}
+
+/// Returns flags for the nodes with which the bank began. With them, a node that lost its store does not begin a new
+/// bank.
+async fn settings(client: &Client, within: Duration) -> Result<String, Failure> {
+    let (members, report) = (client.members(within).await?.told, client.status().await?);
+    let began = |member: &&MemberStatus| member.joined == Height(0) && !member.outside;
+    let founders: Vec<_> = members.iter().filter(began).map(|member| member.node.as_str()).collect();
+    let mut settings = format!("--founders {}", founders.join(","));
+    for member in members.iter().filter(|member| member.joined > Height(0) && member.heir.is_none()) {
+        let status = report.nodes.get(&member.node).and_then(Option::as_ref);
+        let address = status.and_then(|status| status.access.as_ref()?.peers_at.as_deref()).unwrap_or("HOST:PORT");
+        settings += &format!(" --peer {}={address}", member.node);
+    }
+    Ok(settings)
+}
+
+/// Readmits a node that has lost its store, with its new store.
+#[derive(Args)]
+#[command(before_long_help = REPLACE_EXAMPLES, after_long_help = REPLACE_NOTES)]
+struct Replace {
+    /// The node that has lost its store.
+    node: NodeId,
+    /// Do not ask for confirmation: the old store is gone for good.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Members {
+    pub(super) fn is_read_only(&self) -> bool {
+        !matches!(self.change, Some(MembersCommand::Replace(_) | MembersCommand::Add(_) | MembersCommand::Remove(_)))
+    }
+
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        match self.change {
+            Some(MembersCommand::Replace(replace)) => replace.run().await,
+            Some(MembersCommand::Add(add)) => add.run().await,
+            Some(MembersCommand::Remove(remove)) => remove.run().await,
+            Some(MembersCommand::Lost(lost)) => lost.run().await,
+            None => list(&self.nodes.client()?, self.deadline.deadline).await,
+        }
+    }
+}
+
+async fn list(client: &Client, within: Duration) -> Result<Finished, Failure> {
+    let Heard { node, told } = client.members(within).await?;
+    let human = told.iter().map(|member| line(member, node)).collect::<Vec<_>>().join("\n");
+    let members = told.iter().map(|member| (member.node.to_string(), json::value(&json::MemberJson::from(member))));
+    let members = members.collect::<serde_json::Map<_, _>>();
+    Ok(Report { human, json: json!({ "members": members, "node": node }) }.into())
+}
+
+fn line(member: &MemberStatus, responder: NodeId) -> String {
+    let node = member.node;
+    if let Some(heir) = member.heir {
+        return format!("{node}  has left; {heir} serves its customers");
+    }
+    if member.outside {
+        return format!("{node}  does not belong to the bank, and is there: paxbank members add {node}");
+    }
+    let since = match (member.joined, member.since) {
+        (Height(0), Height(0)) => "since the beginning".to_owned(),
+        (joined, since) if joined == since => format!("since block {joined}"),
+        (_, since) => format!("with a new store since block {since}"),
+    };
+    let state = match (member.peer.away_ms, member.peer.newcomer) {
+        _ if node == responder => String::new(),
+        (away_ms, Some(_)) => {
+            let away = away_ms.map_or_else(String::new, |ms| format!("away for {}, and ", seconds(ms)));
+            format!(
+                "; {away}a node with another store has come under its name: if the store of {node} is gone for good, run paxbank members \
+                 replace {node}; if not, stop the other one"
+            )
+        }
+        (Some(ms), None) => format!("; away for {}", seconds(ms)),
+        (None, None) => String::new(),
+    };
+    format!("{node}  {since}{state}")
+}
+
+fn seconds(ms: u64) -> impl std::fmt::Display {
+    format_duration(Duration::from_secs(ms / 1_000))
+}
+
+impl Replace {
+    async fn run(self) -> Result<Finished, Failure> {
+        let (client, lost) = (self.nodes.client()?, self.node);
+        if !self.yes {
+            confirm(&loss_warning(lost), "Is its old store gone for good?")?;
+        }
+        let Heard { node, told } = client.replace(lost, self.deadline.deadline).await?;
+        let mut human =
+            format!("{lost} is back with a new store, and serves its customers (from node {node} at height {told}).");
+        let members = client.members(self.deadline.deadline).await?.told;
+        let lost_after = members.iter().find(|member| member.node == lost).and_then(|member| member.lost_after);
+        if let Some(seq) = lost_after {
+            human +=
+                &format!(" Of what it had approved before, all up to entry {lost}:{seq} is settled; the rest is lost.");
+        }
+        let json = json!({ "replaced": lost, "height": told, "lost_after": lost_after, "node": node });
+        Ok(Report { human, json }.into())
+    }
+}
+
+const LOST_EXAMPLES: &str = "Examples:
+  paxbank members lost --store redb:old > lost.csv
+  paxbank run lost.csv";
+
+const LOST_NOTES: &str = "\
+Nothing is paid. Look through the file before you run it: a customer may have paid again meanwhile. Each row has a
+reference, so that the file can be run again: no row is paid twice.
+
+Exit status: 0 answered, 2 wrong use, or the node still uses that store, 3 no node could answer, 5 the store is
+damaged.";
+
+/// Lists the lost approvals in the old store of a node that was replaced or removed, as a file that `run` can pay.
+#[derive(Args)]
+#[command(before_long_help = LOST_EXAMPLES, after_long_help = LOST_NOTES)]
+struct Lost {
+    /// The old store: redb:DIR, redis://HOST:PORT/DATABASE (rediss:// behind TLS) or unix:SOCKET.
+    #[arg(long, value_name = "STORE")]
+    store: StoreAddress,
+    #[command(flatten)]
+    redis: RedisLogin,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Lost {
+    async fn run(self) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let store = self.redis.log_in(self.store).map_err(Failure::usage)?;
+        client.members(self.deadline.deadline).await?;
+        let (mut human, mut lost) =
+            (Dialect::Programs.header(["from", "to", "amount", "reference", "note", "for"]), Vec::new());
+        for audit in audits(store)? {
+            if Some(audit.genesis.id()) != client.cluster() {
+                return Err(Failure::usage(format!("this store of {} belongs to another bank", audit.node)));
+            }
+            let store = (audit.node, audit.incarnation);
+            let Some(lost_after) = lost_after(&client, store, &audit.home.bank, self.deadline.deadline).await? else {
+                let why = format!("the bank still uses this store of {}: start the node with it", audit.node);
+                return Err(Failure::usage(why));
+            };
+            let first = audit.home.bank.watermark(audit.node).next();
+            for (operation, seq) in audit.home.log.iter().zip(first.0..).filter(|(_, seq)| *seq > lost_after.0) {
+                // Homes move money between the shares of an account by themselves. Such a loss needs no repetition: the
+                // money is still on the account.
+                if audit.home.bank.is_within_a_purse(&operation.action) {
+                    continue;
+                }
+                let details = audit.extras.details(Seq(seq));
+                let entry = Entry { origin: audit.node, seq: Seq(seq), operation: *operation };
+                human += "\n";
+                human += &line_of(&entry, details);
+                lost.push(json::EntryJson::new(&entry, None, details));
+            }
+        }
+        Ok(Report { human, json: json!({ "lost": lost }) }.into())
+    }
+}
+
+/// Returns the last entry of this node that was settled before another store took the place of this one, or before the
+/// node left. Later approvals in the store are lost. `None` if the bank still uses the store, which has the chain of
+/// `bank`.
+async fn lost_after(
+    client: &Client,
+    (node, store): (NodeId, Incarnation),
+    bank: &Bank,
+    page_within: Duration,
+) -> Result<Option<Seq>, ClientError> {
+    let mut last = bank.watermark(node);
+    if bank.members().heirs().contains_key(&node) {
+        return Ok(Some(last));
+    }
+    let mut pages = client.chain(None, bank.height().next(), None, page_within);
+    while let Some(blocks) = pages.next().await? {
+        for block in blocks {
+            let is_over = match block.change() {
+                Some(ledger::Change::Replace(change)) => change.node == node && change.incarnation != store,
+                Some(ledger::Change::Remove(change)) => change.node == node,
+                _ => false,
+            };
+            if is_over {
+                return Ok(Some(last));
+            }
+            last = block.run_of(node).map_or(last, Run::last);
+        }
+    }
+    Ok(None)
+}
+
+/// Formats an entry as a row of a file of payments. An opening is no payment, so it becomes a comment.
+fn line_of(entry: &Entry, details: Option<&Details>) -> String {
+    let details = details.cloned().unwrap_or_default();
+    match (entry.operation.action, details.from_hold) {
+        // `paxbank run` would pay with other money, and the hold could then be charged a second time.
+        (Action::Transfer { from, to, amount }, Some(hold)) => {
+            format!("# {}", charge_command((from, to, amount), hold, &details))
+        }
+        (Action::Transfer { from, to, amount }, None) => {
+            let Details { reference, note, refund_of, .. } = details;
+            let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
+            let own = || format!("lost {}:{}", entry.origin, entry.seq).into();
+            let texts = [reference.unwrap_or_else(own), note.unwrap_or_default()];
+            let [reference, note] = to_read_back(&texts[0], &texts[1]);
+            Dialect::Programs.row([
+                from.to_string().into(),
+                to.to_string().into(),
+                Dialect::Programs.sum(Unit::of(from), amount.units().into()),
+                reference,
+                note,
+                refund_of.into(),
+            ])
+        }
+        (Action::Open { account }, _) => format!("# paxbank open {account}"),
+        (Action::Hold { from, to, amount: Amount::ZERO }, _) => format!("# the end of a hold of {from} for {to}"),
+        (Action::Hold { from, to, amount }, _) => {
+            let Details { until_ms, note, .. } = details;
+            format!("# {}", hold_command(from, &Held { to, amount, until_ms: until_ms.unwrap_or_default(), note }))
+        }
+        (Action::Set { account, state }, _) => format!("# {account} was {}", state.name()),
+    }
+}

@@ -1,0 +1,124 @@
+//! `paxbank open`: opens an account, once. `table` does the same for all accounts of a file.
+
+mod table;
+
+use std::cell::RefCell;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use tokio::sync::Semaphore;
+
+use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
+use super::sending::{Sending, Typed};
+use super::transfer::finished;
+use super::{DeadlineArgs, NodesArgs, WaitArg};
+use crate::cli::signals::Signals;
+use crate::cli::{Failure, Finished};
+use crate::client::Client;
+use crate::client::render::opening_text;
+use crate::ledger::{Action, Opening, Wait};
+use crate::types::{AccountId, NameError, NodeId, TransferId};
+
+const EXAMPLES: &str = "Examples:
+  export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
+  paxbank open alice@A                 at node A, with nothing on it
+  paxbank open alice@A --id ID         retry with the printed id: it is opened once
+  paxbank transfer A alice@A 250       from then on
+  paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it";
+
+const NOTES: &str = "\
+The opening's id is printed on stderr before anything is sent: whatever happens to this command, paxbank outcome ID
+shows the outcome.
+
+A FILE is a table of accounts and balances, as for paxbank genesis. All rows are checked before the first is sent.
+Repeat the command after any failure: each account is loaded once, with the reference `load ACCOUNT`. An account that
+exists without such a payment is loaded, too. The exit status is the highest of all rows.
+
+Exit status: 0 opened, 1 refused (it exists), 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown,
+also after Ctrl-C once a node was reached, or not settled in time: retry with the same id, or use paxbank outcome.";
+
+/// Opens an account with a balance of 0, or opens and loads the accounts of a table.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct OpenAccount {
+    /// The new account, NAME@NODE; or a table of accounts and balances, as CSV, TSV or text. - reads stdin.
+    #[arg(value_name = "ACCOUNT|FILE", value_parser = account_or_table)]
+    target: AccountOrTable,
+    /// With a FILE: the account that pays the balances.
+    #[arg(long, value_name = "ACCOUNT")]
+    from: Option<AccountId>,
+    /// With a FILE: the home of accounts without a home in the table.
+    #[arg(long, value_name = "NODE")]
+    home: Option<NodeId>,
+    /// The id of the opening, a ULID. To repeat an earlier request safely, give its id [default: a new one].
+    #[arg(long, value_name = "ULID")]
+    id: Option<TransferId>,
+    /// The event to wait for. If an approval is not settled in time, the exit status is 4.
+    #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
+    wait: WaitArg,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum AccountOrTable {
+    Account(AccountId),
+    Table(PathBuf),
+}
+
+/// Tells files from accounts. A file whose name has an @ needs its directory: `./cards@A.csv`.
+fn account_or_table(text: &str) -> Result<AccountOrTable, NameError> {
+    let is_table = match text.split_once('@') {
+        Some(_) => text.contains('/') && Path::new(text).exists(),
+        // A bare name is the account of a node, which is never opened.
+        None => text == "-" || text.contains(['.', '/']) || Path::new(text).is_file(),
+    };
+    if is_table { Ok(AccountOrTable::Table(text.into())) } else { text.parse().map(AccountOrTable::Account) }
+}
+
+impl OpenAccount {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let Self { target, from, home, id, wait, deadline: DeadlineArgs { deadline: within }, nodes } = self;
+        match target {
+            AccountOrTable::Account(_) if from.is_some() || home.is_some() => {
+                Err(Failure::usage("--from and --home are for a FILE; load one account with paxbank transfer"))
+            }
+            AccountOrTable::Account(account) => {
+                let (client, mut signals) = (nodes.client()?, Signals::new()?);
+                ask(&client, (id, account, wait.into()), within, signals.next(), Typed::CommandLine).await
+            }
+            AccountOrTable::Table(_) if id.is_some() => {
+                Err(Failure::usage("--id is for one account; a FILE can be repeated without it"))
+            }
+            AccountOrTable::Table(file) => {
+                let (client, silent_homes) = (nodes.client()?, RefCell::default());
+                let searches = Semaphore::new(SEARCHES_IN_FLIGHT);
+                TableOpener { client, from, home, wait: wait.into(), within, silent_homes, searches }.run(&file).await
+            }
+        }
+    }
+}
+
+/// Opens an account at its home, and stops waiting after `stop`. Generates an id if none is given.
+pub(super) async fn ask<T>(
+    client: &Client,
+    (id, account, wait): (Option<TransferId>, AccountId, Wait),
+    within: Duration,
+    stop: impl Future<Output = T>,
+    typed: Typed,
+) -> Result<Finished, Failure> {
+    let what = opening_text(account);
+    let sending = Sending { client, what: &what, action: Action::Open { account }, id, within, typed };
+    let send = |id, within| client.open_account(Opening { id, account, wait }, within);
+    let (id, result) = sending.run(send, stop).await?;
+    let mut finished = finished(&what, (id, account, None), wait, result, typed)?;
+    if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")
+        && report.json["height"].is_null()
+    {
+        report.human.push_str("\nIt can be used once a block has settled it.");
+    }
+    Ok(finished)
+}

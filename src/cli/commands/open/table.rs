@@ -1,0 +1,278 @@
+//! `paxbank open FILE`: opens the accounts of a table, and loads each with its balance.
+//!
+//! The command keeps no state, and can be repeated at any time: an account is opened once by its name, and loaded once
+//! by a reference that contains its name.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use serde_json::json;
+use tokio::sync::Semaphore;
+
+use crate::cli::commands::run::{opened, progress, shown};
+use crate::cli::files::genesis_table::GenesisTable;
+use crate::cli::genesis::{renamed_json, report_renamed};
+use crate::cli::{Failure, Finished, Report};
+use crate::client::json::OutcomeJson;
+use crate::client::render::{outcome_text, set_amount, set_unit};
+use crate::client::{Client, ClientError, Details, Outcome, Payment, Receipt};
+use crate::ledger::{Action, Cause, Opening, Reason, Wait};
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+use crate::wire::client::Referred;
+
+/// Number of accounts in progress. They share their blocks and syncs.
+const ACCOUNTS_IN_FLIGHT: usize = 256;
+
+/// Number of searches for earlier payments in progress. A node answers one at a time, so further searches would time
+/// out in its queue.
+pub(super) const SEARCHES_IN_FLIGHT: usize = 8;
+
+/// Number of failed accounts in the output for people. JSON has all of them.
+const FAILURES_SHOWN: usize = 20;
+
+/// Settings for the accounts of a table.
+pub(super) struct TableOpener {
+    pub(super) client: Client,
+    /// The account that pays the balances.
+    pub(super) from: Option<AccountId>,
+    /// The home of accounts that name none.
+    pub(super) home: Option<NodeId>,
+    pub(super) wait: Wait,
+    /// Time limit for each request.
+    pub(super) within: Duration,
+    /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
+    pub(super) silent_homes: RefCell<BTreeSet<NodeId>>,
+    /// Has [`SEARCHES_IN_FLIGHT`] permits.
+    pub(super) searches: Semaphore,
+}
+
+/// Result of opening or of loading an account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Done {
+    Now,
+    Before,
+}
+
+/// Result of a row of the table.
+struct RowResult {
+    account: AccountId,
+    balance: Amount,
+    opened: Option<Done>,
+    loaded: Option<Done>,
+    failure: Option<Failure>,
+}
+
+impl TableOpener {
+    /// Checks the whole table, and then opens and loads its accounts.
+    pub(super) async fn run(self, file: &Path) -> Result<Finished, Failure> {
+        let table = self.read(file).await?;
+        report_renamed(&table, "--output json lists all");
+        let bar = progress(table.accounts().len() as u64, "accounts");
+        let rows = iter(table.accounts()).map(|(account, balance)| self.open_and_load(*account, *balance));
+        let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
+        bar.finish_and_clear();
+        Ok(summary(&rows, &table, self.from))
+    }
+
+    async fn read(&self, file: &Path) -> Result<GenesisTable, Failure> {
+        let (input, shown) = (opened(file)?, shown(file));
+        // The units of the bank determine how the balances are read.
+        self.client.units_for_parsing(self.within).await?;
+        let mut nodes: BTreeSet<_> = self.client.nodes(self.within).await?.into_keys().collect();
+        // Accounts keep the name of a home that has left the bank.
+        nodes.extend(self.client.heirs().into_keys());
+        let mut given = self.home.into_iter().chain(self.from.map(|from| from.home()));
+        if let Some(stranger) = given.find(|node| !nodes.contains(node)) {
+            return Err(Failure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
+        }
+        let table = GenesisTable::read(input, &nodes, self.home);
+        let table = table.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+        self.check_payer(&table, &shown)?;
+        Ok(table)
+    }
+
+    /// Checks that `--from` can pay all balances of the table.
+    fn check_payer(&self, table: &GenesisTable, file: &str) -> Result<(), Failure> {
+        let loaded = table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO);
+        let lacks_payer = |account: &AccountId| self.from.is_none_or(|from| Unit::of(from) != Unit::of(*account));
+        let Some(account) = loaded.map(|(account, _)| *account).find(lacks_payer) else { return Ok(()) };
+        Err(Failure::usage(match self.from {
+            None => format!("{file} has balances; name the account that pays them in --from"),
+            Some(from) => format!(
+                "{file}: {account} counts in another unit than {from}, which cannot load it; use one file and one \
+                 --from for each unit"
+            ),
+        }))
+    }
+
+    async fn open_and_load(&self, account: AccountId, balance: Amount) -> RowResult {
+        let mut row = RowResult { account, balance, opened: None, loaded: None, failure: None };
+        let steps = async {
+            let opened = self.open(account).await?;
+            row.opened = Some(opened);
+            if let Some(from) = self.from.filter(|_| balance > Amount::ZERO) {
+                row.loaded = Some(self.load(from, (account, balance), opened).await?);
+            }
+            Ok::<_, Failure>(())
+        };
+        let failure = steps.await.err();
+        RowResult { failure, ..row }
+    }
+
+    async fn open(&self, account: AccountId) -> Result<Done, Failure> {
+        // Only a settled account can receive money.
+        let send = |id, left| self.client.open_account(Opening { id, account, wait: Wait::Settled }, left);
+        let (id, receipt) = self.send(Action::Open { account }, send).await?;
+        match receipt.outcome {
+            Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),
+            _ => check_approved((id, account), &receipt, Wait::Settled).map(|()| Done::Now),
+        }
+    }
+
+    async fn load(&self, from: AccountId, (to, amount): (AccountId, Amount), opened: Done) -> Result<Done, Failure> {
+        let reference = format!("load {to}");
+        // References are unique per payer, and an earlier run may have had another payer.
+        if opened == Done::Before {
+            match self.find_load(&reference, from.home(), to).await? {
+                Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
+                Some(paid) if paid.height.0 > 0 || self.wait == Wait::Local => return Ok(Done::Before),
+                Some(paid) if paid.from != from => {
+                    let message = format!("{} has loaded it, and that is not settled yet", paid.from);
+                    return Err(Failure { code: "not_settled", status: 4, message });
+                }
+                // An unsettled payment of this payer is repeated, to wait for its block.
+                _ => {}
+            }
+        }
+        let details = Details { reference: Some(reference.into()), ..Details::default() };
+        let send = |id, left| {
+            let payment = Payment::new(id, from, to, amount).with(details.clone());
+            async move { self.client.pay(&payment, self.wait, left).await }
+        };
+        let (id, receipt) = self.send(Action::Transfer { from, to, amount }, send).await?;
+        let with_payer =
+            |failure: Failure| Failure { message: format!("load from {from}: {}", failure.message), ..failure };
+        check_approved((id, from), &receipt, self.wait).map_err(with_payer)?;
+        Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
+    }
+
+    /// Returns the payment with which any payer has loaded an account. Fails if a node that may have one is silent.
+    async fn find_load(&self, reference: &str, first: NodeId, to: AccountId) -> Result<Option<Referred>, Failure> {
+        let _permit = self.searches.acquire().await;
+        let load_in = |payments: Vec<Referred>| payments.into_iter().find(|paid| paid.to == to);
+        // Every node knows all settled payments, so most searches ask a single node.
+        if let Some(paid) = load_in(self.client.referred_at(Some(first), reference, self.within).await?.told) {
+            return Ok(Some(paid));
+        }
+        if self.silent_homes.borrow().is_empty() {
+            let findings = self.client.find_referred(reference, self.within).await?;
+            self.silent_homes.borrow_mut().extend(findings.not_heard.keys());
+            if let Some(paid) = load_in(findings.found) {
+                return Ok(Some(paid));
+            }
+        }
+        let Some(node) = self.silent_homes.borrow().first().copied() else { return Ok(None) };
+        let message = format!("not sent: node {node} does not answer, and may have loaded it in an earlier run");
+        Err(Failure { code: "not_sent", status: 3, message })
+    }
+
+    /// Sends a request with a new id, unless its home has failed to answer another one.
+    async fn send<F: Future<Output = Result<Receipt, ClientError>>>(
+        &self,
+        action: Action,
+        send: impl Fn(TransferId, Duration) -> F,
+    ) -> Result<(TransferId, Receipt), Failure> {
+        let home = action.account().home();
+        if self.silent_homes.borrow().contains(&home) {
+            let message = format!("not sent: node {home} has not finished an earlier request in time");
+            return Err(Failure { code: "not_sent", status: 3, message });
+        }
+        let id = Cell::new(self.client.new_id_for(action.account()));
+        let result = self.client.send_with_valid_id((&id, false), action, self.within, send, |_| {}).await;
+        let result = result.map(|receipt| (id.get(), receipt)).map_err(Failure::from);
+        let is_silent = match &result {
+            Ok((_, Receipt { outcome: Outcome::Approved(approval), .. })) => {
+                approval.height.is_none() && matches!(action, Action::Open { .. })
+            }
+            Ok((_, receipt)) => matches!(receipt.outcome, Outcome::Unknown(_)),
+            Err(failure) => failure.status == 3,
+        };
+        if is_silent {
+            self.silent_homes.borrow_mut().insert(home);
+        }
+        result
+    }
+}
+
+/// Fails unless a request is approved, and settled if `wait` asks for that.
+fn check_approved((id, account): (TransferId, AccountId), receipt: &Receipt, wait: Wait) -> Result<(), Failure> {
+    let message = || outcome_text(&OutcomeJson::of(id, receipt, account));
+    match &receipt.outcome {
+        Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
+        Outcome::Approved(_) => {
+            Err(Failure { code: "not_settled", status: 4, message: format!("{}, and not settled in time", message()) })
+        }
+        Outcome::Refused(_) => Err(Failure { code: "refused", status: 1, message: message() }),
+        Outcome::Unknown(_) => Err(Failure { code: "unknown", status: 4, message: message() }),
+    }
+}
+
+fn other_amount(account: AccountId, loaded: Amount) -> Failure {
+    let loaded = Unit::of(account).show(loaded);
+    let message = format!("it was loaded before, with {loaded}; to change its balance, use paxbank transfer");
+    Failure { code: "conflict", status: 2, message }
+}
+
+impl RowResult {
+    fn json(&self) -> serde_json::Value {
+        let word = |done: Option<Done>| done.map(|done| if done == Done::Now { "now" } else { "before" });
+        let mut json = json!({ "account": self.account, "opened": word(self.opened), "loaded": word(self.loaded) });
+        set_amount(&mut json, "balance", self.balance);
+        set_unit(&mut json, self.account);
+        if let Some(Failure { code, message, .. }) = &self.failure {
+            json["error"] = json!({ "code": code, "message": message });
+        }
+        json
+    }
+}
+
+/// Returns the failed rows and the totals. The exit status is the highest of all rows.
+fn summary(rows: &[RowResult], table: &GenesisTable, payer: Option<AccountId>) -> Finished {
+    let opened = |done| rows.iter().filter(|row| row.opened == Some(done)).count();
+    let loaded = |done| rows.iter().filter(move |row| row.loaded == Some(done));
+    // All loads are in one unit, and the reader of the table has checked that their sum fits.
+    let paid = Amount::new(loaded(Done::Now).map(|row| row.balance.units()).sum());
+    let failures: Vec<_> = rows.iter().filter_map(|row| Some((row.account, row.failure.as_ref()?))).collect();
+    let line = |(account, failure): &(AccountId, &Failure)| format!("{account}  {}", failure.message);
+    let mut lines: Vec<String> = failures.iter().take(FAILURES_SHOWN).map(line).collect();
+    if failures.len() > FAILURES_SHOWN {
+        lines.push(format!("and {} more; --output json lists all", failures.len() - FAILURES_SHOWN));
+    }
+    lines.push(format!(
+        "{} opened, {} existed; {} loaded with {} in all, {} loaded before; {} failed",
+        opened(Done::Now),
+        opened(Done::Before),
+        loaded(Done::Now).count(),
+        payer.map_or_else(Unit::spoken, Unit::of).show(paid),
+        loaded(Done::Before).count(),
+        failures.len()
+    ));
+    if !failures.is_empty() {
+        lines.push("Correct the cause, and repeat the command: no account is loaded twice.".to_owned());
+    }
+    let mut json = json!({
+        "accounts": rows.iter().map(RowResult::json).collect::<Vec<_>>(),
+        "renamed": renamed_json(table),
+        "opened": opened(Done::Now), "loaded": loaded(Done::Now).count(), "failed": failures.len(),
+    });
+    set_amount(&mut json, "paid", paid);
+    if let Some(payer) = payer {
+        set_unit(&mut json, payer);
+    }
+    let status = failures.iter().map(|(_, failure)| failure.status).max().unwrap_or(0);
+    Finished { report: Some(Report { human: lines.join("\n"), json }), status }
+}

@@ -1,0 +1,75 @@
+//! `paxbank outcome`: shows the outcome of a transfer by its id.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::moment::Zone;
+use crate::cli::{Failure, Finished, Report};
+use crate::client::json::{self, OutcomeCode};
+use crate::client::render::{held_text, outcome_text, refunded_text, request_text};
+use crate::client::{Client, Payer};
+use crate::types::{AccountId, NodeId, TransferId};
+
+const EXAMPLES: &str = "Examples:
+  paxbank outcome ID                  ID as printed by paxbank transfer or run (all ids with --output json)
+  paxbank outcome ID shop@A           the payment out of shop@A: use this in scripts, as others may use the same id
+  paxbank outcome ID --output json";
+
+const NOTES: &str = "\
+Exit status: 0 approved, 1 refused, 3 no node reachable, 4 unknown: not decided, or not seen by any node that
+answered, or refused while a site that may have approved it did not answer, or several accounts have used the id, with
+different outcomes. A malformed request, such as an amount of 0 or a payment to the same account, leaves no trace.";
+
+/// Shows the outcome of a transfer by its id.
+///
+/// All nodes are asked, and look in their logs and their chains. The command ends as soon as the answer is certain.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct ShowOutcome {
+    /// The transfer's id.
+    id: TransferId,
+    /// The account that was to pay, or to be opened [default: any].
+    from: Option<AccountId>,
+    /// The only site that the transfer was sent to. Its answer is final. Leave it out for a payment with a reference
+    /// [default: all sites are asked].
+    #[arg(long, value_name = "NODE", requires = "from")]
+    at: Option<NodeId>,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl ShowOutcome {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let payer = self.from.map_or(Ok(Payer::Any), |from| Payer::new(from, self.at));
+        let payer = payer.map_err(|error| Failure::usage(error.to_string()))?;
+        ask(&self.nodes.client()?, self.id, payer, self.deadline.deadline).await
+    }
+}
+
+/// Asks all nodes for the outcome of a transfer.
+pub(super) async fn ask(client: &Client, id: TransferId, payer: Payer, within: Duration) -> Result<Finished, Failure> {
+    let outcome = json::OutcomeJson::look_up(client, id, payer, within).await?;
+    let status = match outcome.outcome {
+        OutcomeCode::Approved => 0,
+        OutcomeCode::Refused => 1,
+        OutcomeCode::Unknown | OutcomeCode::NotSent => 4,
+    };
+    let is_summary = !outcome.is_of_one();
+    let mut human: Vec<_> = outcome.others.iter().map(line).collect();
+    human.insert(if is_summary { human.len() } else { 0 }, line(&outcome));
+    human.push(format!("id {id}"));
+    Ok(Finished { report: Some(Report { human: human.join("\n"), json: json::value(&outcome) }), status })
+}
+
+fn line(outcome: &json::OutcomeJson) -> String {
+    let request = match outcome.is_of_one() {
+        true => request_text(outcome) + "  ",
+        false => String::new(),
+    };
+    let time = outcome.time_ms.map(|time_ms| format!(" on {} UTC", Zone::UTC.text(time_ms))).unwrap_or_default();
+    format!("{request}{}{time}{}{}", outcome_text(outcome), refunded_text(outcome), held_text(outcome))
+}

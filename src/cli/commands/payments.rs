@@ -1,0 +1,125 @@
+//! `paxbank payments`: lists the settled payments that meet some conditions.
+
+use std::future::pending;
+
+use clap::Args;
+
+use super::balance::warn_of_unknown;
+use super::listing::{Limit, ListPage, PagedList};
+use super::sending::{TypedAmount, parse_amount};
+use super::transfer::parse_text;
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::moment::{PeriodArgs, Zone};
+use crate::cli::{Failure, Finished, Output};
+use crate::client::json;
+use crate::client::render::{details_text, transfer_text};
+use crate::client::{Client, Heard, ListedPayment, PaymentCursor, PaymentsQuery};
+use crate::types::{AccountId, Amount};
+
+const EXAMPLES: &str = "Examples:
+  paxbank payments --from 2026-11-01 --to 2026-11-30 --payee shop@B
+  paxbank payments --account card-1001@A --limit 10
+  paxbank payments --note 'room 12' --min-amount 100 --output json";
+
+const NOTES: &str = "\
+The payments meet all conditions. They are in the order of the chain, the newest first, and only those whose payer or
+payee the client may read. The time of a payment is when its site approved it. Days are in UTC, or in --zone.
+
+Amounts are in the unit of the account that a condition names, and otherwise in the bank's own.
+
+A payment is listed once a block has settled it. To find an unsettled one by its reference, use paxbank find.
+
+Exit status: 0 answered, also without any payment, 2 wrong use, or no node keeps an index, 3 no node could answer.";
+
+/// Lists settled payments by period, account, reference, note or amount.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct ListPayments {
+    #[command(flatten)]
+    period: PeriodArgs,
+    /// Only payments out of this account or into it.
+    #[arg(long, value_name = "ACCOUNT")]
+    account: Option<AccountId>,
+    /// Only payments out of this account, at any site.
+    #[arg(long, value_name = "ACCOUNT")]
+    payer: Option<AccountId>,
+    /// Only payments into this account.
+    #[arg(long, value_name = "ACCOUNT")]
+    payee: Option<AccountId>,
+    /// Only payments with this reference.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = parse_text)]
+    reference: Option<String>,
+    /// Only payments whose note contains this text. Case does not matter.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, value_parser = parse_text)]
+    note: Option<String>,
+    /// Only payments of this amount.
+    #[arg(long, value_parser = parse_amount, conflicts_with_all = ["min_amount", "max_amount"])]
+    amount: Option<TypedAmount>,
+    /// Only payments of this amount or more.
+    #[arg(long, value_name = "AMOUNT", value_parser = parse_amount)]
+    min_amount: Option<TypedAmount>,
+    /// Only payments of this amount or less.
+    #[arg(long, value_name = "AMOUNT", value_parser = parse_amount)]
+    max_amount: Option<TypedAmount>,
+    /// Continue a list that --limit has ended, at the position that it printed.
+    #[arg(long, value_name = "POSITION")]
+    before: Option<PaymentCursor>,
+    #[command(flatten)]
+    limit: Limit,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl ListPayments {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let conditions = self.query(&client).await?;
+        let fetch = async |next: Option<PaymentCursor>, count| {
+            let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
+            let Heard { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
+            if page.payments.is_empty() && next.is_none() {
+                let named = [self.account, self.payer, self.payee].into_iter().flatten();
+                warn_of_unknown(&client, named).await;
+            }
+            Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next })
+        };
+        let list = PagedList {
+            items: "payments",
+            header: None,
+            more_text: "there may be more; to continue: --before",
+            empty_text: "No payment was found.",
+        };
+        let json = |listed: &ListedPayment| json::value(&json::ListedPaymentJson::from(listed));
+        list.print((output.into(), self.limit), fetch, |listed| line(listed, &self.period.zone), json).await
+    }
+
+    /// Returns the conditions as a query.
+    async fn query(&self, client: &Client) -> Result<PaymentsQuery, Failure> {
+        let period = self.period.range()?;
+        let (all, account) = (PaymentsQuery::default(), self.account.or(self.payer).or(self.payee));
+        let read = async |bound: &Option<TypedAmount>, default: Amount| match bound.as_ref().or(self.amount.as_ref()) {
+            Some(amount) => amount.read(client, account, self.deadline.deadline, pending::<()>()).await,
+            None => Ok(default),
+        };
+        Ok(PaymentsQuery {
+            from_ms: period.start,
+            to_ms: period.end,
+            account: self.account,
+            payer: self.payer,
+            payee: self.payee,
+            reference: self.reference.as_deref().map(Into::into),
+            note: self.note.as_deref().map(Into::into),
+            min_amount: read(&self.min_amount, all.min_amount).await?,
+            max_amount: read(&self.max_amount, all.max_amount).await?,
+            ..all
+        })
+    }
+}
+
+fn line(ListedPayment { id, from, at, to, amount, time_ms, details, .. }: &ListedPayment, zone: &Zone) -> String {
+    let site = at.map(|site| format!(" at {site}")).unwrap_or_default();
+    let what = transfer_text(*from, *to, *amount);
+    format!("{}  {what}{site}{}  id {id}", zone.text(*time_ms), details_text(Some(details)))
+}

@@ -1,0 +1,72 @@
+//! Writes the history of a run, for `paxbank check-history`.
+
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use super::end::End;
+use crate::cli::{Failure, remark};
+use crate::client::Transfer;
+use crate::client::history::{Line, Told};
+use crate::ledger::Grounds;
+use crate::store::durable::sync_name;
+
+/// A history file that is being written.
+pub(super) struct HistoryWriter {
+    path: PathBuf,
+    file: File,
+    /// True if an earlier run may have sent the same transfers. Its calls are not in this file.
+    again: bool,
+    written: bool,
+}
+
+impl HistoryWriter {
+    pub(super) fn new(file: &Path, again: bool) -> Result<Self, Failure> {
+        let path = file.to_owned();
+        let created = File::create_new(file).map_err(|error| {
+            Failure::usage(format!(
+                "{} cannot be made: {error}; a history is a new file, in a directory that is there",
+                path.display()
+            ))
+        })?;
+        Ok(Self { path, file: created, again, written: true })
+    }
+
+    /// Writes a line at once, so that the call is recorded even if this process ends.
+    pub(super) fn write(&mut self, transfer: Transfer, end: &End, (call, ret): (u64, u64)) {
+        let Transfer(id, from, to, amount) = transfer;
+        let asked = Line { again: self.again, ..Line::transfer("run", call, id, from, (to, amount)) };
+        let line = match end {
+            End::Held(_) => return,
+            End::Approved(approval) => asked.approved(ret, (approval.origin, approval.seq), approval.height),
+            // A history only has rules for refusals that depend on balances alone.
+            End::Refused(Grounds { cause: Some(_), .. }) => asked.told(ret, Told::Unknown),
+            End::Refused(Grounds { reason, .. }) => asked.refused(ret, reason),
+            // A line that was paid before has no entry of its own.
+            End::PaidBefore(..) | End::Unknown(_) | End::UnderWay => asked.told(ret, Told::Unknown),
+            End::NotSent(open) if open.is_conflict() => asked.told(ret, Told::Conflict),
+            End::NotSent(_) => asked.told(ret, Told::NotSent),
+        };
+        // The transfers go on if their history cannot be written.
+        if self.written {
+            let written = writeln!(self.file, "{}", line.text());
+            self.check(written);
+        }
+    }
+
+    /// Makes the history durable at the end of the run.
+    pub(super) fn finish(mut self) {
+        if self.written {
+            let synced = self.file.sync_all().and_then(|()| sync_name(&self.path));
+            self.check(synced);
+        }
+    }
+
+    fn check(&mut self, written: io::Result<()>) {
+        if let Err(error) = written {
+            self.written = false;
+            let shown = self.path.display();
+            remark(format_args!("{shown} cannot be written to its end, and must not be used: {error}"));
+        }
+    }
+}

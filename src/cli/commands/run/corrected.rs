@@ -1,0 +1,88 @@
+//! Explains lines whose account has already used their reference for another payment. Mostly, the file was corrected
+//! after it was paid.
+
+use std::collections::BTreeSet;
+
+use super::end::End;
+use super::lines::TransferLine;
+use super::slice::{Homes, Slice};
+use crate::cli::files::triplets::Triplet;
+use crate::client::{ClientError, Outcome, Receipt, Referred};
+use crate::ledger::{Approval, Cause, Verdict};
+use crate::types::text::printable;
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+
+impl Homes {
+    /// Looks up what was paid instead of these lines. Nothing more is paid for them, and no message advises to do so.
+    pub(super) async fn explain(&self, slice: &Slice, lines: Vec<usize>) {
+        let homes: BTreeSet<NodeId> = lines.iter().map(|index| slice.home(*index)).collect();
+        for home in homes {
+            // The settlement makes recent refunds visible. If it fails, the settled ones are reported.
+            drop(self.client.settle(Some(home), self.within).await);
+        }
+        for index in lines {
+            let line = &slice.lines[index];
+            let Some(reference) = line.details.reference.as_deref() else { continue };
+            let (id, from) = (slice.transfer(index).0, line.triplet.from);
+            let reference = printable(reference);
+            let end = match self.paid_for(line).await {
+                Ok(Some(paid)) => self.compared(&line.triplet, &paid).await,
+                Ok(None) if self.approval(id, from).await.is_some() => {
+                    End::conflict(format!("it was paid before, for another reference, with the id {id}"))
+                }
+                Ok(None) => End::conflict(format!("{from} has paid something else for the reference {reference}")),
+                Err(error) => End::conflict(format!(
+                    "{from} has paid something else for the reference {reference}, and that payment cannot be looked up now: {error}"
+                )),
+            };
+            slice.end(index, end);
+        }
+    }
+
+    /// Returns the payment for which the payer of a line has used its reference. Prefers the same spelling, and then
+    /// the first payment.
+    async fn paid_for(
+        &self,
+        TransferLine { triplet, details, .. }: &TransferLine,
+    ) -> Result<Option<Referred>, ClientError> {
+        let reference = details.reference.as_deref().unwrap_or_default();
+        let found = self.client.referred_at(Some(triplet.from.home()), reference, self.within).await?.told;
+        let own = found.into_iter().filter(|paid| paid.from == triplet.from);
+        Ok(own.max_by_key(|paid| paid.details.reference == details.reference))
+    }
+
+    async fn approval(&self, id: TransferId, from: AccountId) -> Option<Approval> {
+        match self.client.find_from(id, from, self.within).await.ok()?.of(from)?.verdict {
+            Verdict::Approved(approval) => Some(approval),
+            _ => None,
+        }
+    }
+
+    async fn compared(&self, line: &Triplet, paid: &Referred) -> End {
+        let Referred { id, from, to, amount, refunded, .. } = paid;
+        let left = refunded.and_then(|refunded| amount.checked_sub(refunded));
+        if (*to, left) == (line.to, Some(line.amount))
+            && let Some(approval) = self.approval(*id, *from).await
+        {
+            let mut receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(*id)));
+            receipt.refunded = *refunded;
+            return End::PaidBefore(receipt.into());
+        }
+        let unit = Unit::of(*from);
+        let whom = if *to == line.to { String::new() } else { format!(" to {to}") };
+        let back = match refunded {
+            Some(refunded) if *refunded > Amount::ZERO => format!(", of which {} came back", unit.show(*refunded)),
+            _ => String::new(),
+        };
+        let too_much = left.and_then(|left| left.checked_sub(line.amount)).filter(|_| *to == line.to);
+        let more = match too_much {
+            Some(more) if more > Amount::ZERO => {
+                // The command has the amount as users type it.
+                let (sum, typed) = (unit.show(more), unit.digits(more));
+                format!("; take {sum} back with --for {id}: paxbank transfer {to} {from} {typed} --for {id}")
+            }
+            _ => format!(", with the id {id}; nothing more is paid for this reference"),
+        };
+        End::conflict(format!("paid as {}{whom}{back}{more}", unit.show(*amount)))
+    }
+}

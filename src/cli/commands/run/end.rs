@@ -1,0 +1,194 @@
+//! Results of the lines of a run.
+
+use serde_json::Value;
+
+use crate::cli::commands::transfer::sentence;
+use crate::client::json::{self, OutcomeCode, ReasonJson};
+use crate::client::render::transfer_text;
+use crate::client::{ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
+use crate::ledger::{Approval, Cause, Grounds};
+use crate::types::{AccountId, NodeId, Unit};
+use crate::wire::client::FailureCode;
+
+/// Result of a line, as far as this run knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum End {
+    /// The line was sent, and has no answer yet. If the run is interrupted, its outcome stays unknown.
+    UnderWay,
+    Approved(Approval),
+    /// The account has used the reference before, for a payment of the same amount to the same account. The receipt has
+    /// the id of that payment, and its refunds.
+    PaidBefore(Box<Receipt>),
+    Refused(Grounds),
+    /// The home may have received the line, and may approve or refuse it now or later.
+    Unknown(UndecidedReason),
+    /// The home does not have the line, or will never pay it.
+    NotSent(UndecidedReason),
+    /// The run did not send the line.
+    Held(HeldBackReason),
+}
+
+/// Reason why a line is not decided.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct UndecidedReason {
+    /// Reason code for programs.
+    code: &'static str,
+    /// Explanation for people.
+    why: String,
+    /// True if the home decides nothing at all at the moment. Otherwise only this line waits there, for money.
+    pub(super) is_home_down: bool,
+}
+
+/// Reason why a line was not sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum HeldBackReason {
+    /// The home decided nothing in time for an earlier line.
+    Home(NodeId),
+    /// An earlier line debits or credits this account, and is not decided. Without that money, the home could refuse
+    /// this line for good.
+    Account(AccountId),
+    Interrupt,
+}
+
+impl UndecidedReason {
+    /// Returns true if the id or the reference was used for another payment, so that this line will not be paid.
+    pub(super) fn is_conflict(&self) -> bool {
+        self.code == CONFLICT
+    }
+
+    /// Returns true if only this line is not paid. Its home goes on, and no balance depends on the line.
+    pub(super) fn is_final(&self) -> bool {
+        self.is_conflict() || self.code == NOT_ALLOWED
+    }
+}
+
+const CONFLICT: &str = "conflict";
+
+/// Error code of a home that will never accept such a call, mostly because this client lacks a right.
+const NOT_ALLOWED: &str = FailureCode::BadCall.name();
+
+impl HeldBackReason {
+    fn why(self) -> String {
+        match self {
+            Self::Home(home) => format!("its home {home} decided nothing in time before"),
+            Self::Account(account) => format!("an earlier line that moves money of {account} is not decided"),
+            Self::Interrupt => "the run was interrupted before".to_owned(),
+        }
+    }
+}
+
+impl End {
+    /// Returns the result of a line whose home has forgotten whether it was paid, if that cannot be looked up.
+    pub(super) fn forgotten(why: &str) -> Self {
+        let why = format!("its home has forgotten whether it was paid, and that cannot be looked up now: {why}");
+        Self::Unknown(UndecidedReason { code: Why::Expired.code(), why, is_home_down: true })
+    }
+
+    /// Returns the result of a line that has no id left that its home would accept.
+    pub(super) fn without_id(home: NodeId) -> Self {
+        let why = format!(
+            "node {home} accepts no new ids yet: it got a new store a few minutes ago, or a clock was wrong; run the file \
+             again later, and correct that node's clock if it is behind"
+        );
+        Self::NotSent(UndecidedReason { code: "clock", why, is_home_down: false })
+    }
+
+    /// Converts the answer of the client library.
+    pub(super) fn of(result: Result<Receipt, ClientError>) -> Self {
+        let open = |code, why: String, is_home_down| UndecidedReason { code, why, is_home_down };
+        if let Ok(receipt @ Receipt { cause: Some(Cause::PaidBefore(_)), .. }) = result {
+            return Self::PaidBefore(receipt.into());
+        }
+        let (result, cause) =
+            result.map_or_else(|error| (Err(error), None), |receipt| (Ok(receipt.outcome), receipt.cause));
+        match result {
+            Ok(Outcome::Approved(approval)) => Self::Approved(approval),
+            Ok(Outcome::Refused(reason)) => Self::Refused(Grounds { reason, cause }),
+            Ok(Outcome::Unknown(Unknown { why, .. })) => {
+                Self::Unknown(open(why.code(), why.to_string(), !waits_for_money(&why)))
+            }
+            // The home knows the id with other content, and did nothing for this line.
+            Err(error @ ClientError::Conflict(_)) => Self::NotSent(open(error.code(), error.to_string(), false)),
+            Err(error) if error.code() == NOT_ALLOWED => Self::NotSent(open(error.code(), error.to_string(), false)),
+            Err(error) => Self::NotSent(open(error.code(), error.to_string(), true)),
+        }
+    }
+
+    /// Returns the result of a line that is not paid because its account has used the id or the reference for another
+    /// payment.
+    pub(super) fn conflict(why: String) -> Self {
+        Self::NotSent(UndecidedReason { code: CONFLICT, why, is_home_down: false })
+    }
+
+    pub(super) fn is_conflict(&self) -> bool {
+        matches!(self, Self::NotSent(open) if open.is_conflict())
+    }
+
+    /// Returns the result of a line that its home may have received in an earlier call.
+    ///
+    /// `NotSent` becomes `Unknown`: a home that accepted nothing now may have decided the earlier call.
+    pub(super) fn after_another_call(self) -> Self {
+        match self {
+            Self::NotSent(open) if !open.is_conflict() => Self::Unknown(open),
+            end => end,
+        }
+    }
+
+    pub(super) fn is_decided(&self) -> bool {
+        match self {
+            Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) => true,
+            Self::NotSent(open) => open.is_final(),
+            Self::UnderWay | Self::Unknown(_) | Self::Held(_) => false,
+        }
+    }
+
+    /// Formats the result for people.
+    pub(super) fn text(&self, transfer: Transfer) -> String {
+        let Transfer(id, from, to, amount) = transfer;
+        let text = match self {
+            Self::UnderWay => format!("unknown: {}; id {id}", Why::Interrupted),
+            Self::Approved(_) | Self::PaidBefore(_) | Self::Refused(_) => sentence(&self.outcome(transfer)),
+            Self::Unknown(open) => format!("unknown: {}; id {id}", open.why),
+            Self::NotSent(open) => format!("not sent: {}", open.why),
+            Self::Held(held) => format!("not sent: {}", held.why()),
+        };
+        format!("{:<16}  {text}", transfer_text(from, to, amount))
+    }
+
+    /// Formats the result for programs.
+    pub(super) fn json(&self, transfer: Transfer) -> Value {
+        let mut json = json::value(&self.outcome(transfer));
+        // Scripts write lines into new files, which count in the unit.
+        let unit = Unit::of(transfer.1);
+        if !unit.is_none() {
+            json["amount_in_unit"] = unit.digits(transfer.3).to_string().into();
+        }
+        json
+    }
+
+    fn outcome(&self, Transfer(id, from, to, amount): Transfer) -> json::OutcomeJson {
+        let open =
+            |kind, code, why: String| json::OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why)));
+        let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from);
+        let outcome = match self {
+            Self::UnderWay => open(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
+            Self::Approved(approval) => of(&Outcome::Approved(*approval).into()),
+            Self::PaidBefore(receipt) => of(receipt),
+            Self::Refused(Grounds { reason, cause }) => {
+                of(&Receipt::new(Outcome::Refused(reason.clone()), cause.clone()))
+            }
+            Self::Unknown(still) => open(OutcomeCode::Unknown, still.code, still.why.clone()),
+            Self::NotSent(still) => open(OutcomeCode::NotSent, still.code, still.why.clone()),
+            Self::Held(held) => {
+                open(OutcomeCode::NotSent, "not_sent", format!("it was not sent, because {}", held.why()))
+            }
+        };
+        outcome.moving(from, to, amount)
+    }
+}
+
+/// Returns true if the home answers, but needs a settlement to decide.
+fn waits_for_money(why: &Why) -> bool {
+    let Why::Deadline { last: Some(error), .. } = why else { return false };
+    matches!(&**error, NodeError::Failed { failure, .. } if failure.code == FailureCode::TimedOut)
+}

@@ -1,0 +1,76 @@
+//! Keeps the id of a run in a file beside the transfers, until all lines are decided.
+//!
+//! A user who begins the same file anew before that gets an error with the id, and pays nothing twice.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::cli::{Failure, remark};
+use crate::store::durable::{create_new, sync};
+use crate::types::TransferId;
+
+pub(super) struct KeptId {
+    /// Name of the transfer file in messages.
+    shown: String,
+    path: PathBuf,
+}
+
+impl KeptId {
+    /// Returns the place where the id of a run of `file` is kept. `None` for a pipe, which can be read only once.
+    pub(super) fn of(file: &Path, shown: &str) -> Option<Self> {
+        // The place is the same for all paths that lead to the file.
+        let mut path = file.canonicalize().ok().filter(|file| file.is_file())?.into_os_string();
+        path.push(".run-id");
+        Some(Self { shown: shown.to_owned(), path: path.into() })
+    }
+
+    /// Fails if a run of the file has not ended, unless `given` is the id of that run.
+    pub(super) fn check_can_begin(&self, given: Option<TransferId>) -> Result<(), Failure> {
+        let text = match std::fs::read_to_string(&self.path) {
+            Ok(text) => text,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+            Err(error) => return Err(Failure::usage(format!("cannot read {}: {error}", self.path.display()))),
+        };
+        let (Self { shown, path }, kept) = (self, text.trim().parse::<TransferId>().ok());
+        if kept.is_some() && kept == given {
+            return Ok(());
+        }
+        let advice = match kept {
+            Some(run) => format!("to go on with it: --run-id {run}"),
+            None => "to go on with it, give --run-id the id that it printed".to_owned(),
+        };
+        Err(Failure::usage(format!(
+            "a run of {shown} has not ended, and lines of it may be paid; {advice}. If {shown} has new payments since then, \
+             delete {} first",
+            path.display()
+        )))
+    }
+
+    /// Writes the id durably, before anything is sent. The run goes on if no file can be written there.
+    pub(super) fn keep(&self, run: TransferId) -> Result<(), Failure> {
+        let written = match create_new(&self.path, &format!("{run}\n")) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                self.check_can_begin(Some(run))?;
+                // The process that wrote the file may have ended before it was synced.
+                sync(&self.path)
+            }
+            written => written,
+        };
+        if let Err(error) = written {
+            remark(format_args!("the id of this run cannot be kept in {}: {error}; note it down", self.path.display()));
+        }
+        Ok(())
+    }
+
+    /// Deletes the id, after all lines are decided.
+    pub(super) fn end(self) {
+        if let Err(error) = std::fs::remove_file(&self.path)
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            remark(format_args!(
+                "the run has ended, and {} cannot be deleted: {error}; delete it",
+                self.path.display()
+            ));
+        }
+    }
+}

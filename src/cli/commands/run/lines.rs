@@ -1,0 +1,287 @@
+//! Checks all lines of a file before the first is sent.
+//!
+//! The checked lines are kept in temporary files. So the input is read once, even from a pipe, and cannot change
+//! between the check and the payment.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write as _};
+
+use tempfile::SpooledTempFile;
+
+use super::ids::{Ids, LineKey, content};
+use super::references::{LineReferences, use_of};
+use super::repeats::{LineNumbers, Repeats};
+use crate::cli::Failure;
+use crate::cli::files::triplets::{Reader, Triplet, TripletError, TripletFault};
+use crate::ledger::block::NODES_MAX;
+use crate::ledger::level::program_for;
+use crate::ledger::{Details, DetailsError, LEVEL_WITH_EXTRAS};
+use crate::types::text::printable;
+use crate::types::{AccountId, NodeId, nodes_text};
+
+/// Maximum size of the lines that are kept in memory, in bytes. Small files never reach a disk.
+const IN_MEMORY_MAX: usize = 1 << 20;
+
+/// All lines of a file, which have the right form.
+pub(super) struct Checked {
+    kept: BufWriter<SpooledTempFile>,
+    count: u64,
+    /// Counts lines with the same payer, payee and amount. They are numbered, so that each gets ids of its own.
+    repeats: Repeats,
+    /// First line that names each home, and its account. One home more than a bank can have is enough to find an
+    /// unknown one.
+    homes: BTreeMap<NodeId, (u64, AccountId)>,
+    /// First line with details that cannot be recorded, and the reason.
+    unfit: Option<(u64, DetailsError)>,
+    /// First line that refunds a payment.
+    refund: Option<u64>,
+    references: LineReferences,
+}
+
+/// Checked lines, to be sent in their order.
+pub(super) struct TransferLines {
+    kept: BufReader<SpooledTempFile>,
+    left: u64,
+    numbers: LineNumbers,
+    ids: Ids,
+    /// True if the chain has room for references and notes.
+    records_details: bool,
+}
+
+/// A checked line with the key of its ids.
+#[derive(Clone, Debug)]
+pub(super) struct TransferLine {
+    pub(super) triplet: Triplet,
+    pub(super) details: Details,
+    pub(super) key: LineKey,
+}
+
+impl Checked {
+    /// Reads and checks a whole file. Error messages call it `shown`.
+    pub(super) fn read(input: impl Read, shown: &str) -> Result<Self, Failure> {
+        let (kept, repeats) = (BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX)), Repeats::new());
+        let (homes, unfit, refund, references) = Default::default();
+        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references };
+        for line in Reader::new(input) {
+            let line = line.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+            let details = line.details.unwrap_or_else(|error| {
+                checked.unfit.get_or_insert((line.number, error));
+                Details::default()
+            });
+            checked.keep(line.number, &line.triplet, &details).map_err(|error| temp_file_error(&error))?;
+        }
+        Ok(checked)
+    }
+
+    fn keep(&mut self, number: u64, triplet: &Triplet, details: &Details) -> io::Result<()> {
+        let Triplet { from, to, amount } = triplet;
+        for account in [from, to] {
+            if self.homes.len() <= NODES_MAX {
+                self.homes.entry(account.home()).or_insert((number, *account));
+            }
+        }
+        self.count += 1;
+        if details.refund_of.is_some() {
+            self.refund.get_or_insert(number);
+        }
+        self.repeats.add(content(triplet))?;
+        self.references.add(number, *from, details)?;
+        rmp_serde::encode::write(&mut self.kept, &(number, from, to, amount, details)).map_err(io::Error::other)
+    }
+
+    /// Fails if the chain cannot record the details of all lines.
+    ///
+    /// `records_details` is true if the chain has room for references and notes. Error messages call the file `shown`.
+    pub(super) fn check_recordable(&mut self, records_details: bool, shown: &str) -> Result<(), Failure> {
+        let fault = if records_details {
+            self.first_invalid_details().map_err(|error| temp_file_error(&error))?
+        } else {
+            // Without its details, a refund or a payment with a reference would become an ordinary payment.
+            let program = program_for(LEVEL_WITH_EXTRAS);
+            let advice = format!("once all nodes run paxbank {program} or later, run paxbank upgrade");
+            let refund = self.refund.map(|number| (number, "it gives a payment back".to_owned()));
+            let reference = self.references.first.as_ref();
+            let reference = reference.map(|(number, reference)| (*number, format!("it has the reference {reference}")));
+            let advice = match refund {
+                None => format!("{advice}; or call the column comment: then each run of the file pays it anew"),
+                Some(_) => advice,
+            };
+            let fault = refund.or(reference);
+            fault.map(|(number, what)| {
+                (number, format!("{what}, for which this bank's chain has no room yet: {advice}"))
+            })
+        };
+        let Some((number, why)) = fault else { return Ok(()) };
+        let line = usize::try_from(number).unwrap_or(usize::MAX);
+        let error = TripletError { line, fault: TripletFault::Form(why) };
+        Err(Failure::usage(format!("{shown}, {error}")))
+    }
+
+    /// Returns the first line whose details cannot be recorded, or whose reference its payer uses a second time, with
+    /// advice.
+    fn first_invalid_details(&mut self) -> io::Result<Option<(u64, String)>> {
+        if let Some((number, why)) = &self.unfit {
+            let advice = "to leave it out of the chain, give its column another name, such as comment";
+            return Ok(Some((*number, format!("{why}; {advice}"))));
+        }
+        let Some(uses) = self.references.uses.take() else { return Ok(None) };
+        let mut numbers = uses.count()?;
+        if numbers.greatest < 2 {
+            return Ok(None);
+        }
+        // A payer uses a reference twice. Read the lines again for the second use, then for the first, to name both.
+        let mut used = None;
+        let second = self.find(|from, details| {
+            let hash = use_of(from, details);
+            let is_second = hash.map(|hash| numbers.next(hash)).transpose()? == Some(2);
+            used = hash.filter(|_| is_second);
+            Ok(is_second)
+        })?;
+        let first = self.find(|from, details| Ok(use_of(from, details) == used))?;
+        let (Some((second, from, details)), Some((first, ..))) = (second, first) else { return Ok(None) };
+        let reference = details.reference.as_deref().map(printable).unwrap_or_default();
+        let why = format!(
+            "{from} pays for the reference {reference} in line {first} already, and an account uses a reference once; delete \
+             one of the two lines, or give each a reference of its own if both are to be paid"
+        );
+        Ok(Some((second, why)))
+    }
+
+    /// Returns the first line for which `predicate` returns true, with its payer and details.
+    fn find(
+        &mut self,
+        mut predicate: impl FnMut(AccountId, &Details) -> io::Result<bool>,
+    ) -> io::Result<Option<(u64, AccountId, Details)>> {
+        self.kept.flush()?;
+        let mut kept = BufReader::new(self.kept.get_mut());
+        kept.rewind()?;
+        for _ in 0..self.count {
+            let (number, Triplet { from, .. }, details) = stored(&mut kept)?;
+            if predicate(from, &details)? {
+                return Ok(Some((number, from, details)));
+            }
+        }
+        Ok(None)
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.count
+    }
+
+    /// Returns true if each line has a reference. The file can then be run anew at any time, because a reference is
+    /// paid once.
+    pub(super) fn is_paid_once(&self) -> bool {
+        self.references.count == self.count
+    }
+
+    /// Fails if a line names a home that the bank does not have.
+    pub(super) fn check_homes<T>(&self, nodes: &BTreeMap<NodeId, T>) -> Result<(), TripletError> {
+        let unknown = self.homes.iter().filter(|(home, _)| !nodes.contains_key(home)).map(|(_, first)| *first);
+        let Some((number, account)) = unknown.min_by_key(|(number, _)| *number) else { return Ok(()) };
+        let known = format!("the nodes {}", nodes_text(nodes.keys()));
+        let line = usize::try_from(number).unwrap_or(usize::MAX);
+        Err(TripletError { line, fault: TripletFault::UnknownAccount { account, known } })
+    }
+
+    pub(super) fn into_lines(self, ids: Ids, records_details: bool) -> Result<TransferLines, Failure> {
+        let lines = || {
+            let mut kept = self.kept.into_inner().map_err(io::IntoInnerError::into_error)?;
+            kept.rewind()?;
+            let (kept, numbers) = (BufReader::new(kept), self.repeats.count()?);
+            Ok(TransferLines { kept, left: self.count, numbers, ids, records_details })
+        };
+        lines().map_err(|error: io::Error| temp_file_error(&error))
+    }
+}
+
+fn stored(kept: &mut impl Read) -> io::Result<(u64, Triplet, Details)> {
+    let (number, from, to, amount, details) = rmp_serde::decode::from_read(kept).map_err(io::Error::other)?;
+    Ok((number, Triplet { from, to, amount }, details))
+}
+
+fn temp_file_error(error: &io::Error) -> Failure {
+    let directory = std::env::temp_dir();
+    Failure::usage(format!(
+        "the lines cannot be kept in {}: {error}; nothing was sent. Make room there, or name another directory in TMPDIR",
+        directory.display()
+    ))
+}
+
+impl TransferLines {
+    fn read(&mut self) -> io::Result<TransferLine> {
+        let (_, triplet, stored_details) = stored(&mut self.kept)?;
+        let number = self.numbers.next(content(&triplet))?;
+        // The details are not part of the id, because the level of the chain may be raised between two runs.
+        let key = self.ids.line(&triplet, number);
+        let details = if self.records_details { stored_details } else { Details::default() };
+        Ok(TransferLine { triplet, details, key })
+    }
+}
+
+impl Iterator for TransferLines {
+    type Item = io::Result<TransferLine>;
+
+    fn next(&mut self) -> Option<io::Result<TransferLine>> {
+        self.left = self.left.checked_sub(1)?;
+        Some(self.read())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keys(text: &str) -> Vec<LineKey> {
+        let ids = Ids::new("01ARZ3NDEKTSV4RRFFQ69G5FAV".parse().unwrap());
+        let lines = Checked::read(text.as_bytes(), "it").unwrap().into_lines(ids, true).unwrap();
+        lines.map(|line| line.unwrap().key).collect()
+    }
+
+    #[test]
+    fn unchanged_lines_keep_their_ids_and_all_ids_are_distinct() {
+        let before = keys("(A, B, 4)\n(B, A, 4)\n(A, B, 4)");
+        let after = keys("(C, A, 1)\n(A, B, 4)\n(A, B, 4)\n(B, A, 4)\n(A, B, 5)");
+        assert_eq!(after[1..4], [before[0], before[2], before[1]]);
+        let with_reasons = keys("from,to,amount,reference,note\nA,B,4,R-1,\nB,A,4,,rent\nA,B,4,R-2,");
+        assert_eq!(with_reasons, before, "a run that release 0.1.0 began goes on");
+        let mut all: Vec<u128> = after.iter().map(|key| (*key).into()).collect();
+        all.sort_unstable();
+        all.dedup();
+        assert_eq!(all.len(), after.len());
+    }
+
+    #[test]
+    fn duplicate_and_unrecordable_references_are_reported_with_their_lines() {
+        let refused = |text: &str, level_2| {
+            let checked =
+                Checked::read(text.as_bytes(), "it").and_then(|mut checked| checked.check_recordable(level_2, "it"));
+            checked.err().map(|failure| failure.message)
+        };
+        let head = "from,to,amount,reference\n";
+        let twice = format!("{head}A,B,4,R-2\nA,B,4,R\u{2011}1\nB,C,1,R-1\n\nA,C,5, R-1\nA,C,5,R-1\n");
+        let message = refused(&twice, true).unwrap();
+        assert!(message.starts_with("it, line 6: A pays for the reference R-1 in line 3 already"), "{message}");
+        let uuid = "919108f7-52d1-4320-9bac-f847db4148a8";
+        let message = refused(&format!("{head}A,B,4,{uuid}\nA,B,4,{}\n", uuid.to_uppercase()), true).unwrap();
+        assert!(message.contains("line 3: A pays for the reference 919108F7-"), "{message}");
+        let message = refused(&format!("{head}A,B,4,\nA,B,4,1.23457E+15\n"), true).unwrap();
+        assert!(message.contains("line 3: a spreadsheet shortened the reference \"1.23457E+15\""), "{message}");
+        let once = format!("{head}A,B,4,R-1\nB,C,4,R-1\nA,B,4,\nA,B,4,\n");
+        assert_eq!(refused(&once, true), None);
+        let message = refused(&once, false).unwrap();
+        assert!(
+            message.contains("line 2: it has the reference R-1, for which this bank's chain has no room"),
+            "{message}"
+        );
+        assert_eq!(refused(&format!("{head}A,B,4,\n"), false), None);
+    }
+
+    #[test]
+    fn the_first_line_with_an_unknown_home_is_named() {
+        let many: String = (0..100).map(|n| format!("(A, x@N{n}, 1)\n")).collect();
+        let checked = Checked::read(format!("(A, B, 1)\n(A, y@Z, 1)\n(A, x@Q, 1)\n{many}").as_bytes(), "it").unwrap();
+        let nodes: BTreeMap<NodeId, ()> = ["A", "B"].map(|node| (node.parse().unwrap(), ())).into();
+        let error = checked.check_homes(&nodes).unwrap_err().to_string();
+        assert!(error.starts_with("line 2: there is no account y@Z; this bank has the nodes A, B"), "{error}");
+    }
+}

@@ -1,0 +1,152 @@
+//! Numbers the lines with the same content, in memory that does not grow with the file.
+//!
+//! Lines with the same content have the same hash. The hashes are divided among temporary files, in the order of the
+//! lines, and counted file by file. A second pass over the lines finds the next number in the file of the line's hash.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
+
+use tempfile::SpooledTempFile;
+
+/// Number of bits of a hash that select a file.
+const PART_BITS: u32 = 6;
+/// Maximum size of a file that is kept in memory, in bytes. Small files of transfers never reach a disk.
+const IN_MEMORY_MAX: usize = 1 << 16;
+/// Maximum number of different hashes that are counted at once, with some fifty bytes each. A file with more is divided
+/// again.
+const COUNTED_MAX: usize = 1 << 19;
+
+/// Collects the hashes of all lines.
+pub(super) struct Repeats {
+    level: u32,
+    counted_max: usize,
+    parts: Vec<BufWriter<SpooledTempFile>>,
+}
+
+/// Numbers of all lines, in the order in which their hashes were added.
+pub(super) struct LineNumbers {
+    level: u32,
+    /// Greatest number of a line.
+    pub(super) greatest: u64,
+    parts: Vec<BufReader<SpooledTempFile>>,
+}
+
+fn part_of(hash: u128, level: u32) -> usize {
+    (hash >> (level * PART_BITS)) as usize & ((1 << PART_BITS) - 1)
+}
+
+impl Repeats {
+    pub(super) fn new() -> Self {
+        Self::at(0, COUNTED_MAX)
+    }
+
+    fn at(level: u32, counted_max: usize) -> Self {
+        let part = |_| BufWriter::with_capacity(1 << 12, SpooledTempFile::new(IN_MEMORY_MAX));
+        Self { level, counted_max, parts: (0..1 << PART_BITS).map(part).collect() }
+    }
+
+    pub(super) fn add(&mut self, hash: u128) -> io::Result<()> {
+        self.parts[part_of(hash, self.level)].write_all(&hash.to_le_bytes())
+    }
+
+    pub(super) fn count(self) -> io::Result<LineNumbers> {
+        let Self { level, counted_max, parts } = self;
+        let mut greatest = 0;
+        let count = |part: BufWriter<SpooledTempFile>| {
+            let mut hashes = BufReader::new(part.into_inner().map_err(io::IntoInnerError::into_error)?);
+            count_part(&mut hashes, level, counted_max, &mut greatest)
+        };
+        let parts = parts.into_iter().map(count).collect::<io::Result<_>>()?;
+        Ok(LineNumbers { level, greatest, parts })
+    }
+}
+
+impl LineNumbers {
+    pub(super) fn next(&mut self, hash: u128) -> io::Result<u64> {
+        let mut number = [0; 8];
+        self.parts[part_of(hash, self.level)].read_exact(&mut number)?;
+        Ok(u64::from_le_bytes(number))
+    }
+}
+
+fn count_part(
+    hashes: &mut BufReader<SpooledTempFile>,
+    level: u32,
+    counted_max: usize,
+    greatest: &mut u64,
+) -> io::Result<BufReader<SpooledTempFile>> {
+    let mut numbers = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
+    let mut seen: BTreeMap<u128, u64> = BTreeMap::new();
+    hashes.rewind()?;
+    while let Some(hash) = next(hashes)? {
+        let number = seen.entry(hash).or_default();
+        *number += 1;
+        *greatest = (*greatest).max(*number);
+        numbers.write_all(&number.to_le_bytes())?;
+        if seen.len() > counted_max {
+            return divide(hashes, level, counted_max, greatest);
+        }
+    }
+    rewound(numbers)
+}
+
+/// Counts the hashes of a part that has too many different ones, after dividing it again.
+fn divide(
+    hashes: &mut BufReader<SpooledTempFile>,
+    level: u32,
+    counted_max: usize,
+    greatest: &mut u64,
+) -> io::Result<BufReader<SpooledTempFile>> {
+    let mut repeats = Repeats::at(level + 1, counted_max);
+    hashes.rewind()?;
+    while let Some(hash) = next(hashes)? {
+        repeats.add(hash)?;
+    }
+    let mut parts = repeats.count()?;
+    *greatest = (*greatest).max(parts.greatest);
+    let mut numbers = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
+    hashes.rewind()?;
+    while let Some(hash) = next(hashes)? {
+        numbers.write_all(&parts.next(hash)?.to_le_bytes())?;
+    }
+    rewound(numbers)
+}
+
+fn next(hashes: &mut BufReader<SpooledTempFile>) -> io::Result<Option<u128>> {
+    let mut hash = [0; 16];
+    match hashes.read_exact(&mut hash) {
+        Ok(()) => Ok(Some(u128::from_le_bytes(hash))),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+fn rewound(written: BufWriter<SpooledTempFile>) -> io::Result<BufReader<SpooledTempFile>> {
+    let mut file = written.into_inner().map_err(io::IntoInnerError::into_error)?;
+    file.rewind()?;
+    Ok(BufReader::with_capacity(1 << 12, file))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::entropy::Entropy;
+
+    #[test]
+    fn each_line_gets_its_number_however_often_the_hashes_must_be_divided() {
+        let mut entropy = Entropy::from_seed(7);
+        let different: Vec<u128> = (0..3_000).map(|_| entropy.wide()).collect();
+        let lines: Vec<u128> = (0..20_000).map(|_| different[entropy.below(3_000) as usize]).collect();
+        for counted_max in [COUNTED_MAX, 20, 1] {
+            let mut repeats = Repeats::at(0, counted_max);
+            lines.iter().for_each(|hash| repeats.add(*hash).unwrap());
+            let mut numbers = repeats.count().unwrap();
+            let mut seen: BTreeMap<u128, u64> = BTreeMap::new();
+            for hash in &lines {
+                *seen.entry(*hash).or_default() += 1;
+                assert_eq!(numbers.next(*hash).unwrap(), seen[hash]);
+            }
+            assert_eq!(Some(&numbers.greatest), seen.values().max());
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! Sends the lines of a file in their order, with a limited number in progress (the *window*).
+//!
+//! A *slice* is a group of consecutive lines that are sent and reported together.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::rc::Rc;
+
+use futures_util::stream::FuturesOrdered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tokio::time::Instant;
+
+use super::end::{End, HeldBackReason};
+use super::ids::Ids;
+use super::lines::{TransferLine, TransferLines};
+use super::slice::{Homes, Slice};
+use super::unsent::Unsent;
+use crate::cli::files::triplets::Triplet;
+use crate::cli::signals::Signals;
+use crate::client::Transfer;
+use crate::types::NodeId;
+
+/// Maximum number of lines in progress, even if the user asks for more: more make no home faster.
+const WINDOW_MAX: usize = 50_000;
+/// Maximum number of lines in a slice.
+const SLICE_MAX: usize = 1_024;
+
+/// Receives the result of each line, in the order of the file, with the times of call and return in nanoseconds.
+pub(super) trait ResultSink {
+    fn record(&mut self, transfer: Transfer, end: &End, times: (u64, u64));
+}
+
+pub(super) struct Sender<'a> {
+    homes: &'a Homes,
+    ids: Ids,
+    lines: TransferLines,
+    /// Line that was read from the file, and not sent yet.
+    next: Option<TransferLine>,
+    window: usize,
+    /// Homes that have decided something in this run.
+    responsive_homes: BTreeSet<NodeId>,
+    /// The homes that are down and the accounts of undecided lines. Later lines that depend on them are held back.
+    unsent: Unsent,
+    began: Instant,
+}
+
+impl<'a> Sender<'a> {
+    pub(super) fn new(homes: &'a Homes, ids: Ids, lines: TransferLines, window: usize) -> Self {
+        let (window, responsive_homes) = (window.min(WINDOW_MAX), BTreeSet::new());
+        Self {
+            homes,
+            ids,
+            lines,
+            next: None,
+            window,
+            responsive_homes,
+            unsent: Unsent::default(),
+            began: Instant::now(),
+        }
+    }
+
+    /// Sends all lines that may be sent. After a signal, reports at once what is known.
+    ///
+    /// # Errors
+    /// The temporary file with the rest of the lines cannot be read.
+    pub(super) async fn send(mut self, mut signals: Signals, sink: &mut impl ResultSink) -> io::Result<()> {
+        let slice_max = (self.window / 4).clamp(1, SLICE_MAX);
+        let homes = self.homes;
+        let mut under_way: VecDeque<Rc<Slice>> = VecDeque::new();
+        let mut in_flight = FuturesOrdered::new();
+        let mut end = Ok(());
+        loop {
+            while end.is_ok() && in_flight.len() < self.window.div_ceil(slice_max) {
+                let slice = match self.take(slice_max, in_flight.is_empty()) {
+                    Ok(Some(slice)) => Rc::new(slice),
+                    Ok(None) => break,
+                    // Lines in progress still get their results.
+                    Err(error) => {
+                        end = Err(error);
+                        break;
+                    }
+                };
+                under_way.push_back(slice.clone());
+                in_flight.push_back(async move { homes.decide(&slice).await });
+            }
+            let over = tokio::select! {
+                biased;
+                // Signals are checked before results, which may arrive without a pause.
+                _ = signals.next() => break,
+                over = in_flight.next() => over,
+            };
+            if over.is_none() {
+                return end;
+            }
+            under_way.pop_front().iter().for_each(|slice| self.report(slice, sink));
+        }
+        // Results that arrived together with the signal still count. The other lines may be decided now or later.
+        while let Some(Some(())) = in_flight.next().now_or_never() {}
+        drop(in_flight);
+        under_way.iter().for_each(|slice| self.report(slice, sink));
+        let rest = self.next.take().map(Ok).into_iter().chain(self.lines);
+        for line in rest {
+            let line = line?;
+            sink.record(transfer(self.ids, &line), &End::Held(HeldBackReason::Interrupt), (0, 0));
+        }
+        Ok(())
+    }
+
+    /// Returns the next lines to send together. `None` at the end of the file, or if the next line must wait.
+    ///
+    /// The first line for a home is sent alone. So a home that is down is noticed before any line is sent that needs
+    /// its money.
+    fn take(&mut self, slice_max: usize, nothing_is_under_way: bool) -> io::Result<Option<Slice>> {
+        let mut lines = Vec::new();
+        while lines.len() < slice_max {
+            let Some(line) = self.next.take().map(Ok).or_else(|| self.lines.next()).transpose()? else { break };
+            let held = self.unsent.reason_to_wait(&line.triplet);
+            let is_first = held.is_none() && !self.responsive_homes.contains(&line.triplet.from.home());
+            if is_first && !(nothing_is_under_way && lines.is_empty()) {
+                self.next = Some(line);
+                break;
+            }
+            if held.is_some() {
+                self.unsent.add(&line.triplet);
+            }
+            let id = self.ids.id(line.key, 0);
+            lines.push((line, id, held));
+            if is_first {
+                break;
+            }
+        }
+        Ok((!lines.is_empty()).then(|| Slice::new(lines, self.now())))
+    }
+
+    /// Passes the results of a slice to `sink`, and records which homes respond and which lines stay undecided.
+    fn report(&mut self, slice: &Slice, sink: &mut impl ResultSink) {
+        let times = (slice.call, self.now());
+        for (transfer, end) in slice.results() {
+            let Transfer(_, from, to, amount) = transfer;
+            match &end {
+                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) => {
+                    self.responsive_homes.insert(from.home());
+                }
+                // The line is not paid, and changes no balance.
+                End::NotSent(open) if open.is_final() => drop(self.responsive_homes.insert(from.home())),
+                End::Held(_) | End::UnderWay => {}
+                End::Unknown(open) | End::NotSent(open) => {
+                    self.unsent.add(&Triplet { from, to, amount });
+                    if open.is_home_down {
+                        self.unsent.mark_home_down(from.home());
+                    } else {
+                        self.responsive_homes.insert(from.home());
+                    }
+                }
+            }
+            sink.record(transfer, &end, times);
+        }
+    }
+
+    fn now(&self) -> u64 {
+        u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
+    }
+}
+
+fn transfer(ids: Ids, line: &TransferLine) -> Transfer {
+    let Triplet { from, to, amount } = line.triplet;
+    Transfer(ids.id(line.key, 0), from, to, amount)
+}

@@ -1,0 +1,162 @@
+//! Sends some lines of a file together, until each is decided or its home decides nothing any more.
+//!
+//! Such a batch of consecutive lines is called a slice.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::end::{End, HeldBackReason};
+use super::forgotten::{ForgottenPayments, Next};
+use super::lines::TransferLine;
+use crate::cli::files::triplets::Triplet;
+use crate::client::{Client, Outcome, Payment, Transfer, Unknown, Why};
+use crate::ledger::Wait;
+use crate::types::{NodeId, TransferId};
+
+/// Consecutive lines of a file, and their current results.
+pub(super) struct Slice {
+    pub(super) lines: Vec<TransferLine>,
+    /// Last id with which each line was sent, and the result.
+    ends: RefCell<Vec<(TransferId, End)>>,
+    /// Time of the call, in nanoseconds since the run began.
+    pub(super) call: u64,
+}
+
+/// Access of a run to all homes.
+pub(super) struct Homes {
+    pub(super) client: Client,
+    pub(super) within: Duration,
+    pub(super) forgotten: ForgottenPayments,
+}
+
+impl Slice {
+    /// Returns a slice of lines, each with its first id. Lines with a `HeldBackReason` are not sent.
+    pub(super) fn new(lines: Vec<(TransferLine, TransferId, Option<HeldBackReason>)>, call: u64) -> Self {
+        let end = |held: Option<HeldBackReason>| held.map_or(End::UnderWay, End::Held);
+        let (lines, ends) = lines.into_iter().map(|(line, id, held)| (line, (id, end(held)))).unzip();
+        Self { lines, ends: RefCell::new(ends), call }
+    }
+
+    /// Returns the current result of each line.
+    pub(super) fn results(&self) -> Vec<(Transfer, End)> {
+        let result = |(line, (id, end)): (&TransferLine, &(TransferId, End))| (transfer(line, *id), end.clone());
+        self.lines.iter().zip(&*self.ends.borrow()).map(result).collect()
+    }
+
+    pub(super) fn home(&self, index: usize) -> NodeId {
+        self.lines[index].triplet.from.home()
+    }
+
+    pub(super) fn end(&self, index: usize, end: End) {
+        self.ends.borrow_mut()[index].1 = end;
+    }
+
+    pub(super) fn transfer(&self, index: usize) -> Transfer {
+        transfer(&self.lines[index], self.ends.borrow()[index].0)
+    }
+
+    fn payment(&self, index: usize) -> Payment {
+        let Transfer(id, from, to, amount) = self.transfer(index);
+        Payment::new(id, from, to, amount).with(self.lines[index].details.clone())
+    }
+}
+
+fn transfer(line: &TransferLine, id: TransferId) -> Transfer {
+    let Triplet { from, to, amount } = line.triplet;
+    Transfer(id, from, to, amount)
+}
+
+impl Homes {
+    /// Sends the lines, and retries until each is decided or its home decides nothing any more.
+    pub(super) async fn decide(&self, slice: &Slice) {
+        let is_sent = |index: &usize| !matches!(slice.ends.borrow()[*index].1, End::Held(_));
+        let mut open: Vec<usize> = (0..slice.lines.len()).filter(is_sent).collect();
+        self.find_ids(slice, &mut open);
+        // `sent` has the lines that their homes may have received in an earlier call with the same id.
+        let (mut sent, mut conflicts) = (BTreeSet::new(), Vec::new());
+        while !open.is_empty() {
+            open.iter().for_each(|index| slice.end(*index, End::UnderWay));
+            let payments: Vec<_> = open.iter().map(|index| slice.payment(*index)).collect();
+            let replies = self.client.pay_without_deadline(&payments, Wait::Local, self.within).await;
+            // `expired` and `late` are lines that need a new id, or are undecided. `deciding` are the homes that made
+            // progress in this round.
+            let (mut expired, mut late, mut deciding) = (Vec::new(), Vec::new(), BTreeSet::new());
+            for (index, result) in open.drain(..).zip(replies) {
+                let outcome = result.as_ref().map(|receipt| &receipt.outcome);
+                if let Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) = outcome {
+                    deciding.insert(slice.home(index));
+                    sent.remove(&index);
+                    expired.push(index);
+                    continue;
+                }
+                let mut end = End::of(result);
+                if sent.contains(&index) {
+                    end = end.after_another_call();
+                }
+                if matches!(end, End::Unknown(_)) {
+                    sent.insert(index);
+                }
+                match end {
+                    End::Approved(approval) => self.forgotten.record_approval(approval),
+                    _ if end.is_conflict() => conflicts.push(index),
+                    _ => {}
+                }
+                if end.is_decided() {
+                    deciding.insert(slice.home(index));
+                } else {
+                    late.push(index);
+                }
+                slice.end(index, end);
+            }
+            // A home that decided other lines meanwhile is slow, but not down.
+            open.extend(late.into_iter().filter(|index| deciding.contains(&slice.home(*index))));
+            if !expired.is_empty() {
+                self.renew_expired_ids(slice, &mut expired).await;
+                open.append(&mut expired);
+                open.sort_unstable();
+            }
+        }
+        if !conflicts.is_empty() {
+            self.explain(slice, conflicts).await;
+        }
+    }
+
+    /// Finds the next ids of lines whose ids have expired. Only lines that must be sent again stay in `expired`.
+    async fn renew_expired_ids(&self, slice: &Slice, expired: &mut Vec<usize>) {
+        let ids: Vec<_> = expired.iter().map(|index| slice.transfer(*index)).collect();
+        let learned = self.forgotten.learn(ids.iter().map(|Transfer(id, from, ..)| (*from, *id))).await;
+        match learned {
+            Ok(ahead) => {
+                expired.retain(|index| {
+                    let from = slice.lines[*index].triplet.from;
+                    let is_ahead = ahead.contains(&from);
+                    if is_ahead {
+                        slice.end(*index, End::without_id(from.home()));
+                    }
+                    !is_ahead
+                });
+                self.find_ids(slice, expired);
+            }
+            Err(trouble) => {
+                let end = End::forgotten(&trouble.to_string());
+                expired.drain(..).for_each(|index| slice.end(index, end.clone()));
+            }
+        }
+    }
+
+    /// Gives lines the ids with which to send them. Removes lines from `open` that are already paid, or that cannot be
+    /// looked up.
+    fn find_ids(&self, slice: &Slice, open: &mut Vec<usize>) {
+        open.retain(|index| {
+            let (id, end) = match self.forgotten.next(&slice.lines[*index]) {
+                Ok(Next::Ask(id)) => (id, End::UnderWay),
+                Ok(Next::Paid(id, approval)) => (id, End::Approved(approval)),
+                Err(trouble) => (slice.transfer(*index).0, End::forgotten(&trouble.to_string())),
+            };
+            let asks = end == End::UnderWay;
+            slice.ends.borrow_mut()[*index] = (id, end);
+            asks
+        });
+    }
+}

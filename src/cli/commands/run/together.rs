@@ -1,0 +1,119 @@
+//! `paxbank run --together`: makes all payments of a file, or none.
+
+use std::time::Duration;
+
+use super::end::End;
+use super::forgotten::{ForgottenPayments, Next};
+use super::lines::{TransferLine, TransferLines};
+use super::results::Results;
+use super::sender::ResultSink as _;
+use crate::cli::Failure;
+use crate::cli::files::triplets::Triplet;
+use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Transfer, Unknown, Why};
+use crate::ledger::Wait;
+use crate::ledger::extras::TOGETHER_MAX;
+use crate::types::TransferId;
+use crate::types::text::printable;
+
+/// Returns all lines, or fails if they cannot be paid together.
+pub(super) fn all(lines: &mut TransferLines) -> Result<Vec<TransferLine>, Failure> {
+    let read = lines.take(TOGETHER_MAX + 1).collect::<Result<Vec<TransferLine>, _>>();
+    let lines = read.map_err(|error| Failure::usage(format!("the lines cannot be read back: {error}")))?;
+    if lines.len() > TOGETHER_MAX {
+        let message =
+            format!("--together: a file has up to {TOGETHER_MAX} lines that are paid together; nothing was sent");
+        return Err(Failure::usage(message));
+    }
+    if let Some(other) = lines.iter().find(|line| line.triplet.from.home() != lines[0].triplet.from.home()) {
+        let (first, other) = (lines[0].triplet.from, other.triplet.from);
+        let message =
+            format!("--together: all payers have one home, and {first} and {other} have not; nothing was sent");
+        return Err(Failure::usage(message));
+    }
+    Ok(lines)
+}
+
+/// Pays the lines in one call, and reports the result of each. Returns false if they are refused.
+///
+/// A home that got a new store, or forgot ids, answers that they have expired. Then the chain shows whether the lines
+/// were paid. If not, they are sent with their next ids.
+pub(super) async fn send(
+    client: &Client,
+    lines: &[TransferLine],
+    forgotten: &ForgottenPayments,
+    within: Duration,
+    results: &mut Results,
+) -> Result<bool, Failure> {
+    let mut ids: Vec<TransferId> = lines.iter().map(|line| forgotten.first_id(line)).collect();
+    let (ids, ends) = loop {
+        let payment = |(line, id): (&TransferLine, &TransferId)| {
+            let Triplet { from, to, amount } = line.triplet;
+            Payment::new(*id, from, to, amount).with(line.details.clone())
+        };
+        let payments: Vec<_> = lines.iter().zip(&ids).map(payment).collect();
+        let replies = client.pay_together(&payments, Wait::Local, within).await?;
+        if !replies.iter().any(has_expired) {
+            if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
+                check_references(client, lines, within).await?;
+            }
+            break (ids, replies.into_iter().map(End::of).collect::<Vec<_>>());
+        }
+        let learned = forgotten.learn(payments.iter().map(|payment| (payment.from, payment.id))).await;
+        let next = match learned {
+            Ok(ahead) if !ahead.is_empty() => {
+                break (ids, lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
+            }
+            learned => learned.and_then(|_| forgotten.next_together(lines)),
+        };
+        let next = match next {
+            Ok(next) => next,
+            Err(trouble) => break (ids, vec![End::forgotten(&trouble.to_string()); lines.len()]),
+        };
+        let are_paid = next.iter().any(|next| matches!(next, Next::Paid(..)));
+        let (next_ids, ends) = next.into_iter().map(end_of_paid).unzip();
+        ids = next_ids;
+        if are_paid {
+            break (ids, ends);
+        }
+    };
+    let are_refused = ends.iter().any(|end| matches!(end, End::Refused(_)));
+    for ((TransferLine { triplet: Triplet { from, to, amount }, .. }, id), end) in lines.iter().zip(ids).zip(&ends) {
+        results.record(Transfer(id, *from, *to, *amount), end, (0, 0));
+    }
+    Ok(!are_refused)
+}
+
+/// Returns the id of a line and its result, if other lines of the group were paid.
+fn end_of_paid(next: Next) -> (TransferId, End) {
+    match next {
+        Next::Paid(id, approval) => (id, End::Approved(approval)),
+        Next::Ask(id) => {
+            let why =
+                "other lines of this file were paid under this run id, without this one; pay it in a file of its own";
+            (id, End::conflict(why.to_owned()))
+        }
+    }
+}
+
+/// Fails if a payer has used the reference of a line before, for a payment without the others. All ids are of this run,
+/// so only references can conflict.
+async fn check_references(client: &Client, lines: &[TransferLine], within: Duration) -> Result<(), Failure> {
+    for TransferLine { triplet, details, .. } in lines {
+        let Some(reference) = &details.reference else { continue };
+        let found = client.find_referred(reference, within).await?.found;
+        if let Some(paid) = found.iter().find(|paid| paid.from == triplet.from) {
+            let message = format!(
+                "--together: {} has used the reference {} for the payment {}, without the others of this file; nothing was sent",
+                triplet.from,
+                printable(reference),
+                paid.id
+            );
+            return Err(Failure { code: "conflict", status: 2, message });
+        }
+    }
+    Ok(())
+}
+
+fn has_expired(reply: &Result<Receipt, ClientError>) -> bool {
+    matches!(reply, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
+}

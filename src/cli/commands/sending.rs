@@ -1,0 +1,136 @@
+//! Sends a transfer or an opening.
+//!
+//! The id is printed first, so that users can ask for the outcome after an interruption. If the home rejects an id
+//! because of its time, the request gets a new id. This is only done for ids that were generated here and sent once.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use super::clocks::cause;
+use crate::cli::{Failure, remark};
+use crate::client::render::account_arguments;
+use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
+use crate::ledger::Action;
+use crate::types::{AccountId, Amount, AmountError, TransferId, Unit};
+
+/// Place where a command is typed. The advice on how to ask again depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Typed {
+    CommandLine,
+    Script,
+    /// Interactive prompt, where people see the result of each command.
+    Prompt,
+}
+
+/// A request to send.
+pub(super) struct Sending<'a> {
+    pub(super) client: &'a Client,
+    /// Description of the request for people.
+    pub(super) what: &'a str,
+    pub(super) action: Action,
+    /// Id that the user gave, which is never replaced.
+    pub(super) id: Option<TransferId>,
+    pub(super) within: Duration,
+    pub(super) typed: Typed,
+}
+
+/// Id of a request, and its result.
+pub(super) type Sent = (TransferId, Result<Receipt, ClientError>);
+
+impl Sending<'_> {
+    /// Sends the request, and stops waiting after `stop`. `send` gets the id and the remaining time.
+    pub(super) async fn run<T, F: Future<Output = Result<Receipt, ClientError>>>(
+        self,
+        send: impl Fn(TransferId, Duration) -> F,
+        stop: impl Future<Output = T>,
+    ) -> Result<Sent, Failure> {
+        let id = Cell::new(self.id.unwrap_or_else(|| self.client.new_id_for(self.action.account())));
+        let send = |id, left| {
+            self.print_id(id);
+            send(id, left)
+        };
+        let report_new_id = |clocks: &_| {
+            let why = cause(clocks, self.action.account().home());
+            remark(format_args!("{why}; nothing is executed under the id {}, retrying with a new id", id.get()));
+        };
+        tokio::select! {
+            biased;
+            result = self.client.send_with_valid_id((&id, self.id.is_some()), self.action, self.within, send, report_new_id) => Ok((id.get(), result)),
+            // The request may be in transit or executed, so the user must get its id.
+            _ = stop => Ok((id.get(), Ok(outcome_after_interrupt(self.client, id.get())?.into()))),
+        }
+    }
+
+    fn print_id(&self, id: TransferId) {
+        if self.typed != Typed::Prompt {
+            let (what, from) = (self.what, self.action.account());
+            let payer = account_arguments(from);
+            remark(format_args!("sending {what} with the id {id}; to ask for it later: paxbank outcome {id} {payer}"));
+        }
+    }
+}
+
+/// An amount as the user typed it. The unit of its account determines its value.
+#[derive(Clone, Debug)]
+pub(super) struct TypedAmount(String);
+
+/// Accepts a text that may be an amount in some unit.
+pub(super) fn parse_amount(text: &str) -> Result<TypedAmount, String> {
+    match text.parse::<Amount>() {
+        Err(error @ AmountError::NotANumber(_)) if !Unit::may_read(text) => {
+            Err(format!("{error}; or write 12.50, if the bank counts in a unit with cents"))
+        }
+        Err(error @ (AmountError::Negative(_) | AmountError::TooLarge(_))) => Err(error.to_string()),
+        _ => Ok(TypedAmount(text.to_owned())),
+    }
+}
+
+impl TypedAmount {
+    /// Converts the text to an amount in the unit of an account, or in the bank's own. Nothing is sent before the unit
+    /// is known.
+    pub(super) async fn read<T>(
+        &self,
+        client: &Client,
+        account: impl Into<Option<AccountId>>,
+        within: Duration,
+        stop: impl Future<Output = T>,
+    ) -> Result<Amount, Failure> {
+        let units = tokio::select! {
+            biased;
+            units = client.units_for_parsing(within) => units,
+            _ = stop => return Err(interrupted_early()),
+        };
+        let units = units.map_err(nothing_sent)?;
+        account
+            .into()
+            .map_or(units.own(), |account| units.of(account))
+            .read(&self.0)
+            .map_err(|error| Failure::usage(error.to_string()))
+    }
+}
+
+/// Converts an error, and adds that nothing was sent if no node was reached.
+pub(super) fn nothing_sent(error: ClientError) -> Failure {
+    let is_certain = matches!(error, ClientError::NoNode(_));
+    let failure = Failure::from(error);
+    let message = if is_certain { format!("{}; nothing was sent", failure.message) } else { failure.message };
+    Failure { message, ..failure }
+}
+
+fn interrupted_early() -> Failure {
+    let message = "interrupted before a node was reached; nothing was sent".to_owned();
+    Failure { code: "interrupted", status: 3, message }
+}
+
+/// Returns the outcome of an interrupted request, or an error if no node was reached, so that nothing was sent.
+fn outcome_after_interrupt(client: &Client, id: TransferId) -> Result<Outcome, Failure> {
+    if client.cluster().is_some() {
+        return Ok(interrupted(id));
+    }
+    Err(interrupted_early())
+}
+
+/// Returns the unknown outcome of an interrupted request.
+pub(super) fn interrupted(id: TransferId) -> Outcome {
+    Outcome::Unknown(Unknown { id, why: Why::Interrupted })
+}

@@ -1,0 +1,44 @@
+//! `paxbank settle`: settles the logs of all nodes now.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::{Failure, Finished, Report};
+use crate::client::render::{settled_json, settled_text};
+use crate::client::{Client, Heard};
+use crate::types::NodeId;
+
+const EXAMPLES: &str = "Examples:
+  paxbank settle
+  paxbank settle B --deadline 30s";
+
+const NOTES: &str = "Exit status: 0 settled, 2 wrong use, 3 no node could do it in time.";
+
+/// Settles the logs of all nodes now.
+///
+/// The unsettled logs of all nodes that can be reached become one block. If everything is settled, no block is created.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct Settle {
+    /// The node that starts the settlement [default: the first that answers].
+    node: Option<NodeId>,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Settle {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        ask(&self.nodes.client()?, self.node, self.deadline.deadline).await
+    }
+}
+
+/// Asks a node for a settlement, or the first that answers.
+pub(super) async fn ask(client: &Client, node: Option<NodeId>, within: Duration) -> Result<Finished, Failure> {
+    let Heard { node, told: (height, not_heard) } = client.settle(node, within).await?;
+    let human = settled_text(height, &not_heard, node);
+    Ok(Report { human, json: settled_json(height, &not_heard, node) }.into())
+}

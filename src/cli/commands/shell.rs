@@ -1,0 +1,166 @@
+//! `paxbank shell`: runs commands from a prompt or a script on running nodes.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use clap::Args;
+use tokio::sync::Notify;
+
+use super::chain::BlocksToPrint;
+use super::listing::Layout;
+use super::sending::{Typed, nothing_sent};
+use super::{DeadlineArgs, NodesArgs, balance, log, open, outcome, settle, status, transfer, verify};
+use crate::cli::demo;
+use crate::cli::session::{Executor, KnownNames, Session, SessionArgs, interrupted};
+use crate::cli::shell::{Command, Grammar, Names};
+use crate::cli::{Failure, Finished, Output};
+use crate::client::{Client, Payer, ReadLevel};
+use crate::ledger::{Details, Wait};
+use crate::node::demo::Orders;
+
+const EXAMPLES: &str = "Examples:
+  export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
+  paxbank shell
+  paxbank shell -c 'transfer A B 30; balance B'
+  paxbank shell --output json < script";
+
+const NOTES: &str = "\
+Most of the commands of the command line: transfer A B 30 [settled], or just A B 30, open x@A, balance A, log A, chain
+[FROM [TO]], outcome ID, settle, status, verify, help [COMMAND], quit or exit. # begins a comment. At the prompt, Tab
+completes, Ctrl-C throws the line away, and Ctrl-D ends; the history is in $XDG_STATE_HOME/paxbank, or
+~/.local/state/paxbank.
+
+If stdin is not a terminal, it is read as a script: results are printed without the commands, and it ends at the first
+error, named with its line and command; earlier commands stay in effect. A refusal by the bank is a result. With
+--output json every command prints one value, on one line.
+
+Exit status of a script: that of the last command that failed, as the command line would have it; 1 after a refusal.";
+
+/// Runs commands from a prompt or a script.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct RunShell {
+    #[command(flatten)]
+    session: SessionArgs,
+    /// How long to try for each command before giving up: 500ms, 10s, 2m.
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl RunShell {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let status = converse(client, self.deadline.deadline, self.session, output, None, false).await?;
+        Ok(Finished { report: None, status })
+    }
+}
+
+/// Runs a session with the nodes of a bank. Returns the exit status.
+pub(in crate::cli) async fn converse(
+    client: Client,
+    within: Duration,
+    arguments: SessionArgs,
+    output: Output,
+    demo: Option<Orders>,
+    runs_without_input: bool,
+) -> Result<u8, Failure> {
+    let names = KnownNames::default();
+    let layout = if output == Output::Json { Layout::JsonLine } else { Layout::Text };
+    let grammar = if demo.is_some() { Grammar::Cluster } else { Grammar::Bank };
+    let session = Session { program: "paxbank", grammar, output, names: names.clone(), arguments };
+    let typed = if session.at_terminal() { Typed::Prompt } else { Typed::Script };
+    let mut executor =
+        BankExecutor { client, within, typed, layout, names, learning: Arc::default(), demo, runs_without_input };
+    session.run(&mut executor).await
+}
+
+/// Executes the commands of a session with the client library.
+struct BankExecutor {
+    client: Client,
+    within: Duration,
+    typed: Typed,
+    layout: Layout,
+    names: KnownNames,
+    learning: Arc<AtomicBool>,
+    /// Control of the demo's nodes. `None` for the nodes of other processes.
+    demo: Option<Orders>,
+    runs_without_input: bool,
+}
+
+impl Executor for BankExecutor {
+    async fn execute(&mut self, command: Command, stop: &Notify) -> Result<Finished, Failure> {
+        match command {
+            Command::Transfer { transfer: asked, settled } => {
+                let wait = if settled { Wait::Settled } else { Wait::Local };
+                transfer::ask(
+                    &self.client,
+                    (None, (asked, Details::default()), wait),
+                    self.within,
+                    stop.notified(),
+                    self.typed,
+                )
+                .await
+            }
+            Command::Open(account) => {
+                let opening = (None, account, Wait::Settled);
+                open::ask(&self.client, opening, self.within, stop.notified(), self.typed).await
+            }
+            // All other commands change nothing that a user would have to look up after an interruption.
+            command => tokio::select! {
+                biased;
+                () = stop.notified() => Err(interrupted()),
+                result = self.ask(command) => result,
+            },
+        }
+    }
+
+    async fn learn_unit(&mut self) -> Result<(), Failure> {
+        self.client.units_for_parsing(self.within).await.map(drop).map_err(nothing_sent)
+    }
+
+    fn runs_without_input(&self) -> bool {
+        self.runs_without_input
+    }
+
+    /// Loads the names of nodes and accounts in the background, so that the prompt does not wait for nodes that are
+    /// down.
+    fn prepare(&mut self) {
+        if !self.names.lock().nodes.is_empty() || self.learning.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let (client, within, names) = (self.client.clone(), self.within, self.names.clone());
+        let learning = self.learning.clone();
+        tokio::spawn(async move {
+            if let Ok(heard) = client.genesis(None, within).await {
+                let Names { nodes, accounts } = Names::of(&heard.told);
+                let mut names = names.lock();
+                names.nodes.extend(nodes);
+                names.accounts.extend(accounts);
+            }
+            learning.store(false, Ordering::Relaxed);
+        });
+    }
+}
+
+impl BankExecutor {
+    async fn ask(&self, command: Command) -> Result<Finished, Failure> {
+        let (client, within, layout) = (&self.client, self.within, self.layout);
+        match command {
+            Command::Balance(account) => balance::ask(client, account, ReadLevel::Local, within).await,
+            Command::Log(node) => log::show(client, node, within, layout).await,
+            Command::Chain { from, to } => BlocksToPrint { node: None, from, to, within }.show(client, layout).await,
+            Command::Outcome(id) => outcome::ask(client, id, Payer::Any, within).await,
+            Command::Settle => settle::ask(client, None, within).await,
+            Command::Status => status::ask(client).await,
+            Command::Verify => verify::ask(client, within).await,
+            other => match &self.demo {
+                Some(orders) => demo::obey(orders, other).await,
+                // `Grammar::Bank` has no other commands.
+                None => Err(Failure::usage(format!("{other:?} cannot be asked of a node of another process"))),
+            },
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! `paxbank freeze`, `close` and `reopen`: change the state of an account.
+
+use clap::Args;
+
+use super::sending::{Sending, Typed};
+use super::transfer::finished;
+use super::{DeadlineArgs, NodesArgs, WaitArg};
+use crate::cli::signals::Signals;
+use crate::cli::{Failure, Finished};
+use crate::client::json::{OutcomeJson, ReachJson};
+use crate::client::render::action_text_of;
+use crate::ledger::{AccountState, Action};
+use crate::types::{AccountId, NodeId, TransferId, Unit, nodes_text};
+
+const EXAMPLES: &str = "Examples:
+  paxbank freeze card1042@A           the card is lost: nothing is paid out of it
+  paxbank freeze card1042@A --at B    at site B, which is cut off from the others
+  paxbank reopen card1042@A
+  paxbank close alice@A               she leaves, and has been paid out: nothing is paid into it either";
+
+const NOTES: &str = "\
+Any site can freeze an account: its own node, or another one if that does not respond. That site applies the change at
+once, the others as soon as it is settled. The command names the sites that it did not reach. Only the site that froze
+an account can reopen it, so reopen asks all sites. Only its own node closes an account.
+
+Earlier approvals and holds stay valid. A payment that was on its way still arrives, and stays until the account is
+opened again.
+
+Exit status: 0 done, 1 refused: there is no such account, or it is to be closed and has money; 2 wrong use, 3 no node
+reachable and nothing sent, 4 outcome unknown, or a site that did not respond keeps the account frozen: run it again
+with --id.";
+
+/// Freezes an account, closes it, or opens it again.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct SetState {
+    /// The account.
+    account: AccountId,
+    /// The only site to ask [default: the account's own node, or another one; all sites to reopen].
+    #[arg(long, value_name = "NODE")]
+    at: Option<NodeId>,
+    /// The id of the change, a ULID. To repeat an earlier request safely, give its id [default: a new one].
+    #[arg(long, value_name = "ULID")]
+    id: Option<TransferId>,
+    /// The event to wait for.
+    #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
+    wait: WaitArg,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl SetState {
+    pub(super) async fn run(self, state: AccountState) -> Result<Finished, Failure> {
+        let (client, account, within) = (self.nodes.client()?, self.account, self.deadline.deadline);
+        let part =
+            self.at.map(|site| account.at(site)).transpose().map_err(|error| Failure::usage(error.to_string()))?;
+        let mut signals = Signals::new()?;
+        let action = Action::Set { account, state };
+        let what = action_text_of(&action);
+        let wait = self.wait.into();
+        let sending = Sending { client: &client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
+        let send = |id, within| client.set_state_of(id, (account, part), state, wait, within);
+        let (id, result) = sending.run(send, signals.next()).await?;
+        let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
+        let mut finished = finished(&what, (id, account, None), wait, result, Typed::CommandLine)?;
+        if let (Some(report), Some(remark)) = (&mut finished.report, reach_text(&reach, account, state)) {
+            report.human.push_str(&format!("\n{remark}"));
+        }
+        Ok(if reach.is_incomplete() { Finished { status: 4, ..finished } } else { finished })
+    }
+}
+
+/// Returns what people must know about the sites that an approved change has not reached.
+fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Option<String> {
+    let sites = nodes_text(&reach.not_heard);
+    Some(match (reach.not_heard.first(), reach.still_frozen) {
+        (None, false) => return None,
+        (None, true) => format!("Another site keeps the account frozen. To ask all sites: paxbank reopen {account}"),
+        (Some(site), _) if state == AccountState::Frozen => {
+            let money = reach
+                .can_still_pay
+                .map_or_else(|| "the money that is there".to_owned(), |sum| Unit::of(account).show(sum).to_string());
+            format!(
+                "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid. At a site that \
+                 runs and is cut off: paxbank freeze {account} --at {site}"
+            )
+        }
+        (Some(_), true) => {
+            format!("Not heard: {sites}. The account stays frozen: run this again when all sites respond.")
+        }
+        (Some(_), false) => format!("Not heard: {sites}. A freeze that was made there still counts."),
+    })
+}

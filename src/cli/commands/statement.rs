@@ -1,0 +1,222 @@
+//! `paxbank statement`: lists the settled entries of an account.
+
+use std::borrow::Cow;
+
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::listing::{Layout, Listing};
+use super::{DeadlineArgs, NodesArgs, hold};
+use crate::cli::csv::Dialect;
+use crate::cli::moment::{Moment, PeriodArgs, Zone};
+use crate::cli::{Failure, Finished, Output, remark};
+use crate::client::json;
+use crate::client::render::details_text;
+use crate::client::{Heard, Hold, StatementEntry, StatementPage};
+use crate::ledger::Details;
+use crate::types::{AccountId, Amount, Unit};
+use crate::wire::client::HOLDS_TOLD_MAX;
+
+const EXAMPLES: &str = "Examples:
+  paxbank statement alice@A
+  paxbank statement alice@A --from 2026-11-01 --to 2026-11-30
+  paxbank statement alice@A --from 2026-11-01 --csv > november.csv
+  paxbank statement alice@A --csv=excel > alice.csv";
+
+const NOTES: &str = "\
+The first line has the balance at the end of the period, and the last one that before it. Money that is held now is
+named below the first, unless --to gives another day. Between them are the entries with a time in the period, the
+newest first, in the order of the chain, each with the balance after it. So they add up.
+
+For an account that several sites can spend, the statement covers all sites, also while some are down. For one of them,
+give the name that its entries have in the chain: alice..A@B.
+
+The time of an entry is when its home approved it, by the clock of that home; from before format level 2, that of its
+id. Days are in UTC, or in --zone. A home that was cut off can still add to a past month: so a statement names the
+height of the chain that it is based on.
+
+Exit status: 0 answered, 1 there is no such account, 2 wrong use, or no node keeps an index, 3 no node could answer.";
+
+/// Lists the settled entries of an account, each with the balance after it.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct ShowStatement {
+    /// The account, NAME@NODE; A stands for A@A, node A's own account.
+    account: AccountId,
+    #[command(flatten)]
+    period: PeriodArgs,
+    /// Print a table, for programs or for a spreadsheet.
+    #[arg(long, value_name = "FOR", num_args = 0..=1, require_equals = true, default_missing_value = "programs")]
+    csv: Option<Dialect>,
+    /// How long to try for each page before giving up: 500ms, 10s, 2m.
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl ShowStatement {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        if self.csv.is_some() && output == Output::Json {
+            return Err(Failure::usage("--csv and --output json are two forms of one result; give one of them"));
+        }
+        let period = self.period.range()?;
+        // The first pages are fetched before anything is printed, so that most errors appear alone.
+        let client = self.nodes.client()?;
+        let mut statement = client.whole_statement(self.account, period, self.deadline.deadline).await?;
+        // Only the current holds are known, and an old node knows none.
+        let holds = match self.period.to {
+            None => client.hold_page(self.account, None, HOLDS_TOLD_MAX, self.deadline.deadline).await.ok(),
+            Some(_) => None,
+        };
+        let mut holds = holds.map(|page| page.told.holds).unwrap_or_default();
+        holds.retain(|hold| hold.from.purse() == self.account.purse());
+        let mut listing = self.begin(&statement.head, &holds, output.into());
+        let row = |entry: &StatementEntry, balance: RunningBalance| match self.csv {
+            Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.period.zone, dialect),
+            None => line(entry, balance, Unit::of(self.account), &self.period.zone),
+        };
+        let mut balance = RunningBalance::of(statement.head.told.settled, statement.head.told.uncovered);
+        while listing.is_read() {
+            let entry = match statement.next().await {
+                Ok(Some(entry)) => entry,
+                Ok(None) => break,
+                Err(error) => return listing.fail(error.into()),
+            };
+            listing.item(
+                || row(&entry, balance),
+                || {
+                    let mut value = json::value(&json::StatementEntryJson::new(self.account, &entry));
+                    [value["balance"], value["balance_text"]] = json::sum(balance.0);
+                    value
+                },
+            );
+            balance = balance.before(&entry);
+        }
+        if let (Some(from), Layout::Text) = (&self.period.from, Layout::from(output)) {
+            let details = Details::new("", "opening balance", None).ok();
+            let opening =
+                StatementEntry { time_ms: Some(self.period.zone.of(from).0), details, ..StatementEntry::new(0) };
+            listing.item(|| row(&opening, balance), || Value::Null);
+        }
+        let [opening, opening_text] = json::sum(balance.0);
+        Ok(listing.end_with(&[("opening", opening), ("opening_text", opening_text)], ""))
+    }
+
+    /// Prints the head of the statement: its account, the height of the chain that it includes, the holds, and the
+    /// columns.
+    fn begin(&self, Heard { node, told }: &Heard<StatementPage>, holds: &[Hold], layout: Layout) -> Listing {
+        let (height, settled) = (told.height, told.settled.unwrap_or_default());
+        let day = |moment: &Option<Moment>| json!(moment.as_ref().map(|moment| &moment.text));
+        let mut head = vec![
+            ("account", json!(self.account)),
+            ("from", day(&self.period.from)),
+            ("to", day(&self.period.to)),
+            ("height", json!(height)),
+            ("node", json!(node)),
+            ("settled", json!(settled)),
+            ("settled_text", json!(settled.to_string())),
+            ("holds", json!(holds.iter().map(json::HoldJson::from).collect::<Vec<_>>())),
+        ];
+        head.extend(json::UnitJson::further_of(self.account).map(|unit| ("unit", json!(unit))));
+        let mut listing = Listing::begin(layout, &head, "entries");
+        if layout == Layout::Text {
+            let end = self.period.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
+            let held: String = holds.iter().map(|hold| format!("\n{}", hold::line(hold, &self.period.zone))).collect();
+            let heading = format!(
+                "{}  settled {}{end}, by the chain up to height {height} (from node {node}){held}",
+                self.account,
+                Unit::of(self.account).show(settled)
+            );
+            if let Some(dialect) = self.csv {
+                // In the table, this text would look like a row.
+                remark(heading);
+                let mut columns = CSV_COLUMNS;
+                if self.period.zone.name() != "UTC" {
+                    columns[0] = "time";
+                }
+                listing.item(|| dialect.header(columns), || Value::Null);
+            } else {
+                listing.item(|| format!("{heading}\n{}", table_header(&self.period.zone)), || Value::Null);
+            }
+        }
+        listing
+    }
+}
+
+/// Balance after an entry, counting the entries of the statement and all entries before its period.
+///
+/// The rows therefore add up, from the balance before the first to that after the last, although the chain may have
+/// entries of other times between them. It is negative if money was spent before it came in, by these times.
+#[derive(Clone, Copy)]
+struct RunningBalance(i128);
+
+impl RunningBalance {
+    /// Returns the balance at the end of the period.
+    fn of(settled: Option<Amount>, uncovered: Option<Amount>) -> Self {
+        let units = |amount: Option<Amount>| i128::from(amount.unwrap_or_default().units());
+        Self(units(settled) - units(uncovered))
+    }
+
+    fn before(self, StatementEntry { credit, debit, .. }: &StatementEntry) -> Self {
+        Self(self.0 - i128::from(credit.units()) + i128::from(debit.units()))
+    }
+}
+
+const CSV_COLUMNS: [&str; 10] =
+    ["time_utc", "credit", "debit", "balance", "other", "id", "height", "reference", "note", "refund_of"];
+
+fn csv_row(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone, dialect: Dialect) -> String {
+    let StatementEntry { height, time_ms, id, other, credit, debit, details, .. } = entry;
+    let number = |number: &dyn ToString| Cow::<str>::Owned(number.to_string());
+    let Details { reference, note, refund_of, .. } = details.clone().unwrap_or_default();
+    let [reference, note] = [reference, note].map(Option::unwrap_or_default);
+    let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
+    // The account is written in full, because spreadsheets take some names of nodes for dates.
+    let other = other.map(AccountId::purse).map(|other| format!("{}@{}", other.name(), other.home()));
+    let other = other.unwrap_or_default();
+    let id = id.map(|id| id.to_string()).unwrap_or_default();
+    dialect.row([
+        time_ms.map(|time_ms| zone.text(time_ms)).unwrap_or_default().into(),
+        dialect.sum(unit, credit.units().into()),
+        dialect.sum(unit, debit.units().into()),
+        dialect.sum(unit, balance.0),
+        dialect.text(&other),
+        dialect.text(&id),
+        number(height),
+        dialect.text(&reference),
+        dialect.text(&note),
+        dialect.text(&refund_of),
+    ])
+}
+
+fn table_header(zone: &Zone) -> String {
+    format!(
+        "{:<19}  {:>12}  {:>12}  {:>12}  {:<20}  id",
+        format!("time ({})", zone.name()),
+        "credit",
+        "debit",
+        "balance",
+        "other account"
+    )
+}
+
+fn line(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone) -> String {
+    let StatementEntry { time_ms, id, other, credit, debit, details, .. } = entry;
+    let time = time_ms.map_or_else(|| "genesis".to_owned(), |time_ms| zone.text(time_ms));
+    let [credit, debit] = [credit, debit].map(|amount| match amount.units() {
+        0 => String::new(),
+        units => unit.signed_digits(units.into()),
+    });
+    let balance = unit.signed_digits(balance.0);
+    let other = match other {
+        Some(other) => other.purse().to_string(),
+        None if entry.id.is_some() && entry.credit > Amount::ZERO => "(new money)".to_owned(),
+        None => "(opening)".to_owned(),
+    };
+    let other = entry.site.map_or_else(|| other.clone(), |site| format!("{other} at {site}"));
+    let id = id.map(|id| id.to_string()).unwrap_or_default();
+    format!("{time:<19}  {credit:>12}  {debit:>12}  {balance:>12}  {other:<20}  {id}{}", details_text(details.as_ref()))
+        .trim_end()
+        .to_owned()
+}

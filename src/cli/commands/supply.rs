@@ -1,0 +1,55 @@
+//! `paxbank supply`: creates money.
+
+use clap::Args;
+use serde_json::json;
+
+use super::sending::{TypedAmount, parse_amount};
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::signals::Signals;
+use crate::cli::{Failure, Finished, Report};
+use crate::client::Heard;
+use crate::client::render::set_unit;
+use crate::types::{AccountId, Unit};
+
+const EXAMPLES: &str = "Examples:
+  paxbank supply 2000000 --at treasury@A       so that there are 2000000 in all
+  paxbank supply 2000000.00 --at treasury@A    in a bank that counts in EUR:2
+  paxbank supply 40 --at seat-hall@A           so that there are 40 in the unit of this account";
+
+const NOTES: &str = "\
+TOTAL is how much the bank has afterwards, in the unit of the account: the account gets the difference. Running it
+twice changes nothing. To take money out, pay it into an account that nobody spends from.
+
+paxbank verify shows the total, and the statement of the account shows what it got.
+
+Exit status: 0 the total is reached; 2 wrong use, or there is more already, or a node runs too old a version; 3 not in
+time, or a node could not be reached: run it again.";
+
+/// Creates money until the total is TOTAL.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct MakeMoney {
+    /// The total amount of money in the bank afterwards.
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
+    total: TypedAmount,
+    /// The account that gets the new money.
+    #[arg(long, value_name = "ACCOUNT")]
+    at: AccountId,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl MakeMoney {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let total = self.total.read(&client, self.at, within, Signals::new()?.next()).await?;
+        let Heard { node, told: height } = client.supply(self.at, total, within).await?;
+        let human =
+            format!("There are {} in all (from node {node} at height {height}).", Unit::of(self.at).show(total));
+        let mut json = json!({ "total": total, "total_text": total.to_string(), "account": self.at, "height": height, "node": node });
+        set_unit(&mut json, self.at);
+        Ok(Report { human, json }.into())
+    }
+}

@@ -1,0 +1,283 @@
+//! `paxbank transfer`: moves money, once.
+
+use std::time::Duration;
+
+use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
+use super::{DeadlineArgs, NodesArgs, WaitArg};
+use crate::cli::files::triplets::Triplet;
+use crate::cli::signals::Signals;
+use crate::cli::{Failure, Finished, Report};
+use crate::client::json;
+use crate::client::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
+use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Unknown, Why};
+use crate::ledger::{Action, Details, Reason, Wait};
+use crate::types::text::printable;
+use crate::types::{AccountId, NodeId, TransferId};
+use clap::Args;
+
+const EXAMPLES: &str = "Examples:
+  export PAXBANK_NODES=127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003
+  paxbank transfer A B 250
+  paxbank transfer A B 20 --wait settled --deadline 30s
+  paxbank transfer A B 20 --reference R-1042       pays invoice R-1042 once, however often it is repeated
+  paxbank transfer B A 5 --for ID      gives back 5 of the payment with this id
+  paxbank transfer card@A shop@B --up-to 50      pays what the card has, 50 at most, and prints the rest
+  paxbank transfer alice@A shop@B 5 --at B      site B pays, even if A is unreachable
+  paxbank transfer A B 20 --id ID      retry with the printed id: it is executed once";
+
+const NOTES: &str = "\
+The transfer's id is printed on stderr before anything is sent: whatever happens to this command, paxbank outcome ID
+shows the outcome.
+
+An account uses a reference once. A transfer that repeats a reference pays nothing: it returns the outcome of the
+first one, or a conflict if payee or amount differ. Refunds go from the payee to the payer, and together never exceed
+the payment.
+
+With --up-to, an account that has less than the amount pays all that it has, and only an empty one is refused. Held
+money does not count. Money at other sites counts if it arrives within 1.5 seconds. A retry prints the first amount.
+
+With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
+sites. The same id at another site is another payment. With a reference, the account's own node pays instead, and
+another site only while that node cannot be reached, and only without --id. If that node has just paid it, or is
+cut off, the reference can be paid twice: paxbank find shows it.
+
+If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
+other nodes. The command waits up to 5 seconds longer for that answer.
+
+Exit status: 0 approved, 1 refused, 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown, also after
+Ctrl-C once a node was reached, or not settled in time with --wait settled: retry with the same id, or use paxbank
+outcome; paxbank cancel makes certain that it never happens.";
+
+/// Transfers money from one account to another.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct MakeTransfer {
+    /// The account to debit, NAME@NODE; A stands for A@A, node A's own account.
+    from: AccountId,
+    /// The account to credit.
+    to: AccountId,
+    /// The amount: 12.50 if the bank counts in EUR:2, a whole number if it has no unit.
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
+    amount: TypedAmount,
+    /// Pay as much as the account has, up to the amount, and print what is left to pay.
+    #[arg(long, conflicts_with_all = ["refund_of", "from_hold"])]
+    up_to: bool,
+    /// The site that pays, out of what it can spend of the account [default: the account's own node].
+    #[arg(long, value_name = "NODE")]
+    at: Option<NodeId>,
+    /// The id of the transfer, a ULID. To repeat an earlier request safely, give its id [default: a new one].
+    #[arg(long, value_name = "ULID")]
+    id: Option<TransferId>,
+    /// The purpose of the payment, such as the number of an invoice, up to 64 bytes. The account can use it once.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    reference: String,
+    /// A note on the payment, up to 140 bytes.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    note: String,
+    /// The id of the payment to refund, in full or in part.
+    #[arg(long = "for", value_name = "ULID")]
+    refund_of: Option<TransferId>,
+    /// The id of the hold to pay from, which ends with the transfer.
+    #[arg(long, value_name = "ULID", conflicts_with_all = ["refund_of", "at"])]
+    from_hold: Option<TransferId>,
+    /// The event to wait for. If an approval is not settled in time, the exit status is 4.
+    #[arg(long, value_enum, default_value_t)]
+    wait: WaitArg,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+/// Accepts any text but a flag. A flag after `--note` means that the text was forgotten, or that a variable was empty.
+pub(super) fn parse_text(text: &str) -> Result<String, &'static str> {
+    let is_flag = |word: &str| {
+        let name = word.split('=').next().unwrap_or_default();
+        name.starts_with(|c: char| c.is_ascii_lowercase()) && name.bytes().all(|b| b.is_ascii_lowercase() || b == b'-')
+    };
+    match text.strip_prefix("--").is_some_and(is_flag) {
+        true => Err("a text is missing before this flag; if this is the text, begin it with a blank"),
+        false => Ok(text.to_owned()),
+    }
+}
+
+impl MakeTransfer {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let Self { from, to, wait, mut at, .. } = self;
+        let details = Details::new(&self.reference, &self.note, self.refund_of);
+        let details = details.map_err(|error| Failure::usage(error.to_string()))?;
+        let mut signals = Signals::new()?;
+        let amount = self.amount.read(&client, from, self.deadline.deadline, signals.next()).await?;
+        let mut details = details;
+        if let Some(hold) = self.from_hold {
+            if details.reference.is_some() {
+                let site = client.site_of_hold((hold, self.id), (from, to), self.deadline.deadline);
+                at = site.await.map_err(nothing_sent)?;
+            }
+            details = details.out_of(hold);
+        }
+        let payer = at.map_or(Ok(from), |site| details.payer_at(from, to, site));
+        let triplet = Triplet { from: payer.map_err(|error| Failure::usage(error.to_string()))?, to, amount };
+        let transfer = (self.id, (triplet, details), wait.into());
+        pay(&client, (transfer, self.up_to), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+    }
+}
+
+/// A transfer or a hold as the user gave it: its id if there is one, its content, and the event to wait for.
+type TypedTransfer = (Option<TransferId>, (Triplet, Details), Wait);
+
+/// Sends a transfer or a hold to its home, and stops waiting after `stop`. Generates an id if none is given.
+pub(super) async fn ask<T>(
+    client: &Client,
+    transfer: TypedTransfer,
+    within: Duration,
+    stop: impl Future<Output = T>,
+    typed: Typed,
+) -> Result<Finished, Failure> {
+    pay(client, (transfer, false), within, stop, typed).await
+}
+
+/// Like [`ask`]. With `is_up_to`, the amount is a price, of which the payer pays as much as it has.
+async fn pay<T>(
+    client: &Client,
+    ((given, (transfer, details), wait), is_up_to): (TypedTransfer, bool),
+    within: Duration,
+    stop: impl Future<Output = T>,
+    typed: Typed,
+) -> Result<Finished, Failure> {
+    let Triplet { from, to, amount } = transfer;
+    let payment = |id| Payment::new(id, from, to, amount).with(details.clone());
+    // Any site may make a payment with a reference, so the messages name the account.
+    let (action, is_order) = (payment(0.into()).action(), payment(0.into()).is_order_at_site());
+    let from = action.account();
+    // The first blank comes before the amount.
+    let describe =
+        |action| action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(&details));
+    let what = describe(action);
+    let sending = Sending { client, what: &what, action, id: given, within, typed };
+    let send = |id, within| async move {
+        match is_up_to {
+            true => client.pay_up_to(&payment(id), wait, within).await,
+            false => client.send(&payment(id), wait, within).await,
+        }
+    };
+    let (id, result) = sending.run(send, stop).await?;
+    let other_site = paying_share(&result).filter(|_| is_order);
+    let what = other_site.map_or(what, |from| describe(Action::Transfer { from, to, amount }));
+    let missing = match result.as_ref().map(|receipt| &receipt.outcome) {
+        Ok(Outcome::Refused(Reason::UnknownAccount { account, .. })) => Some(*account),
+        _ => None,
+    };
+    let reference = details.reference.as_deref().map(printable);
+    let mut finished = match (result, &reference) {
+        (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() => {
+            let message = format!(
+                "{from} has used the reference {reference} for another payment; to see it: paxbank find --reference \
+                 '{}'",
+                reference.replace('\'', r"'\''")
+            );
+            return Err(Failure { message, ..ClientError::Conflict(id).into() });
+        }
+        (result, _) => {
+            // A payment from a hold is found again without naming its site.
+            let site = Some(from.home()).filter(|_| from.is_share() && details.from_hold.is_none());
+            finished(&what, (id, from, site), wait, result, typed)?
+        }
+    };
+    let Some(Report { human, json }) = &mut finished.report else { return Ok(finished) };
+    if json["reason"]["code"] == "deadline" {
+        let payer = account_arguments(from);
+        human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {payer}"));
+        if is_order {
+            human.push_str("\nWhile that site does not respond, another one would pay the reference again.");
+        }
+    }
+    if let Some(share) = other_site.filter(|_| json["paid_before"].is_null()) {
+        human.push_str(&stand_in_warning(share));
+    }
+    // Users cannot open a share: only its site can.
+    if let Some(account) = missing.filter(|account| !account.is_share()) {
+        human.extend(advice_on_missing(client, account, within, typed).await);
+    }
+    Ok(finished)
+}
+
+/// Returns the share that an approved request has used, if a site other than the account's home approved it.
+pub(super) fn paying_share(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
+    let approved = result.as_ref().ok().filter(|receipt| matches!(receipt.outcome, Outcome::Approved(_)));
+    approved?.payer.filter(|payer| payer.is_share())
+}
+
+/// Returns a line for a reference that a site has paid in place of the account's home (S10).
+fn stand_in_warning(share: AccountId) -> String {
+    let (site, home) = (share.home(), share.purse().home());
+    format!(
+        "\n{site} paid in place of {home}. If {home} had approved this reference and not settled it, it is paid twice: \
+         paxbank find --reference shows that when {home} is back."
+    )
+}
+
+/// Returns a line of advice for an account that does not exist.
+async fn advice_on_missing(client: &Client, account: AccountId, within: Duration, typed: Typed) -> Option<String> {
+    let nodes = client.nodes(within).await.ok()?;
+    let names: Vec<_> = nodes.keys().map(NodeId::as_str).collect();
+    let has_home = nodes.contains_key(&account.home()) || client.heirs().contains_key(&account.home());
+    Some(match (has_home, typed) {
+        (false, _) => format!("\nNo node has the name {}; this bank has {}.", account.home(), names.join(", ")),
+        (true, Typed::CommandLine) => format!("\nTo open that account: paxbank open {account}"),
+        (true, Typed::Script | Typed::Prompt) => format!("\nTo open that account: open {account}"),
+    })
+}
+
+/// Returns the report on a request for people and programs, with its exit status.
+pub(super) fn finished(
+    what: &str,
+    (id, from, site): (TransferId, AccountId, Option<NodeId>),
+    wait: Wait,
+    result: Result<Receipt, ClientError>,
+    typed: Typed,
+) -> Result<Finished, Failure> {
+    let receipt = &result.map_err(|error| {
+        let (is_home, failure) = (matches!(error, ClientError::NoNode(_)), nothing_sent(error));
+        let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
+        Failure { message: home + &failure.message, ..failure }
+    })?;
+    let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
+    let mut text = sentence(&outcome);
+    let payer = account_arguments(from);
+    let again = match (typed, site) {
+        (Typed::CommandLine, Some(site)) => format!(
+            "Ask again with --at {site} and --id {id}: at another site it would be a second payment. Or ask with: paxbank outcome {id} {payer}",
+        ),
+        (Typed::CommandLine, None) => {
+            format!("Ask again with the same command and --id {id}, or with: paxbank outcome {id} {payer}")
+        }
+        (Typed::Script | Typed::Prompt, _) => format!("Look up the outcome with: outcome {id}"),
+    };
+    let (status, advice) = match &receipt.outcome {
+        // The approval is final, but the settlement did not come in time.
+        Outcome::Approved(_) if outcome.reason.is_some() => {
+            text.push_str(", not yet settled");
+            let reason = outcome.reason.as_mut().and_then(|reason| reason.message.as_mut());
+            reason.into_iter().for_each(|message| message.push_str(&format!(". {again}")));
+            (4, Some(again))
+        }
+        Outcome::Approved(_) => (0, None),
+        Outcome::Refused(_) => (1, None),
+        Outcome::Unknown(Unknown { why: Why::Expired, .. }) if typed == Typed::CommandLine => {
+            (4, Some(format!("Look it up with: paxbank outcome {id} {payer}")))
+        }
+        Outcome::Unknown(_) => (4, Some(again)),
+    };
+    let advice = advice.map(|advice| format!("\n{advice}")).unwrap_or_default();
+    let human = format!("{what}  {text}\nid {}{advice}", outcome.id);
+    Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })
+}
+
+/// Formats the outcome of a request for people.
+pub(super) fn sentence(outcome: &json::OutcomeJson) -> String {
+    outcome_text(outcome) + &rest_text(outcome) + &refunded_text(outcome)
+}

@@ -1,0 +1,120 @@
+//! `paxbank unit`: shows the units in which the bank counts, or names one.
+
+use clap::Args;
+use serde_json::json;
+
+use super::confirm::confirm;
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::{Failure, Finished, Report};
+use crate::client::Heard;
+use crate::client::json::FurtherUnitJson;
+use crate::types::{Amount, FurtherUnit, Unit, UnitTable, UnitWord};
+
+const EXAMPLES: &str = "Examples:
+  paxbank unit                        shows the units
+  paxbank unit EUR:2                  sets the bank's own: from then on 12.50 is typed and shown
+  paxbank unit kWh:0 --yes
+  paxbank unit PTS:0 --for 'pts-*'    adds one: pts-alice@A counts points";
+
+const NOTES: &str = "\
+A bank counts in whole numbers of its smallest part, such as cents, until it has a unit. Then people read and write
+12.50 EUR on the command line, in files and on the page. Programs still use whole numbers: over HTTP, in Rust, and
+with --output json.
+
+The unit is set once and cannot be changed. Change shell scripts that pay first: 50 is refused then, because it could
+be 50.00 or 0.50.
+
+With --for, the accounts whose names begin with a word and a hyphen count in a further unit. No such account may exist
+yet. Nothing can be paid from one unit into another, and paxbank supply creates the first amount.
+
+Exit status: 0 shown or set; 2 wrong use, or the bank has another unit, or the word is taken, or a node runs too old a
+version; 3 not in time, or a node could not be reached.";
+
+/// Shows the units of the bank, or sets one permanently.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct NameUnit {
+    /// The name of the unit, up to 8 letters, and the number of its decimals, up to 2.
+    #[arg(value_name = "NAME:DECIMALS")]
+    unit: Option<Unit>,
+    /// The accounts of a further unit, such as 'pts-*': a word of up to 8 letters and digits, a hyphen and a star.
+    #[arg(long = "for", value_name = "WORD-*", requires = "unit", value_parser = UnitWord::from_pattern)]
+    accounts: Option<UnitWord>,
+    /// Do not ask for confirmation.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl NameUnit {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let known = client.units(within).await?;
+        let (what, Heard { node, told: height }) = match (self.unit, self.accounts) {
+            (Some(unit), Some(word)) => {
+                let further = FurtherUnit::new(word, unit);
+                if !known.further().contains(&further) {
+                    known.with([further]).map_err(|error| Failure::usage(error.to_string()))?;
+                    self.confirm(unit)?;
+                }
+                (further.to_string(), client.add_unit(further, within).await?)
+            }
+            (Some(unit), None) if unit != known.own() => {
+                if known.own().is_none() {
+                    self.confirm(unit)?;
+                }
+                (unit.to_string(), client.name_unit(unit, within).await?)
+            }
+            _ => return Ok(report(&known).into()),
+        };
+        let human = format!("The unit is {what} (from node {node} at height {height}).");
+        let mut json = json_of(self.unit.unwrap_or_default());
+        (json["height"], json["node"]) = (json!(height), json!(node));
+        if let Some(word) = self.accounts {
+            json["accounts"] = json!(word.pattern());
+        }
+        Ok(Report { human, json }.into())
+    }
+
+    fn confirm(&self, unit: Unit) -> Result<(), Failure> {
+        if self.yes {
+            return Ok(());
+        }
+        let (accounts, warning) = match self.accounts {
+            Some(word) => (format!(" on the accounts {}", word.pattern()), "It can never be changed or removed."),
+            None => (String::new(), "No other unit can follow."),
+        };
+        let standard = unit.other_standard_decimals();
+        let standard = standard.map(|decimals| format!(" By ISO 4217, {} has {decimals} decimals.", unit.name()));
+        let what = format!(
+            "An amount of {EXAMPLE}{accounts} is {} from then on, and shell scripts write it so.{}",
+            unit.show(EXAMPLE),
+            standard.unwrap_or_default()
+        );
+        confirm(&what, &format!("{warning} Is it the right one?"))
+    }
+}
+
+const EXAMPLE: Amount = Amount::new(1_250);
+
+fn report(units: &UnitTable) -> Report {
+    let line = |name: String, unit: Unit| format!("{name}: an amount of {EXAMPLE} is {}.", unit.show(EXAMPLE));
+    let own = match units.own() {
+        Unit::NONE if units.further().is_empty() => "This bank has no unit: amounts are whole numbers.".to_owned(),
+        Unit::NONE => "This bank has no unit of its own: amounts of other accounts are whole numbers.".to_owned(),
+        unit => line(unit.to_string(), unit),
+    };
+    let further = units.further().iter().map(|further| line(further.to_string(), further.unit));
+    let mut json = json_of(units.own());
+    if !units.further().is_empty() {
+        json["further_units"] = json!(FurtherUnitJson::all(units));
+    }
+    Report { human: [own].into_iter().chain(further).collect::<Vec<_>>().join("\n"), json }
+}
+
+fn json_of(unit: Unit) -> serde_json::Value {
+    json!({ "unit": (!unit.is_none()).then(|| unit.name()), "decimals": unit.decimals() })
+}

@@ -1,0 +1,306 @@
+//! Reads the access file of a node, which grants rights to clients. Clients that are not in the file have no rights.
+//!
+//! In this example, the client `shop` can spend at most 50.00 per payment, from the listed accounts. `docs/access.md`
+//! describes all keys.
+//!
+//! ```toml
+//! [client.shop]
+//! most = 50.00
+//! debit = ["sales@*", "till1@South"]
+//! ```
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::path::Path;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, nearest, number};
+use crate::types::{Amount, AmountError, ClientName, Unit};
+use crate::wire::access::Rights;
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::rights::{Accounts, Grants};
+
+const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client"];
+/// The keys outside the sections of clients.
+const GENERAL: &[&str] = &["plain-nodes", "withdrawn"];
+const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except"];
+const POWERS: &[&str] = &["settle", "members", "supply", "freeze"];
+const ACCOUNTS: &str = "a list of accounts, such as [\"shop@A\", \"card*@A\", \"*@B\"]";
+
+/// The reason why an access file is invalid. An invalid file grants no rights, because a part of a file could grant
+/// more than the whole. Only its list of withdrawn certificates counts.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AccessFileError {
+    /// The file is unreadable, is no TOML, or has wrong keys or types.
+    #[error(transparent)]
+    File(#[from] TomlFileError),
+    /// A value is invalid.
+    #[error("{place}: {what}")]
+    Value {
+        /// The file and line.
+        place: Place,
+        /// The mistake, with advice.
+        what: String,
+    },
+    /// The file grants and withdraws nothing.
+    #[error("{file} grants nobody anything; copy it again, or make one with paxbank certs new")]
+    Empty {
+        /// The path of the file, as the user wrote it.
+        file: String,
+    },
+    /// Other users can change the file.
+    #[error("{file} may be changed by other users (mode {mode:o}); run chmod go-w {file}")]
+    Writable {
+        /// The path of the file, as the user wrote it.
+        file: String,
+        /// The permissions of the file.
+        mode: u32,
+    },
+}
+
+impl AccessFileError {
+    /// Returns a message with the line of the mistake, but no content of the file, for clients that may not read it.
+    pub fn place(&self) -> String {
+        let place = match self {
+            Self::File(
+                TomlFileError::Syntax { place, .. }
+                | TomlFileError::UnknownKey { place, .. }
+                | TomlFileError::WrongType { place, .. },
+            )
+            | Self::Value { place, .. } => place,
+            // These messages have no content of the file.
+            Self::File(_) | Self::Empty { .. } | Self::Writable { .. } => return self.to_string(),
+        };
+        format!("{place}: a mistake, which the node's log and paxbank certs access explain")
+    }
+}
+
+/// Reads an access file.
+///
+/// # Errors
+/// Returns an error with the file, the line and advice.
+pub fn read(path: &Path) -> Result<Rights, AccessFileError> {
+    check_permissions(path)?;
+    let rights = rights(&TomlText::read(path)?)?;
+    // A file that grants and withdraws nothing is probably an incomplete copy. It would lock out all clients, and
+    // accept withdrawn certificates.
+    if rights.clients.is_empty() && rights.withdrawn.is_empty() && !rights.plain_nodes {
+        return Err(AccessFileError::Empty { file: path.display().to_string() });
+    }
+    Ok(rights)
+}
+
+/// Returns the withdrawn certificates of an invalid file. Searches its lines, because it may not be valid TOML.
+pub(crate) fn withdrawn(path: &Path) -> BTreeSet<Fingerprint> {
+    let text = TomlText::read(path).map(|file| file.text().to_owned()).unwrap_or_else(|_| {
+        let bytes = std::fs::read(path).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).into_owned()
+    });
+    // All fingerprints above the first client are those of withdrawn certificates, even if the key is misspelt.
+    let mut withdraws = true;
+    let mut found = BTreeSet::new();
+    for line in text.split(['\n', '\r']).map(str::trim_start).filter(|line| !line.starts_with('#')) {
+        let key = line.split_once('=').map(|(key, _)| key.trim().trim_matches(['"', '\'']));
+        withdraws = match key {
+            _ if line.contains("withdrawn") => true,
+            Some(key) if GRANTS.contains(&key) => false,
+            _ => withdraws && !line.starts_with("[client"),
+        };
+        if withdraws {
+            let words = line.split(|c: char| c.is_whitespace() || "\"',[]".contains(c));
+            found.extend(words.filter_map(|word| word.parse::<Fingerprint>().ok()));
+        }
+    }
+    found
+}
+
+/// Parses the text of an access file. `path` is for messages.
+///
+/// # Errors
+/// Returns an error with the file, the line and advice.
+pub fn parse(path: &Path, text: &str) -> Result<Rights, AccessFileError> {
+    rights(&TomlText::new(path, text))
+}
+
+/// Adds certificates to the list `withdrawn` in the text of an access file, and returns the new text.
+///
+/// # Errors
+/// Returns an error if the text is invalid before or after the change.
+pub(crate) fn with_withdrawn(path: &Path, text: &str, more: &[String]) -> Result<String, AccessFileError> {
+    let file = TomlText::new(path, text);
+    let table = file.parse()?;
+    let found = table.get("withdrawn");
+    let before = found.and_then(|list| list.get_ref().as_array()).into_iter().flat_map(|list| list.iter());
+    let entries = before.filter_map(|entry| entry.get_ref().as_str()).chain(more.iter().map(String::as_str));
+    let list = format!("[\n{}]", entries.map(|entry| format!("    {entry:?},\n")).collect::<String>());
+    let changed = match found {
+        Some(old) => format!("{}{list}{}", &text[..old.span().start], &text[old.span().end..]),
+        None => format!("withdrawn = {list}\n{text}"),
+    };
+    // Checks that the changed file is still valid.
+    parse(path, &changed)?;
+    Ok(changed)
+}
+
+fn rights(file: &TomlText<'_>) -> Result<Rights, AccessFileError> {
+    let table = file.parse()?;
+    file.check_keys(&table, KEYS)?;
+    let mut rights = Rights { file: Some(Fingerprint::of(file.text().as_bytes())), ..Rights::default() };
+    if let Some(value) = table.get("plain-nodes") {
+        let expected = || file.wrong_type("plain-nodes", value, "true or false, without quotes");
+        rights.plain_nodes = value.get_ref().as_bool().ok_or_else(expected)?;
+    }
+    if let Some(value) = table.get("withdrawn") {
+        rights.withdrawn = list(file, "withdrawn", value, "a list as paxbank certs withdraw writes it", |text| {
+            // The name before the fingerprint is only for people.
+            text.split_whitespace().next_back().unwrap_or_default().parse::<Fingerprint>()
+        })?;
+    }
+    check_key_order(file, &table, "withdrawn", &["client"])?;
+    let Some(clients) = table.get("client") else { return Ok(rights) };
+    let expected = "a table for each client, below a line such as [client.shop]";
+    let names = clients.get_ref().as_table().ok_or_else(|| file.wrong_type("client", clients, expected))?;
+    for (name, value) in names {
+        let wrong = |why: String| AccessFileError::Value { place: file.place(name.span().start), what: why };
+        let client: ClientName = name.get_ref().parse().map_err(|error| wrong(format!("{error}")))?;
+        let grants = value.get_ref().as_table().ok_or_else(|| file.wrong_type("client", value, expected))?;
+        rights.clients.insert(client, self::grants(file, grants)?);
+    }
+    Ok(rights)
+}
+
+fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFileError> {
+    let is_general = |key: &&Spanned<_>| GENERAL.contains(&AsRef::<str>::as_ref(key.get_ref()));
+    if let Some(key) = table.keys().find(is_general) {
+        let what = format!("{} belongs above the first [client.NAME]", key.get_ref());
+        return Err(AccessFileError::Value { place: file.place(key.span().start), what });
+    }
+    file.check_keys(table, GRANTS)?;
+    check_key_order(file, table, "most", &["debit"])?;
+    check_key_order(file, table, "except", &["read", "debit", "open", "freeze"])?;
+    let mut grants = Grants::default();
+    let named = |key: &'static str| match table.get(key) {
+        Some(value) => list(file, key, value, ACCOUNTS, Accounts::from_str),
+        None => Ok(Vec::new()),
+    };
+    let except: Arc<[Accounts]> = named("except")?.into();
+    let accounts = |key| {
+        let accounts = named(key)?.into_iter().map(|accounts| accounts.except(except.clone()));
+        Ok::<Vec<_>, AccessFileError>(accounts.collect())
+    };
+    (grants.read, grants.debit, grants.open) = (accounts("read")?, accounts("debit")?, accounts("open")?);
+    grants.grant_freezing(accounts("freeze")?);
+    if let Some(value) = table.get("tokens") {
+        let expected = "a list as paxbank certs token prints it, such as [\"sha256:6b1f...\"]";
+        grants.tokens = list(file, "tokens", value, expected, Fingerprint::from_str)?;
+    }
+    if let Some(value) = table.get("most") {
+        limit(file, value, &mut grants)?;
+    }
+    if let Some(value) = table.get("may") {
+        let powers: BTreeSet<&str> = list(file, "may", value, "a list, such as [\"settle\", \"members\"]", |text| {
+            POWERS.iter().copied().find(|power| *power == text).ok_or_else(|| unknown_right_text(text))
+        })?;
+        let has = |power: &str| powers.contains(power);
+        (grants.settle, grants.members) = (has("settle"), has("members"));
+        (grants.supply, grants.freeze) = (has("supply"), has("freeze"));
+        if grants.freeze && table.get("freeze").is_some() {
+            let what =
+                "\"freeze\" in may covers all accounts; remove it, so that the list freeze limits the right".into();
+            return Err(AccessFileError::Value { place: file.place(value.span().start), what });
+        }
+    }
+    Ok(grants)
+}
+
+/// Reads the limit of a client, or a list with one for each unit. A whole number counts the smallest part of the bank's
+/// own unit.
+fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants) -> Result<(), AccessFileError> {
+    const EXPECTED: &str = "an amount, such as 50.00 or \"50 EUR\", or one for each unit: [50.00, \"500 PTS\"]";
+    let list = value.get_ref().as_array().filter(|list| !list.is_empty());
+    let mut in_units = Vec::new();
+    for value in list.map_or(std::slice::from_ref(value), |list| &list[..]) {
+        let expected = || file.wrong_type("most", value, EXPECTED);
+        let written = number(value.get_ref()).ok_or_else(expected)?;
+        match written.parse::<Amount>() {
+            Ok(parts) => grants.most = Some(grants.most.map_or(parts, |other| other.min(parts))),
+            Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => in_units.push(written.as_str().into()),
+            Err(AmountError::NotANumber(_)) => return Err(expected().into()),
+            Err(error) => {
+                let (place, what) = (file.place(value.span().start), format!("most: {error}"));
+                return Err(AccessFileError::Value { place, what });
+            }
+        }
+    }
+    grants.limit_in_units(&in_units.into());
+    Ok(())
+}
+
+/// Checks that the key `first`, which restricts rights, stands above the keys in `then`, which grant them. So a file
+/// that was cut off grants no more than the whole file.
+fn check_key_order(
+    file: &TomlText<'_>,
+    table: &DeTable<'_>,
+    first: &str,
+    then: &[&str],
+) -> Result<(), AccessFileError> {
+    let place = |name: &str| table.keys().find(|key| key.get_ref().as_ref() == name).map(|key| key.span().start);
+    let Some(at) = place(first) else { return Ok(()) };
+    match then.iter().find(|name| place(name).is_some_and(|other| other < at)) {
+        Some(name) => {
+            let what = format!("{first} has to stand above {name}, so that a file that was cut off gives nobody more");
+            Err(AccessFileError::Value { place: file.place(at), what })
+        }
+        None => Ok(()),
+    }
+}
+
+fn unknown_right_text(text: &str) -> String {
+    match nearest(text, POWERS) {
+        Some(near) => format!("there is no right {text:?}; did you mean {near}?"),
+        None => format!("there is no right {text:?}; known are {}", POWERS.join(", ")),
+    }
+}
+
+/// Parses a list of texts, each with `read`.
+fn list<T, L: FromIterator<T>>(
+    file: &TomlText<'_>,
+    key: &'static str,
+    value: &Spanned<DeValue<'_>>,
+    expected: &'static str,
+    read: impl Fn(&str) -> Result<T, String>,
+) -> Result<L, AccessFileError> {
+    let entries = value.get_ref().as_array().ok_or_else(|| file.wrong_type(key, value, expected))?;
+    let entry = |entry: &Spanned<DeValue<'_>>| {
+        let text =
+            entry.get_ref().as_str().ok_or_else(|| file.wrong_type(format!("each of {key}"), entry, "a text"))?;
+        read(text).map_err(|why| AccessFileError::Value { place: file.place(entry.span().start), what: why })
+    };
+    entries.iter().map(entry).collect()
+}
+
+#[cfg(unix)]
+fn check_permissions(path: &Path) -> Result<(), AccessFileError> {
+    use std::os::unix::fs::PermissionsExt as _;
+    // If the file cannot be opened, the next step reports it.
+    let Ok(found) = File::open(path).and_then(|file| file.metadata()) else { return Ok(()) };
+    match found.permissions().mode() {
+        mode if found.is_file() && mode & 0o022 != 0 => {
+            Err(AccessFileError::Writable { file: path.display().to_string(), mode: mode & 0o777 })
+        }
+        _ => Ok(()),
+    }
+}
+
+#[cfg(not(unix))]
+fn check_permissions(_: &Path) -> Result<(), AccessFileError> {
+    Ok(())
+}
+
+#[cfg(test)]
+#[path = "access_file_tests.rs"]
+mod tests;

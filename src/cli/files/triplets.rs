@@ -1,0 +1,415 @@
+//! Reads files of transfers: on each line a triplet `(A, B, 4)` or `A B 4`, or a table as spreadsheets save it, CSV or
+//! TSV, with or without a header. Blanks, empty rows and `#` comments are allowed.
+
+mod columns;
+
+use std::io::Read;
+
+use self::columns::{COLUMNS, TransferColumnKind};
+use crate::cli::files::table::{
+    Amounts, Cell, Header, Identifiers, Separator, cells, heading, is_empty, note_without_mark, split_number,
+    without_margins, without_mark,
+};
+use crate::ledger::{Details, DetailsError};
+use crate::types::text_file::{TextError, TextReader};
+use crate::types::{AccountId, Amount, AmountError, NameError, SumError, Unit, UnitTable};
+
+/// Maximum length of a row in bytes. Two accounts and an amount are short, and a note may take the rest.
+const ROW_BYTES_MAX: usize = 64 << 10;
+/// Maximum number of characters of a row that a message repeats.
+const SHOWN_CHARACTERS: usize = 60;
+
+/// A transfer in a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Triplet {
+    /// The debit account.
+    pub from: AccountId,
+    /// The credit account.
+    pub to: AccountId,
+    /// The amount.
+    pub amount: Amount,
+}
+
+/// An invalid line in a file of transfers.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: {fault}")]
+pub struct TripletError {
+    /// Number of the line, from 1 on.
+    pub line: usize,
+    /// Reason why the line is invalid.
+    #[source]
+    pub fault: TripletFault,
+}
+
+/// Reasons why a line is invalid.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TripletFault {
+    /// The line does not have the form of a transfer. The text has the reason and advice.
+    #[error("{0}")]
+    Form(String),
+    /// The name of an account or a node is invalid.
+    #[error("{0}")]
+    Name(#[from] NameError),
+    /// The bank does not have this account.
+    #[error("there is no account {account}; this bank has {known}")]
+    UnknownAccount {
+        /// The account.
+        account: AccountId,
+        /// Description of the existing accounts, for people.
+        known: String,
+    },
+    /// The amount is invalid.
+    #[error("{0}")]
+    Amount(#[from] AmountError),
+}
+
+impl From<SumError> for TripletFault {
+    fn from(error: SumError) -> Self {
+        match error {
+            SumError::Amount(error) => Self::Amount(error),
+            other => Self::Form(other.to_string()),
+        }
+    }
+}
+
+/// A transfer with the number and the details of its line.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Line {
+    /// Number of the line, from 1 on.
+    pub number: u64,
+    /// The transfer.
+    pub triplet: Triplet,
+    /// Details from the columns `reference`, `note` and `for`, or the reason why they cannot be recorded. That error
+    /// can be ignored if the details are not needed.
+    pub details: Result<Details, DetailsError>,
+}
+
+/// Reads the transfers of a file one after the other, with bounded memory for files of any length.
+///
+/// The first invalid line ends the iteration with an error. Some references look changed by a spreadsheet, and some
+/// amounts are ambiguous, only when the whole column is known. These are reported at the end, so read all lines before
+/// paying one.
+#[derive(Debug)]
+pub struct Reader<R> {
+    lines: TextReader<R>,
+    table: Table,
+    /// Number of transfers that were read.
+    count: u64,
+    is_over: bool,
+}
+
+/// The facts about a file that its earlier rows have shown.
+#[derive(Debug)]
+struct Table {
+    header: Option<Header<TransferColumnKind>>,
+    references: Identifiers,
+    amounts: Amounts,
+}
+
+/// Reads the amount of a row in the unit of its payer.
+type ReadAmount<'a> = &'a mut dyn FnMut(Unit, &str) -> Result<Amount, SumError>;
+
+/// Reads an amount that has no column around it.
+fn amount_alone(unit: Unit, text: &str) -> Result<Amount, SumError> {
+    unit.read(text)
+}
+
+impl Triplet {
+    fn read([from, to, amount]: [&str; 3], read_amount: ReadAmount<'_>) -> Result<Self, TripletFault> {
+        // An apostrophe at the beginning only marks a cell as text. Names and amounts do not begin with one.
+        let [from, to, amount] = [from, to, amount].map(|text| text.strip_prefix('\'').unwrap_or(text));
+        let (from, to) = (from.parse()?, to.parse()?);
+        Ok(Self { from, to, amount: read_amount(Unit::of(from), amount)? })
+    }
+}
+
+impl Line {
+    /// Returns the transfer if both of its accounts exist. `known` describes the existing accounts, for people.
+    ///
+    /// # Errors
+    /// The account that does not exist.
+    pub fn of_bank(self, exists: impl Fn(AccountId) -> bool, known: &str) -> Result<Triplet, TripletError> {
+        let Triplet { from, to, .. } = self.triplet;
+        match [from, to].into_iter().find(|account| !exists(*account)) {
+            None => Ok(self.triplet),
+            Some(account) => Err(TripletError {
+                line: line_number(self.number),
+                fault: TripletFault::UnknownAccount { account, known: known.to_owned() },
+            }),
+        }
+    }
+}
+
+impl<R: Read> Reader<R> {
+    /// Returns a reader of `input`, which does not have to be buffered.
+    pub fn new(input: R) -> Self {
+        let (references, amounts) = (Identifiers::new("reference"), Amounts::default());
+        let table = Table { header: None, references, amounts };
+        Self { lines: TextReader::new(input, ROW_BYTES_MAX), table, count: 0, is_over: false }
+    }
+
+    fn line(&mut self) -> Result<Option<Line>, TripletError> {
+        while let Some(line) = self.lines.next_line()? {
+            let number = line.number();
+            // Invalid characters are harmless in a comment, because names and amounts are ASCII.
+            let row = line.notes();
+            match read_row(number, &row, &mut self.table) {
+                Ok(None) => {}
+                Ok(Some((triplet, details))) => {
+                    self.count += 1;
+                    // A wrongly decoded letter is harmless in a note. In a reference, it would name another invoice.
+                    let is_guessed = |parsed: &Details| parsed.reference.as_ref().is_some_and(|text| !text.is_ascii());
+                    let details = match details {
+                        Ok(parsed) if is_guessed(&parsed) && line.text().is_err() => {
+                            Err(DetailsError::Control("reference"))
+                        }
+                        details => details,
+                    };
+                    return Ok(Some(Line { number, triplet, details }));
+                }
+                Err(fault) => {
+                    line.text()?;
+                    let row = row.into_owned();
+                    // A single transfer above this line may be a title of the same form, such as Payments November
+                    // 2026.
+                    let heading = (self.table.header.is_none() && self.count < 2)
+                        .then(|| heading(&row, &mut self.lines, &COLUMNS))
+                        .flatten();
+                    let fault = match heading {
+                        Some(what) => TripletFault::Form(format!("{:?} is not a transfer; {what}", shown(row.trim()))),
+                        None => fault,
+                    };
+                    return Err(TripletError { line: line_number(number), fault });
+                }
+            }
+        }
+        let ambiguous = self.table.amounts.end().map(|(line, error)| (line, error.to_string()));
+        match ambiguous.or_else(|| self.table.references.changed()) {
+            Some((line, what)) => Err(TripletError { line: line_number(line), fault: TripletFault::Form(what) }),
+            None => Ok(None),
+        }
+    }
+}
+
+impl<R: Read> Iterator for Reader<R> {
+    type Item = Result<Line, TripletError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.is_over {
+            return None;
+        }
+        let next = self.line().transpose();
+        self.is_over = !matches!(next, Some(Ok(_)));
+        next
+    }
+}
+
+impl From<TextError> for TripletError {
+    fn from(TextError { line, fault }: TextError) -> Self {
+        Self { line: line_number(line), fault: TripletFault::Form(fault.to_string()) }
+    }
+}
+
+fn line_number(line: u64) -> usize {
+    usize::try_from(line).unwrap_or(usize::MAX)
+}
+
+/// Reads all transfers of a text. If a line is invalid, returns none, so that nobody executes half a file.
+///
+/// # Errors
+/// The first invalid line, with advice.
+pub fn parse(text: &str, exists: impl Fn(AccountId) -> bool, known: &str) -> Result<Vec<Triplet>, TripletError> {
+    Reader::new(text.as_bytes()).map(|line| line?.of_bank(&exists, known)).collect()
+}
+
+/// Reads a triplet in brackets, without blanks around it.
+///
+/// # Errors
+/// The reason why the triplet is invalid.
+pub(crate) fn parse_line(content: &str) -> Result<Triplet, TripletFault> {
+    in_brackets(content, &mut amount_alone)
+}
+
+/// A transfer and its details.
+type Row = (Triplet, Result<Details, DetailsError>);
+
+/// Reads a row of a file. Returns `None` for an empty row, a comment, or a header, which is kept for the rows below.
+fn read_row(line: u64, row: &str, table: &mut Table) -> Result<Option<Row>, TripletFault> {
+    let Table { header, references, amounts } = table;
+    if is_empty(row) {
+        return Ok(None);
+    }
+    // A header after a # is a comment. That is an error if its columns have another order than rows without a header.
+    if header.is_none()
+        && let Some(Ok(names)) = row.trim_start().strip_prefix('#').and_then(|names| Header::read(names, &COLUMNS))
+        && [TransferColumnKind::From, TransferColumnKind::To, TransferColumnKind::Amount]
+            .map(|kind| names.position(kind))
+            != [Some(0), Some(1), Some(2)]
+    {
+        return Err(TripletFault::Form("this header is a comment; delete the # before it".to_owned()));
+    }
+    let read_amount = &mut |unit, text: &str| amounts.read(line, unit, text);
+    let read = match header {
+        Some(header) => read_below_header(header, line, row, references, read_amount),
+        None => read_without_header(row, read_amount)
+            .map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default())))),
+    };
+    // A header cannot be a transfer, because it has no amount. A file that was joined from others has several headers.
+    read.or_else(|fault| match Header::read(row, &COLUMNS) {
+        Some(read) => {
+            *header = Some(read.map_err(|what| TripletFault::Form(what + advice_on_holds(row)))?);
+            amounts.next_table();
+            Ok(None)
+        }
+        None if is_title(row) => Ok(None),
+        None => Err(fault),
+    })
+}
+
+/// Returns true for a title that may stand above a column of triplets.
+fn is_title(row: &str) -> bool {
+    let title = row.trim_matches(|c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"')).to_lowercase();
+    matches!(title.as_str(), "transfers" | "transfer" | "triplets" | "triplet")
+}
+
+/// Reads a row of a file without a header: FROM, TO, AMOUNT.
+fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, TripletFault> {
+    let margin = |c: char| c.is_whitespace() || matches!(c, ',' | ';');
+    let content = row.split('#').next().unwrap_or_default().trim_matches(margin);
+    if content.starts_with('(') {
+        return in_brackets(content, read_amount).map(Some);
+    }
+    // If a unit has decimals, the comma in 12,50 does not separate cells.
+    if let [from, to, amount] = content.split_whitespace().collect::<Vec<_>>()[..]
+        && UnitTable::spoken(|units| units.iter().any(|unit| unit.decimals() > 0))
+        && ![from, to].iter().any(|name| name.contains([',', ';']))
+    {
+        return Triplet::read([from, to, amount], read_amount).map(Some);
+    }
+    let cells = cells(row, Separator::of(row), |_| false).map_err(TripletFault::Form)?;
+    match without_margins(&cells) {
+        [] => Ok(None),
+        // A single cell with a whole triplet. It is shorter than the row, which ends the recursion.
+        [Cell { text, .. }] if text.len() < row.trim().len() && !text.is_empty() => {
+            read_without_header(text, read_amount)
+        }
+        // A spreadsheet may have split a triplet with its brackets, and put each part in quotes.
+        [from, to, amount] => match (from.text.strip_prefix('('), amount.text.strip_suffix(')')) {
+            (Some(from), Some(amount)) => Triplet::read([from.trim(), &to.text, amount.trim()], read_amount).map(Some),
+            _ => Triplet::read([&from.text, &to.text, &amount.text], read_amount).map(Some),
+        },
+        cells => Err(no_transfer(row.trim(), &cells.iter().map(|cell| &*cell.text).collect::<Vec<_>>())),
+    }
+}
+
+/// Returns advice for a header with a column such as `until`. If a user only deleted that column, money that should be
+/// held would be paid at once.
+fn advice_on_holds(header: &str) -> &'static str {
+    let is_held = header.to_lowercase().contains("until");
+    if is_held { "; each line is paid at once, and money is held with paxbank hold" } else { "" }
+}
+
+/// Reads a row below a header.
+fn read_below_header(
+    header: &Header<TransferColumnKind>,
+    line: u64,
+    row: &str,
+    references: &mut Identifiers,
+    read_amount: ReadAmount<'_>,
+) -> Result<Option<Row>, TripletFault> {
+    let form = |what: String| TripletFault::Form(what);
+    let cells = header.cells(row).map_err(form)?;
+    if cells.iter().all(|cell| cell.text.is_empty()) {
+        return Ok(None);
+    }
+    let text = |kind| header.position(kind).and_then(|at| cells.get(at)).map_or("", |cell| cell.text.trim());
+    let needed = |kind, name: &str| match text(kind) {
+        "" => {
+            let row = shown(row.trim());
+            Err(form(format!("{row:?} is not a transfer; its cell {name} is empty: fill it, or delete the row")))
+        }
+        text => Ok(text),
+    };
+    let (from, to) = (needed(TransferColumnKind::From, "from")?, needed(TransferColumnKind::To, "to")?);
+    let triplet = Triplet::read([from, to, needed(TransferColumnKind::Amount, "amount")?], read_amount)?;
+    let refund_of = match text(TransferColumnKind::Refund) {
+        "" => None,
+        id => Some(id.parse().map_err(|error| form(format!("the cell in the column \"for\" is invalid: {error}")))?),
+    };
+    let reference = text(TransferColumnKind::Reference);
+    references.add(line, reference).map_err(form)?;
+    let details = Details::new(without_mark(reference), note_without_mark(text(TransferColumnKind::Note)), refund_of);
+    match (text(TransferColumnKind::At), &details) {
+        ("", _) | (_, Err(_)) => Ok(Some((triplet, details))),
+        (_, Ok(Details { reference: Some(_), .. })) => Err(form(
+            "in a file, the account's own node pays a reference; leave out the reference, or the site".to_owned(),
+        )),
+        (site, Ok(parsed)) => {
+            let from =
+                parsed.payer_at(triplet.from, triplet.to, site.parse()?).map_err(|error| form(error.to_string()))?;
+            Ok(Some((Triplet { from, ..triplet }, details)))
+        }
+    }
+}
+
+/// Reads a triplet in brackets, whose parts are separated by commas or as a spreadsheet splits them.
+fn in_brackets(content: &str, read_amount: ReadAmount<'_>) -> Result<Triplet, TripletFault> {
+    let inner = content.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+    let inner = inner.ok_or_else(|| no_transfer(content, &[]))?;
+    let separator = [';', ',', '\t'].into_iter().find(|separator| inner.contains(*separator)).unwrap_or(' ');
+    let parts: Vec<_> =
+        inner.split(separator).map(without_quotes).filter(|part| separator != ' ' || !part.is_empty()).collect();
+    match parts[..] {
+        [from, to, amount] => Triplet::read([from, to, amount], read_amount),
+        _ => Err(no_transfer(content, &parts)),
+    }
+}
+
+/// Removes the quotes that programs write around the names of a triplet, either single or double ones.
+fn without_quotes(part: &str) -> &str {
+    let part = part.trim();
+    let inner = |quote| part.strip_prefix(quote)?.strip_suffix(quote);
+    inner('"').or_else(|| inner('\'')).map_or(part, str::trim)
+}
+
+fn shown(row: &str) -> String {
+    row.chars().take(SHOWN_CHARACTERS).collect()
+}
+
+/// Returns the error for a row that does not have the parts of a transfer.
+fn no_transfer(row: &str, parts: &[&str]) -> TripletFault {
+    let row = shown(row);
+    // The separator of the cells may also be in the amount: 1,000 or 1 000.
+    let split = match parts {
+        [_, _, first, rest @ ..] if !rest.is_empty() => {
+            let digits = |part: &&str| part.len() == 3 && part.bytes().all(|byte| byte.is_ascii_digit());
+            (first.parse::<u16>().is_ok_and(|first| first < 1_000) && rest.iter().all(digits))
+                .then(|| parts[2..].concat())
+        }
+        _ => None,
+    };
+    let cell = |text: &&str| Cell { text: (*text).to_owned().into(), is_quoted: false };
+    if let ([_, _, first, second], None) = (parts, &split)
+        && let Some((written, instead)) = split_number(&cell(first), &cell(second), Separator::of(&row))
+    {
+        return TripletFault::Form(format!(
+            "{row:?} is not a transfer; is its amount {written:?}? write {instead}; if a note follows the amount, \
+             begin the file with a header such as from,to,amount,note, and put the note in quotes"
+        ));
+    }
+    TripletFault::Form(match (split, parts) {
+        (Some(amount), _) => {
+            format!("{row:?} is not a transfer; is its amount {amount}? write that without anything between its digits")
+        }
+        (None, [from, to, amount, ..]) if Triplet::read([from, to, amount], &mut amount_alone).is_ok() => format!(
+            "{row:?} is not a transfer; it has more than FROM, TO and AMOUNT: begin the file with a header such as \
+             from,to,amount,note, or write # before the note"
+        ),
+        _ => format!("{row:?} is not a transfer; write one per line as (FROM, TO, AMOUNT), such as (A, B, 4)"),
+    })
+}
+
+#[cfg(test)]
+#[path = "triplets_tests.rs"]
+mod tests;

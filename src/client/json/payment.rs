@@ -1,0 +1,379 @@
+//! The outcome of a payment, a hold, or the opening of an account.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::fields::{ActionFields, DetailsJson, TermsJson};
+use super::{Digits, ReachJson, ReasonJson};
+use crate::client::{Client, ClientError, Findings, HoldState, Outcome, Payer, Receipt};
+use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
+use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, nodes_text};
+
+/// The outcome of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Kind))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum OutcomeCode {
+    /// The payment is made, and final.
+    Approved,
+    /// The payment is not made, and never will be under this id.
+    Refused,
+    /// No node could tell the outcome in time. Repeat the same request with the same id: it returns the outcome, and
+    /// pays at most once.
+    Unknown,
+    /// No node received the request.
+    NotSent,
+}
+
+/// The state of the money that a hold has reserved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum HeldMoney {
+    /// The money is still reserved.
+    Open,
+    /// The payee was paid out of the hold. The rest of the money is free.
+    Charged,
+    /// The money is free, because the hold was released or has expired.
+    Ended,
+}
+
+/// The outcome of a payment, or of the opening of an account.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Outcome))]
+pub(crate) struct OutcomeJson {
+    /// The id of the payment. If it was paid before under the same reference, this is the id of the earlier payment.
+    pub(crate) id: TransferId,
+    /// The outcome.
+    pub(crate) outcome: OutcomeCode,
+    /// The node that approved the request.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) origin: Option<NodeId>,
+    /// Number of the entry at that node.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) seq: Option<Seq>,
+    /// Height of the block that settled the entry; `null` if it is not settled yet.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) height: Option<Height>,
+    /// The reason why the request is not approved, or not settled in time.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) reason: Option<ReasonJson>,
+    /// The earlier payment with the same reference. Nothing was paid now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) paid_before: Option<TransferId>,
+    /// The account that pays.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) from: Option<AccountId>,
+    /// The account that is paid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) to: Option<AccountId>,
+    /// The account that is opened.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) open: Option<AccountId>,
+    /// The amount of the payment. Of an approved payment up to a price, the part that is paid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) amount: Option<Amount>,
+    /// `amount` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) amount_text: Option<Digits>,
+    /// Only for an approved payment up to a price: the part of the price that is not paid, or 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rest: Option<Amount>,
+    /// `rest` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rest_text: Option<Digits>,
+    /// Time of approval, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) time_ms: Option<u64>,
+    #[serde(flatten)]
+    pub(crate) details: DetailsJson,
+    /// Sum of all refunds of the payment. Absent if there are none. With `paid_before`, the order was paid earlier, and
+    /// refunded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) refunded: Option<Amount>,
+    /// `refunded` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) refunded_text: Option<Digits>,
+    /// Fields of holds, of groups of payments, and of changes of an account's state.
+    #[serde(flatten)]
+    pub(crate) terms: TermsJson,
+    /// The sites that a change of an account's state has not reached.
+    #[serde(flatten)]
+    pub(crate) reach: ReachJson,
+    /// The state of the money, if the request was a hold.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) hold_state: Option<HeldMoney>,
+    /// The payment that was made out of the hold.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) charged_by: Option<TransferId>,
+    /// The amount of that payment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) charged: Option<Amount>,
+    /// `charged` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) charged_text: Option<Digits>,
+    /// The unit of the payer, for texts.
+    #[serde(skip)]
+    pub(crate) payer_unit: Unit,
+    /// Payments of other accounts with the same id.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(no_recursion))]
+    pub(crate) others: Vec<OutcomeJson>,
+}
+
+impl OutcomeJson {
+    /// Returns an outcome for which no entry exists.
+    pub(crate) fn without_entry(id: TransferId, outcome: OutcomeCode, reason: ReasonJson) -> Self {
+        Self { outcome, reason: Some(reason), ..Self::approved(id) }
+    }
+
+    fn approved(id: TransferId) -> Self {
+        let (origin, seq, height, reason, paid_before) = Default::default();
+        let (from, to, open, amount, amount_text, rest, rest_text) = Default::default();
+        let (time_ms, details, refunded, refunded_text, terms, others) = Default::default();
+        let (hold_state, charged_by, charged, charged_text) = Default::default();
+        Self {
+            id,
+            outcome: OutcomeCode::Approved,
+            origin,
+            seq,
+            height,
+            reason,
+            paid_before,
+            from,
+            to,
+            open,
+            amount,
+            amount_text,
+            rest,
+            rest_text,
+            time_ms,
+            details,
+            refunded,
+            refunded_text,
+            terms,
+            reach: ReachJson::default(),
+            hold_state,
+            charged_by,
+            charged,
+            charged_text,
+            payer_unit: Unit::NONE,
+            others,
+        }
+    }
+
+    /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. Amounts are in
+    /// the unit of `account`.
+    pub(crate) fn of(id: TransferId, receipt: &Receipt, account: AccountId) -> Self {
+        let unit = Unit::of(account);
+        let outcome = match &receipt.outcome {
+            Outcome::Approved(Approval { origin, seq, height }) => Self {
+                origin: Some(*origin),
+                seq: Some(*seq),
+                height: *height,
+                paid_before: match receipt.cause {
+                    Some(Cause::PaidBefore(id)) => Some(id),
+                    _ => None,
+                },
+                reach: ReachJson::of(receipt),
+                amount: receipt.paid,
+                amount_text: receipt.paid.map(Digits),
+                rest: receipt.rest,
+                rest_text: receipt.rest.map(Digits),
+                ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
+            },
+            Outcome::Refused(reason) => {
+                let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit);
+                Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
+            }
+            Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
+                let missing = nodes_text(&receipt.not_heard);
+                let message = format!("not heard: {missing}; the payment may have been made there, now or later");
+                Self::without_entry(id, OutcomeCode::Unknown, ReasonJson::not_all_heard(message, &receipt.not_heard))
+            }
+            Outcome::Unknown(unknown) => {
+                let reason = ReasonJson::new(unknown.why.code(), Some(unknown.why.to_string()));
+                Self::without_entry(id, OutcomeCode::Unknown, reason)
+            }
+        };
+        Self { payer_unit: unit, terms: outcome.terms.in_unit_of(account), ..outcome }
+    }
+
+    /// Adds a reason to an approval if the client waited for a block, and none has the payment yet.
+    pub(crate) fn waited_for(mut self, wait: Wait) -> Self {
+        if self.outcome == OutcomeCode::Approved && self.height.is_none() && wait == Wait::Settled {
+            let why = "it is approved, and not settled yet; it stays approved".to_owned();
+            self.reason = Some(ReasonJson::new("not_settled", Some(why)));
+        }
+        self
+    }
+
+    fn refunded(self, refunded: Option<Amount>) -> Self {
+        let refunded = refunded.filter(|refunded| *refunded > Amount::ZERO);
+        Self { refunded, refunded_text: refunded.map(Digits), ..self }
+    }
+
+    /// Returns the outcome that a node found in its log or its chain.
+    pub(crate) fn found(found: &Found) -> Self {
+        let outcome = match &found.verdict {
+            Verdict::Approved(approval) => Outcome::Approved(*approval),
+            Verdict::Refused(reason) => Outcome::Refused(reason.clone()),
+            Verdict::Pending => {
+                let pending = ReasonJson::new("pending", Some(PENDING.to_owned()));
+                return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found);
+            }
+        };
+        Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), found.from).described_by(found)
+    }
+
+    /// Adds the accounts and the amount of a payment.
+    pub(crate) fn moving(self, from: AccountId, to: AccountId, amount: Amount) -> Self {
+        let (terms, amount_text) = (self.terms.in_unit_of(from), Some(Digits(amount)));
+        Self { from: Some(from), to: Some(to), amount: Some(amount), amount_text, terms, ..self }
+    }
+
+    /// Adds the content of the request.
+    pub(crate) fn asked(self, action: &Action, details: Option<&Details>) -> Self {
+        let ActionFields { from, to, amount, open, .. } = action.into();
+        // A payment up to a price keeps the amount that was paid.
+        let amount = self.rest.and(self.amount).or(amount);
+        let (amount_text, terms) = (amount.map(Digits), TermsJson::of(action, details));
+        Self { from, to, amount, amount_text, open, terms, ..self }
+    }
+
+    /// Adds the content of the request that used the id, and the refunds since.
+    pub(crate) fn described_by(mut self, found: &Found) -> Self {
+        match found.action() {
+            action if found.was_never_seen() => self.from = Some(action.account()),
+            action => self = self.asked(&action, found.details.as_ref()),
+        }
+        Self { time_ms: found.time_ms, details: DetailsJson::of(found.details.as_ref()), ..self }
+            .refunded(found.refunded)
+    }
+
+    /// Returns the content of the request. `None` if it is unknown because the id was cancelled before it was used.
+    pub(crate) fn action(&self) -> Option<Action> {
+        let Self { from, to, amount, open, .. } = *self;
+        ActionFields { from, to, amount, open, ..self.terms.action_fields() }.action()
+    }
+
+    /// Returns the details of the request.
+    pub(crate) fn details(&self) -> Details {
+        self.details.with(&self.terms)
+    }
+
+    /// Finds out the outcome of an id for this payer.
+    ///
+    /// # Errors
+    /// [`ClientError`] if no node could be reached.
+    pub(crate) async fn look_up(
+        client: &Client,
+        id: TransferId,
+        payer: Payer,
+        within: Duration,
+    ) -> Result<Self, ClientError> {
+        let findings = client.find_of(id, payer, within).await?;
+        let mut outcome = Self::of_findings(id, payer, &findings);
+        let found = outcome.from.and_then(|from| findings.of(from));
+        if let Some(found) = found.filter(|_| outcome.outcome == OutcomeCode::Approved) {
+            let (state, payment) = match client.state_of_hold(found, within).await {
+                Some(HoldState::Open) => (HeldMoney::Open, None),
+                Some(HoldState::Charged { payment, amount }) => (HeldMoney::Charged, Some((payment, amount))),
+                Some(HoldState::Ended) => (HeldMoney::Ended, None),
+                None => return Ok(outcome),
+            };
+            outcome.hold_state = Some(state);
+            (outcome.charged_by, outcome.charged) = payment.unzip();
+            outcome.charged_text = outcome.charged.map(Digits);
+        }
+        Ok(outcome)
+    }
+
+    /// Combines the answers of all nodes into the outcome of an id.
+    ///
+    /// A site is a node that can pay out of an account, and a purse is an account with its shares at all sites.
+    ///
+    /// Sites decide independently, so one approval counts more than the refusals of other sites, and refusals are only
+    /// final if every site has responded. A repeated payment goes to the home of the account first. Therefore the
+    /// refusal of another site is not final, nor that of a home that does not have the hold: the payment may still be
+    /// made.
+    ///
+    /// Two clients may use the same id for different accounts. Such payments have separate outcomes.
+    pub(crate) fn of_findings(id: TransferId, payer: Payer, findings: &Findings) -> Self {
+        let rank = |found: &Found| match found.verdict {
+            Verdict::Approved(_) => 0,
+            Verdict::Pending => 1,
+            Verdict::Refused(_) => 2 + u8::from(found.was_never_seen()),
+        };
+        let is_final = |found: &Found| {
+            let is_by_home = |other: &Found| {
+                other.from == found.from.purse() && rank(other) >= 2 && other.cause != Some(Cause::NotHeld)
+            };
+            rank(found) < 2 || matches!(payer, Payer::Part(_)) || findings.found.iter().any(is_by_home)
+        };
+        let mut found: Vec<_> = findings.found.iter().collect();
+        found.sort_by_key(|found| (found.from.purse(), rank(found), found.from.is_share()));
+        found.dedup_by(|other, first| other.from.purse() == first.from.purse() && rank(other) > 0);
+        // An id that was cancelled before it was used may belong to another account.
+        let (unseen, seen): (Vec<_>, Vec<_>) = found.into_iter().partition(|found| found.was_never_seen());
+        // Another site can have made a payment that this one refused. Only the home opens an account or sets its state.
+        let may_be_paid_elsewhere = |found: &&Found| {
+            rank(found) >= 2 && matches!(found.action(), Action::Transfer { .. } | Action::Hold { .. })
+        };
+        let is_sure = seen.iter().chain(&unseen).all(|found| is_final(found))
+            && (findings.not_heard.is_empty() || !seen.is_empty() && !seen.iter().any(may_be_paid_elsewhere));
+        let mut others: Vec<_> = seen.iter().chain(&unseen).map(|found| Self::found(found)).collect();
+        let agree = others[..seen.len()].windows(2).all(|pair| pair[0].outcome == pair[1].outcome);
+        if others.is_empty() || !is_sure {
+            return Self { others, ..Self::unseen(id, findings) };
+        }
+        if !agree {
+            let why = "several accounts have used this id, with different outcomes; name the paying account".to_owned();
+            return Self {
+                others,
+                ..Self::without_entry(id, OutcomeCode::Unknown, ReasonJson::new("several", Some(why)))
+            };
+        }
+        let first = others.remove(0);
+        Self { others, ..first }
+    }
+
+    /// Returns true if this is the outcome of one request, and not a summary of several.
+    pub(crate) fn is_of_one(&self) -> bool {
+        self.from.is_some() || self.open.is_some() || self.terms.action_fields().set.is_some()
+    }
+
+    /// Returns the outcome if no node that responded has approved the id. Only conclusive if all nodes have responded.
+    fn unseen(id: TransferId, findings: &Findings) -> Self {
+        let not_heard: BTreeSet<_> = findings.not_heard.keys().copied().collect();
+        let missing = nodes_text(&not_heard);
+        let reason = match (missing.is_empty(), findings.found.is_empty()) {
+            (true, is_unseen) => {
+                let seen =
+                    if is_unseen { "none has seen this id" } else { "the one that would make it has not refused it" };
+                let why = format!(
+                    "every node that decides about it was heard, and {seen}; the same payment with this id is made once at most"
+                );
+                ReasonJson { not_heard: Some(not_heard), ..ReasonJson::new("not_seen", Some(why)) }
+            }
+            (false, true) => {
+                let why = format!("none of the nodes that were heard has seen this id; not heard: {missing}");
+                ReasonJson::not_all_heard(why, &not_heard)
+            }
+            (false, false) => {
+                let why = format!("it may have been approved by a node that was not heard: {missing}");
+                ReasonJson::not_all_heard(why, &not_heard)
+            }
+        };
+        Self::without_entry(id, OutcomeCode::Unknown, reason)
+    }
+}
+
+/// Message for a payment that is not decided yet.
+const PENDING: &str = "the payment is pending at its home, which waits for money or for other nodes";
+
+#[cfg(test)]
+#[path = "payment_tests.rs"]
+mod tests;

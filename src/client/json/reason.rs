@@ -1,0 +1,102 @@
+//! Reasons for refusals and for unknown outcomes.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, UNIX_EPOCH};
+
+use humantime::format_rfc3339_seconds;
+use serde::Serialize;
+
+use super::Digits;
+use crate::client::render::{cause_text, reason_text_in};
+use crate::ledger::{Cause, Reason};
+use crate::types::{AccountId, Amount, Height, NodeId, Unit};
+
+/// The last second of the year 9999. Later times cannot be formatted.
+const LAST_SECOND: u64 = 253_402_300_799;
+
+/// The reason why a request is refused, or why its outcome is unknown.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Reason))]
+pub(crate) struct ReasonJson {
+    /// Code for programs, such as `insufficient_funds`.
+    pub(crate) code: Box<str>,
+    /// Explanation for people.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) message: Option<String>,
+    /// Height of the chain on which the decision is based.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) height: Option<Height>,
+    /// The balance that the account could spend.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) spendable: Option<Amount>,
+    /// `spendable` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) spendable_text: Option<Digits>,
+    /// The account that does not exist, or that exists already.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) account: Option<AccountId>,
+    /// The node that decides about the account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) home: Option<NodeId>,
+    /// Nodes that did not respond.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) not_heard: Option<BTreeSet<NodeId>>,
+    /// The earliest time that a new id needs, in milliseconds since 1970, if that is in the future. Wait until then, or
+    /// give the next id this time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ids_from_ms: Option<u64>,
+}
+
+impl ReasonJson {
+    /// Returns a reason with a code and a message only.
+    pub(crate) fn new(code: &str, message: Option<String>) -> Self {
+        let (height, spendable, spendable_text, account, home, not_heard, ids_from_ms) = Default::default();
+        Self { code: code.into(), message, height, spendable, spendable_text, account, home, not_heard, ids_from_ms }
+    }
+
+    /// Adds the time from which the home accepts new ids again.
+    pub(super) fn accepting_ids_from(self, ids_from_ms: Option<u64>) -> Self {
+        let Some(from_ms) = ids_from_ms else { return self };
+        let from = format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(from_ms.div_ceil(1_000).min(LAST_SECOND)));
+        let advice = format!("; it accepts ids from {from} on: wait until then, or leave the id out");
+        Self { message: self.message.map(|message| message + &advice), ids_from_ms, ..self }
+    }
+
+    /// Returns the reason for an unknown outcome if nodes did not respond that may have approved the payment.
+    pub(super) fn not_all_heard(message: String, not_heard: &BTreeSet<NodeId>) -> Self {
+        Self { not_heard: Some(not_heard.clone()), ..Self::new("not_all_heard", Some(message)) }
+    }
+
+    /// Returns the reason for a refusal. If a cause is known, the code and the message are those of the cause, which is
+    /// more specific. `unit` is that of the payer.
+    pub(crate) fn because(reason: &Reason, cause: Option<&Cause>, unit: Unit) -> Self {
+        match cause {
+            Some(cause) if cause.replaces_reason() => Self::new(cause.code(), Some(cause_text(cause, reason, unit))),
+            Some(cause) => {
+                let general = Self::without_cause(reason, unit);
+                // The reason lists all other nodes for programs of version 0.1.0, but this refusal needed none of them.
+                let not_heard = general.not_heard.as_ref().map(|_| BTreeSet::new());
+                Self { code: cause.code().into(), message: Some(cause_text(cause, reason, unit)), not_heard, ..general }
+            }
+            None => Self::without_cause(reason, unit),
+        }
+    }
+
+    fn without_cause(reason: &Reason, unit: Unit) -> Self {
+        let bare = Self::new(reason.code(), Some(reason_text_in(reason, unit)));
+        match reason {
+            Reason::InsufficientFunds { height, spendable, not_heard } => Self {
+                height: Some(*height),
+                spendable: Some(*spendable),
+                spendable_text: Some(Digits(*spendable)),
+                not_heard: Some(not_heard.clone()),
+                ..bare
+            },
+            Reason::UnknownAccount { height, account } | Reason::AccountExists { height, account } => {
+                Self { height: Some(*height), account: Some(*account), ..bare }
+            }
+            Reason::NotHome { home } => Self { home: Some(*home), ..bare },
+            Reason::AmountZero | Reason::SameAccount => bare,
+        }
+    }
+}

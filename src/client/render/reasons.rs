@@ -1,0 +1,75 @@
+//! Explains to people why a request is refused.
+
+use crate::ledger::{Cause, Reason};
+use crate::types::{Amount, Unit, nodes_text};
+
+/// Returns the reason for a refusal as text, or the more specific cause if one is known. Amounts are in the bank's own
+/// unit.
+pub fn refusal_text(reason: &Reason, cause: Option<&Cause>) -> String {
+    cause.map_or_else(|| reason_text(reason), |cause| cause_text(cause, reason, Unit::spoken()))
+}
+
+/// Returns the cause of a refusal as text. `unit` is that of the payer.
+pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
+    match cause {
+        Cause::TooLate => {
+            let could = match reason {
+                Reason::InsufficientFunds { spendable, .. } => {
+                    format!(" ({} could be spent then)", unit.show(*spendable))
+                }
+                _ => String::new(),
+            };
+            format!(
+                "it was not decided by its deadline{could}, and never will be executed; to try again, make a new payment"
+            )
+        }
+        Cause::Cancelled => "it was cancelled".to_owned(),
+        Cause::Expired => "its home has forgotten the id, and no block holds it".to_owned(),
+        Cause::UnknownPayment => {
+            "there is no settled payment with this id from the payee to the payer, which could be given back".to_owned()
+        }
+        Cause::RefundTooLarge => "with it, more would be given back than was paid".to_owned(),
+        Cause::PaidBefore(id) => format!("the payment {id} had this reference"),
+        Cause::NotHeld => "there is no such hold for this payee: it ended, was paid out, or is another's".to_owned(),
+        Cause::MoreThanHeld => "it is more than the hold keeps".to_owned(),
+        Cause::Frozen => "the payer's account is frozen".to_owned(),
+        Cause::NotFrozen => "this site has not frozen the account".to_owned(),
+        Cause::Closed => "one of the two accounts is closed".to_owned(),
+        Cause::NotEmpty => "the account has money, or money is held out of it or for it; pay it out, and charge or release the holds first".to_owned(),
+        Cause::Together => "another one that was to be made together with it is refused".to_owned(),
+        Cause::NameOfShare => {
+            format!("{}, and this name is reserved for its shares; choose a name without two dots", reason_text(reason))
+        }
+        Cause::NameTaken => {
+            "there is an account named NAME..NODE that would become a share of this one; choose another name".to_owned()
+        }
+        Cause::OtherUnit => "the two accounts count in different units; an exchange is two payments that are made together".to_owned(),
+        Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
+        Cause::Other(code) => format!("{code}, which a later version of paxbank explains"),
+    }
+}
+
+/// Returns the reason for a refusal as text. Amounts are in the bank's own unit.
+pub fn reason_text(reason: &Reason) -> String {
+    reason_text_in(reason, Unit::spoken())
+}
+
+/// Returns the reason for a refusal as text. `unit` is that of the payer.
+pub(crate) fn reason_text_in(reason: &Reason, unit: Unit) -> String {
+    match reason {
+        Reason::InsufficientFunds { height, spendable, not_heard } => {
+            let not_heard = match not_heard.is_empty() {
+                true => String::new(),
+                false => format!(", not heard: {}", nodes_text(not_heard)),
+            };
+            format!("{} can be spent after block {height}{not_heard}", unit.show(*spendable))
+        }
+        Reason::UnknownAccount { height, account } => format!("there is no account {account} after block {height}"),
+        Reason::AccountExists { height, account } => {
+            format!("the account {account} exists after block {height}, or will as soon as its opening is settled")
+        }
+        Reason::AmountZero => format!("a transfer moves at least {}", unit.show(Amount::new(1))),
+        Reason::SameAccount => "both accounts are the same".to_owned(),
+        Reason::NotHome { home } => format!("node {home} decides about this account"),
+    }
+}

@@ -1,0 +1,337 @@
+//! A cluster of complete nodes in one process, connected without sockets.
+//!
+//! - [`Cluster::start`] starts the nodes of a [`ClusterConfig`]. A [`Tap`] sees, and may drop, each message.
+//! - [`Cluster::transfer`] and [`Cluster::open`] ask an account's home. [`Cluster::node`] returns any node.
+//! - [`Cluster::kill`], [`Cluster::revive`] and [`Cluster::partition`] cause faults.
+//! - [`Cluster::ready`], [`Cluster::complete`] and [`Cluster::applied`] wait for the nodes.
+//!
+//! Each node runs on its own `LocalSet`. Dropping this simulates a crash: the node's actors and queues are lost, and
+//! only its store is left.
+
+mod network;
+mod running;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actix::{Actor, Addr, Context, Handler, Message as ActixMessage};
+use tokio::sync::oneshot;
+
+use crate::actors::message::{Happened, NodeEvent, Outgoing};
+use crate::ledger::effect::HaltReason;
+use crate::ledger::{Answer, Genesis, HomeLimits, Opening, Request};
+use crate::node::{Node, NodeConfig, NotRunning, Seams, Timing};
+use crate::store::{Disk, STORE_WAIT, StoreAddress, StoreError, StoreThread, patiently};
+use crate::types::entropy::Entropy;
+use crate::types::{Height, NodeId};
+use network::{AttachNode, Cut, DetachNode, InProcessNetwork};
+#[cfg(feature = "cli")]
+pub(crate) use running::Apart;
+pub use running::RunningNode;
+
+/// Configuration of a cluster.
+#[derive(Clone, Debug)]
+pub struct ClusterConfig {
+    /// The bank.
+    pub genesis: Genesis,
+    /// Limits of each node.
+    pub limits: HomeLimits,
+    /// Times of each node.
+    pub timing: Timing,
+    /// The location of the stores.
+    pub store: StoreAddress,
+}
+
+impl ClusterConfig {
+    /// Creates a configuration with default limits and times.
+    pub fn new(genesis: Genesis, store: StoreAddress) -> Self {
+        Self { genesis, limits: HomeLimits::default(), timing: Timing::default(), store }
+    }
+}
+
+/// Errors of a cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum ClusterError {
+    /// An error of a node's store. Its source has the details and advice.
+    #[error("the store of node {node}")]
+    Store {
+        /// The node.
+        node: NodeId,
+        /// The error of the store.
+        #[source]
+        error: StoreError,
+    },
+    /// A node has stopped for good.
+    #[error("node {node} stopped: {reason}")]
+    Halted {
+        /// The node.
+        node: NodeId,
+        /// The reason.
+        reason: HaltReason,
+    },
+    /// The requested node is not running.
+    #[error(transparent)]
+    NotRunning(#[from] NotRunning),
+}
+
+/// Inspects each message between nodes. The message is lost if the function returns false.
+pub type Tap = Box<dyn FnMut(&Outgoing) -> bool>;
+
+/// A running cluster.
+pub struct Cluster {
+    config: ClusterConfig,
+    entropy: Entropy,
+    network: Addr<InProcessNetwork>,
+    board: Addr<EventBoard>,
+    disks: BTreeMap<NodeId, Disk>,
+    running: BTreeMap<NodeId, RunningNode>,
+    cut: Cut,
+}
+
+impl Cluster {
+    /// Starts all nodes of the bank on the current `LocalSet`. If a store belongs to another bank, starts no node and
+    /// changes no store.
+    ///
+    /// # Errors
+    /// The first error of a store.
+    pub async fn start(config: ClusterConfig, entropy: Entropy, tap: Tap) -> Result<Self, ClusterError> {
+        let cluster = config.genesis.id();
+        for node in config.genesis.nodes().iter().copied() {
+            let checked = patiently(STORE_WAIT, || config.store.check(node, cluster)).await;
+            checked.map_err(|error| ClusterError::Store { node, error })?;
+        }
+        let disks = config.genesis.nodes().iter().map(|node| (*node, Disk::new())).collect();
+        let network = InProcessNetwork::new(tap).start();
+        let board = EventBoard::default().start();
+        let mut started =
+            Self { config, entropy, network, board, disks, running: BTreeMap::new(), cut: Cut::default() };
+        for node in started.config.genesis.nodes().clone() {
+            started.revive(node).await?;
+        }
+        Ok(started)
+    }
+
+    /// Returns the running nodes.
+    pub fn nodes(&self) -> BTreeSet<NodeId> {
+        self.running.keys().copied().collect()
+    }
+
+    /// Returns a running node.
+    ///
+    /// # Errors
+    /// [`NotRunning`] if the node was killed.
+    pub fn node(&self, id: NodeId) -> Result<&Node, NotRunning> {
+        self.running.get(&id).map(RunningNode::node).ok_or(NotRunning(id))
+    }
+
+    /// Crashes a node. Only its store is left.
+    pub async fn kill(&mut self, id: NodeId) {
+        let Some(running) = self.running.remove(&id) else { return };
+        running.kill().await;
+        self.network.do_send(DetachNode(id));
+        self.board.do_send(Forget(id));
+    }
+
+    /// Starts a node with its store, and connects it to the running nodes.
+    ///
+    /// # Errors
+    /// Errors of the store.
+    pub async fn revive(&mut self, id: NodeId) -> Result<(), ClusterError> {
+        let failed = |error| ClusterError::Store { node: id, error };
+        let store = self.config.store.open_patiently(id, &self.disks[&id], STORE_WAIT).await.map_err(failed)?;
+        let seams = Seams {
+            store: Box::new(StoreThread::spawn(store).map_err(failed)?),
+            network: self.network.clone().recipient(),
+            entropy: self.entropy.split(),
+            events: self.board.clone().recipient(),
+        };
+        let ClusterConfig { genesis, limits, timing, .. } = self.config.clone();
+        let config = NodeConfig { limits, timing, ..NodeConfig::new(id, genesis) };
+        let running = RunningNode::start(config, seams).await.map_err(failed)?;
+        let node = running.node();
+        self.network.do_send(AttachNode { node: id, epoch: node.epoch(), links: node.links().clone() });
+        self.running.insert(id, running);
+        Ok(())
+    }
+
+    /// Separates the network into groups of nodes. Nodes in none of them form another group. An empty list connects all
+    /// nodes again. [`Cluster::complete`] waits until the nodes have noticed.
+    pub fn partition(&mut self, groups: &[Vec<NodeId>]) {
+        self.cut = Cut::into(groups);
+        self.network.do_send(self.cut.clone());
+    }
+
+    /// Returns true if messages can pass between two nodes.
+    pub fn hears(&self, one: NodeId, other: NodeId) -> bool {
+        self.cut.lets_pass(one, other)
+    }
+
+    /// Waits until a node serves clients.
+    ///
+    /// # Errors
+    /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if the node has stopped.
+    pub async fn ready(&self, id: NodeId) -> Result<(), ClusterError> {
+        self.wait_for(id, Condition::Ready).await
+    }
+
+    /// Waits until each running node serves clients, and is connected to exactly the nodes that it can reach. A
+    /// collection then waits for all of these.
+    ///
+    /// # Errors
+    /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if a node has stopped.
+    pub async fn complete(&self) -> Result<(), ClusterError> {
+        for id in self.nodes() {
+            self.ready(id).await?;
+            let mut peers = self.nodes();
+            peers.retain(|peer| *peer != id && self.hears(id, *peer));
+            self.wait_for(id, Condition::Voters(peers)).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until a node has applied the block at `height`.
+    ///
+    /// # Errors
+    /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if the node has stopped.
+    pub async fn applied(&self, id: NodeId, height: Height) -> Result<(), ClusterError> {
+        if height == Height(0) || self.node(id)?.bank().await?.height >= height {
+            return Ok(());
+        }
+        self.wait_for(id, Condition::Applied(height)).await
+    }
+
+    async fn wait_for(&self, node: NodeId, condition: Condition) -> Result<(), ClusterError> {
+        self.node(node)?;
+        let (reply_to, met) = oneshot::channel();
+        self.board.do_send(WaitFor { node, condition, reply_to });
+        match met.await {
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(reason)) => Err(ClusterError::Halted { node, reason }),
+            Err(_) => Err(NotRunning(node).into()),
+        }
+    }
+
+    /// Sends a transfer to the home of its debit account, and waits for the answer.
+    ///
+    /// # Errors
+    /// [`NotRunning`] if the home is not running, or is killed before it answers. The outcome is unknown then.
+    pub fn transfer(&self, request: Request) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
+        let answer = self.node(request.from.home()).map(|home| home.transfer(request));
+        async move { answer?.await }
+    }
+
+    /// Sends the opening of an account to its home, and waits for the answer.
+    ///
+    /// # Errors
+    /// Like [`Cluster::transfer`].
+    pub fn open(&self, opening: Opening) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
+        let answer = self.node(opening.account.home()).map(|home| home.open(opening));
+        async move { answer?.await }
+    }
+}
+
+enum Condition {
+    Ready,
+    Voters(BTreeSet<NodeId>),
+    Applied(Height),
+}
+
+#[derive(Default)]
+struct NodeState {
+    ready: bool,
+    voters: BTreeSet<NodeId>,
+    height: Height,
+    halted: Option<HaltReason>,
+}
+
+impl NodeState {
+    fn meets(&self, condition: &Condition) -> Option<Result<(), HaltReason>> {
+        let met = match condition {
+            Condition::Ready => self.ready,
+            Condition::Voters(peers) => self.voters == *peers,
+            Condition::Applied(height) => self.height >= *height,
+        };
+        if met { Some(Ok(())) } else { self.halted.clone().map(Err) }
+    }
+}
+
+/// Room for all events while the nodes of the largest bank connect.
+const BOARD_MAILBOX: usize = 16_384;
+
+/// Receives events of the nodes, and informs tasks that wait for them.
+#[derive(Default)]
+struct EventBoard {
+    nodes: BTreeMap<NodeId, NodeState>,
+    waiting: Vec<WaitFor>,
+}
+
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+struct WaitFor {
+    node: NodeId,
+    condition: Condition,
+    reply_to: oneshot::Sender<Result<(), HaltReason>>,
+}
+
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+struct Forget(NodeId);
+
+impl EventBoard {
+    fn wake_waiters(&mut self) {
+        let nodes = &self.nodes;
+        let met =
+            |wait: &mut WaitFor| nodes.get(&wait.node).is_some_and(|known| known.meets(&wait.condition).is_some());
+        for WaitFor { node, condition, reply_to } in self.waiting.extract_if(.., met).collect::<Vec<_>>() {
+            if let Some(result) = self.nodes.get(&node).and_then(|known| known.meets(&condition)) {
+                drop(reply_to.send(result));
+            }
+        }
+    }
+}
+
+impl Actor for EventBoard {
+    type Context = Context<Self>;
+
+    fn started(&mut self, ctx: &mut Context<Self>) {
+        // Nodes drop events that do not fit into the mailbox, and the tasks would wait for ever.
+        ctx.set_mailbox_capacity(BOARD_MAILBOX);
+    }
+}
+
+impl Handler<NodeEvent> for EventBoard {
+    type Result = ();
+
+    fn handle(&mut self, NodeEvent { node, what }: NodeEvent, _: &mut Context<Self>) {
+        let known = self.nodes.entry(node).or_default();
+        match what {
+            Happened::Ready => known.ready = true,
+            Happened::Started { .. } | Happened::Admitted | Happened::Link(_) | Happened::Heard(_) => {}
+            Happened::Voters(voters) => known.voters = voters,
+            Happened::Applied(block) => known.height = block.height(),
+            Happened::Halted(reason) => known.halted = Some(reason),
+        }
+        self.wake_waiters();
+    }
+}
+
+impl Handler<WaitFor> for EventBoard {
+    type Result = ();
+
+    fn handle(&mut self, wait: WaitFor, _: &mut Context<Self>) {
+        self.waiting.push(wait);
+        self.wake_waiters();
+    }
+}
+
+impl Handler<Forget> for EventBoard {
+    type Result = ();
+
+    fn handle(&mut self, Forget(node): Forget, _: &mut Context<Self>) {
+        self.nodes.remove(&node);
+        self.waiting.retain(|wait| wait.node != node);
+    }
+}
+
+#[cfg(test)]
+#[path = "cluster_tests.rs"]
+mod tests;

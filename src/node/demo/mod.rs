@@ -1,0 +1,291 @@
+//! A bank in this process for demonstrations. Users can kill its nodes and cut the links between them.
+//!
+//! - [`Demo::start`] starts the nodes, and [`Demo::stop`] ends them.
+//! - [`Orders::give`] sends a [`DemoOrder`], which [`Demo::obey`] executes, and returns the [`DemoState`].
+//! - [`Demo::client_addresses`] and [`Demo::monitored`] lead to the nodes.
+//!
+//! The nodes have real sockets, so other processes can use them.
+
+mod wire;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
+
+pub(crate) use self::wire::TcpProxy;
+use crate::actors::network::NetworkTiming;
+use crate::ledger::Genesis;
+use crate::node::NodeConfig;
+use crate::node::cluster::Apart;
+use crate::node::monitor::Monitor;
+use crate::node::server::{Server, ServerConfig};
+use crate::store::{Disk, STORE_WAIT, StoreAddress, StoreError, patiently};
+use crate::types::NodeId;
+use crate::types::entropy::Entropy;
+use crate::wire::client::State;
+
+/// Time for the nodes to connect. Normally they need a moment.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Pause between two checks whether the nodes are connected.
+const CONNECT_POLL: Duration = Duration::from_millis(10);
+
+/// Limit of waiting orders.
+const ORDERS_MAX: usize = 16;
+
+/// Errors of a demo.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DemoError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("no port of 127.0.0.1 can be listened on: {0}")]
+    Port(#[from] io::Error),
+    #[error("a node stopped: {0}")]
+    Stopped(String),
+    #[error("the nodes did not connect in time; is this machine overloaded?")]
+    Late,
+    #[error("there is no node {0}; this bank has {1}")]
+    Unknown(NodeId, String),
+    #[error("the demo is over")]
+    Over,
+}
+
+/// A pair of nodes.
+pub(crate) type Link = (NodeId, NodeId);
+
+/// An order of the user.
+#[derive(Clone, Debug)]
+pub(crate) enum DemoOrder {
+    /// Does nothing, and returns the present state.
+    Look,
+    /// Crashes a node. Only its store is left.
+    Kill(NodeId),
+    /// Starts a killed node with its store.
+    Revive(NodeId),
+    /// Cuts a link, or heals it.
+    Wire(Link, bool),
+}
+
+/// The state of the nodes and links.
+#[derive(Clone, Debug, serde::Serialize)]
+pub(crate) struct DemoState {
+    /// The names of all nodes.
+    pub(crate) nodes: BTreeSet<NodeId>,
+    /// The nodes that are running.
+    pub(crate) running: BTreeSet<NodeId>,
+    /// The links that are cut.
+    pub(crate) cut: BTreeSet<Link>,
+}
+
+/// An order, and the sender that expects its result.
+type Ordered = (DemoOrder, oneshot::Sender<Result<DemoState, DemoError>>);
+
+/// Sends orders to the demo from any thread.
+#[derive(Clone, Debug)]
+pub(crate) struct Orders(mpsc::Sender<Ordered>);
+
+impl Orders {
+    /// Gives an order, and returns the state after it.
+    pub(crate) async fn give(&self, order: DemoOrder) -> Result<DemoState, DemoError> {
+        let (reply_to, state) = oneshot::channel();
+        self.0.send((order, reply_to)).await.map_err(|_| DemoError::Over)?;
+        state.await.unwrap_or(Err(DemoError::Over))
+    }
+}
+
+/// A running node with its sockets.
+struct Running {
+    server: Server,
+    monitor: Monitor,
+    runtime: Apart,
+}
+
+/// Addresses of a node, which stay the same after restarts.
+#[derive(Clone, Copy)]
+struct NodeAddresses {
+    peers: SocketAddr,
+    clients: SocketAddr,
+}
+
+/// A running node that answers monitors, if there is one.
+pub(crate) type Monitored = Arc<Mutex<Option<Monitor>>>;
+
+/// The nodes and the links between them.
+pub(crate) struct Demo {
+    genesis: Genesis,
+    store: StoreAddress,
+    addresses: BTreeMap<NodeId, NodeAddresses>,
+    /// Each link has two wires, because either node can connect to the other.
+    wires: BTreeMap<Link, TcpProxy>,
+    running: BTreeMap<NodeId, Running>,
+    monitored: Monitored,
+    orders: (mpsc::Sender<Ordered>, mpsc::Receiver<Ordered>),
+}
+
+impl Demo {
+    /// Starts the nodes with their stores in a directory. Waits until each of them serves clients and is connected to
+    /// the others.
+    pub(crate) async fn start(genesis: Genesis, directory: &Path) -> Result<Self, DemoError> {
+        let store = StoreAddress::Redb(directory.to_owned());
+        // Check all stores first, so that the stores of another bank stay unchanged.
+        for node in genesis.nodes() {
+            patiently(STORE_WAIT, || store.check(*node, genesis.id())).await?;
+        }
+        let (mut addresses, mut sockets) = (BTreeMap::new(), Vec::new());
+        for node in genesis.nodes() {
+            let [peers, clients] = [listen(None).await?, listen(None).await?];
+            addresses.insert(*node, NodeAddresses { peers: peers.local_addr()?, clients: clients.local_addr()? });
+            sockets.push((*node, [peers, clients]));
+        }
+        let mut wires = BTreeMap::new();
+        for (one, other) in links(genesis.nodes()) {
+            for (from, to) in [(one, other), (other, one)] {
+                wires.insert((from, to), TcpProxy::new(listen(None).await?, addresses[&to].peers, Duration::ZERO)?);
+            }
+        }
+        let (running, monitored, orders) = (BTreeMap::new(), Monitored::default(), mpsc::channel(ORDERS_MAX));
+        let mut demo = Self { genesis, store, addresses, wires, running, monitored, orders };
+        for (node, sockets) in sockets {
+            demo.run(node, sockets).await?;
+        }
+        timeout(CONNECT_TIMEOUT, demo.wait_until_connected()).await.unwrap_or(Err(DemoError::Late))?;
+        Ok(demo)
+    }
+
+    /// Returns the addresses at which the nodes serve clients.
+    pub(crate) fn client_addresses(&self) -> Vec<SocketAddr> {
+        self.addresses.values().map(|addresses| addresses.clients).collect()
+    }
+
+    /// Returns a sender for orders. [`Demo::obey`] executes them.
+    pub(crate) fn orders(&self) -> Orders {
+        Orders(self.orders.0.clone())
+    }
+
+    /// Returns the node that answers monitors.
+    #[cfg_attr(not(feature = "http"), expect(dead_code, reason = "without HTTP, nobody monitors a demo"))]
+    pub(crate) fn monitored(&self) -> Monitored {
+        self.monitored.clone()
+    }
+
+    /// Executes orders until the demo ends.
+    pub(crate) async fn obey(&mut self) {
+        while let Some((order, reply_to)) = self.orders.1.recv().await {
+            let done = self.execute(&order).await;
+            drop(reply_to.send(done.map(|()| self.state())));
+        }
+    }
+
+    fn update_monitored(&self) {
+        if let Some(running) = self.running.values().next() {
+            *self.monitored.lock().unwrap_or_else(PoisonError::into_inner) = Some(running.monitor.clone());
+        }
+    }
+
+    /// Stops the nodes in order. Returns false if a store does not respond, so that the process must not wait for it.
+    pub(crate) async fn stop(self) -> bool {
+        let mut stopped = true;
+        for Running { server, runtime, .. } in self.running.into_values() {
+            stopped &= server.stop().await;
+            if stopped {
+                runtime.kill().await;
+            }
+        }
+        stopped
+    }
+
+    fn state(&self) -> DemoState {
+        let (nodes, running) = (self.genesis.nodes().clone(), self.running.keys().copied().collect());
+        let cut = links(&nodes).filter(|link| self.wires.get(link).is_some_and(TcpProxy::is_cut)).collect();
+        DemoState { nodes, running, cut }
+    }
+
+    async fn execute(&mut self, order: &DemoOrder) -> Result<(), DemoError> {
+        match order {
+            DemoOrder::Look => {}
+            DemoOrder::Kill(node) => {
+                self.addresses_of(*node)?;
+                if let Some(running) = self.running.remove(node) {
+                    running.runtime.kill().await;
+                    self.update_monitored();
+                }
+            }
+            DemoOrder::Revive(node) => {
+                let NodeAddresses { peers, clients } = self.addresses_of(*node)?;
+                if !self.running.contains_key(node) {
+                    let sockets = [listen(Some(peers)).await?, listen(Some(clients)).await?];
+                    self.run(*node, sockets).await?;
+                }
+            }
+            DemoOrder::Wire((one, other), cut) => {
+                self.addresses_of(*one)?;
+                self.addresses_of(*other)?;
+                let both = [(*one, *other), (*other, *one)];
+                both.iter().filter_map(|link| self.wires.get(link)).for_each(|wire| wire.cut(*cut));
+            }
+        }
+        Ok(())
+    }
+
+    fn addresses_of(&self, node: NodeId) -> Result<NodeAddresses, DemoError> {
+        let names = || self.addresses.keys().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
+        self.addresses.get(&node).copied().ok_or_else(|| DemoError::Unknown(node, names()))
+    }
+
+    async fn run(&mut self, node: NodeId, [peer_listener, client_listener]: [TcpListener; 2]) -> Result<(), DemoError> {
+        let wires = self.wires.iter().filter(|((from, _), _)| *from == node);
+        let config = ServerConfig {
+            node: NodeConfig::new(node, self.genesis.clone()),
+            store: self.store.open_patiently(node, &Disk::new(), STORE_WAIT).await?,
+            peer_listener,
+            client_listener,
+            peers: wires.map(|((_, to), wire)| (*to, wire.address().to_string())).collect(),
+            network: NetworkTiming::default(),
+        };
+        let (server, runtime) = Apart::start(Server::start(config, Entropy::from_os())).await?;
+        self.running.insert(node, Running { monitor: server.monitor(), server, runtime });
+        self.update_monitored();
+        Ok(())
+    }
+
+    async fn wait_until_connected(&self) -> Result<(), DemoError> {
+        for Running { server, .. } in self.running.values() {
+            loop {
+                let gone = |_| DemoError::Stopped("it ended without reporting a reason".to_owned());
+                let status = server.status().await.map_err(gone)?;
+                match status.state {
+                    State::Stopped => return Err(DemoError::Stopped(status.reason.unwrap_or_default())),
+                    State::Ready if status.peers_up.len() + 1 == self.running.len() => break,
+                    _ => sleep(CONNECT_POLL).await,
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns each pair of nodes once.
+fn links(nodes: &BTreeSet<NodeId>) -> impl Iterator<Item = Link> {
+    nodes.iter().flat_map(|one| nodes.iter().filter(move |other| one < *other).map(|other| (*one, *other)))
+}
+
+/// Returns orders that cut the links between groups of nodes, and heal all others.
+pub(crate) fn cut_into(groups: &[Vec<NodeId>]) -> Vec<DemoOrder> {
+    let group = |node: &NodeId| groups.iter().position(|group| group.contains(node));
+    let nodes = groups.iter().flatten().copied().collect();
+    links(&nodes).map(|(one, other)| DemoOrder::Wire((one, other), group(&one) != group(&other))).collect()
+}
+
+async fn listen(at: Option<SocketAddr>) -> io::Result<TcpListener> {
+    match at {
+        Some(at) => TcpListener::bind(at).await,
+        None => TcpListener::bind("127.0.0.1:0").await,
+    }
+}

@@ -1,0 +1,422 @@
+//! The link to one peer, without IO: the HELLO that opens it, the known state of the peer, and checks of the messages
+//! that pass. Rules R3, R11, R13.
+//!
+//! An incarnation identifies the store of a node, and an epoch identifies the process that has opened this store.
+//!
+//! - [`Link::hello`] returns this node's HELLO. [`Link::judge`] accepts the peer's, or returns a [`LinkRefusal`].
+//! - [`Link::send`] and [`Link::receive`] pass messages, and return [`LinkAction`]s.
+//! - [`Link::on_connection`] and [`Link::on_heartbeat`] take the events of the network and the clock.
+//! - [`Link::admit`] and the `set_` functions change what the next HELLO says.
+
+use std::collections::BTreeSet;
+
+use crate::ledger::effect::{Effect, HaltReason, Record};
+use crate::ledger::{LEVEL_FIRST, Lack, Members, Replacement};
+use crate::paxos::message::{Clocks, PROTOCOL_NEWEST, PROTOCOL_VERSION, protocol_for};
+use crate::paxos::{Hello, KnownOfYou, Message};
+use crate::types::{Epoch, Hash, Height, Incarnation, NodeId, Seq};
+
+mod messages;
+mod refusal;
+
+pub use messages::ROUND_MAX;
+pub use refusal::LinkRefusal;
+
+/// An action that a [`Link`] requests from its actor.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LinkAction {
+    /// Send this message to the peer.
+    Send(Message),
+    /// Deliver this message to its role.
+    Deliver(Message),
+    /// The content of the peer's HELLO, for the reconciliation and the node.
+    Heard {
+        /// The incarnation of this node that the peer knows.
+        knows: Option<Incarnation>,
+        /// Its height.
+        height: Height,
+        /// The address at which it serves clients.
+        client_address: Option<String>,
+        /// The newest protocol version that it speaks.
+        newest: u32,
+        /// The height of the last change of the nodes that it knows of.
+        members: Height,
+    },
+    /// The state of this node that the peer has seen, for the roles that own it.
+    Witness(KnownOfYou),
+    /// The link may be used.
+    Up {
+        /// The peer votes.
+        votes: bool,
+    },
+    /// The link may no longer be used.
+    Down,
+    /// A message was refused.
+    Refused(LinkRefusal),
+}
+
+/// The identity of this node for its HELLOs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Identity {
+    /// This node.
+    pub node: NodeId,
+    /// The cluster id.
+    pub cluster: Hash,
+    /// The nodes of the cluster, those that have left included.
+    pub nodes: BTreeSet<NodeId>,
+    /// The incarnation of this node's store.
+    pub incarnation: Incarnation,
+    /// The epoch of this process.
+    pub epoch: Epoch,
+    /// The address at which this node serves clients.
+    pub client_address: Option<String>,
+}
+
+/// The state of one link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Link {
+    own: Identity,
+    votes: bool,
+    height: Height,
+    /// The format level of this node's chain.
+    level: u8,
+    /// The stores of the nodes, according to this node's chain.
+    members: Members,
+    /// The height of the last change of the nodes that the peer knew of when it was let in.
+    peer_members_height: Height,
+    peer: NodeId,
+    connected: bool,
+    /// The highest version of the protocol that both sides know.
+    version: u32,
+    /// The epoch of the peer's process whose HELLO opened the link, and whether that process votes.
+    greeted: Option<(Epoch, bool)>,
+    /// Heartbeats since the peer was last heard.
+    silent: u32,
+    /// The peer has been silent for too long, and counts as gone until it sends something.
+    gone: bool,
+    /// The last refusal, so that the same one is not reported with each heartbeat.
+    refused: Option<LinkRefusal>,
+    /// The peer's durable state, as this node has seen it. Each HELLO reports it back, so that the peer notices if its
+    /// store was lost or rolled back (R11, R13).
+    known: KnownOfYou,
+    /// The newest version of the protocol that the peer's program speaks, as this node's store has it.
+    newest: u32,
+}
+
+/// The longest accepted client address of a peer, in bytes: a host name and a port.
+const ADDRESS_BYTES_MAX: usize = 280;
+
+/// Returns true if the text can be an address. It is sent to clients and printed, so other characters are rejected.
+fn is_address(text: &str) -> bool {
+    text.len() <= ADDRESS_BYTES_MAX && text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
+/// The number of silent heartbeats after which a peer counts as gone.
+const SILENT_MAX: u32 = 8;
+
+type Effects = Vec<Effect<LinkAction>>;
+
+fn act(action: LinkAction) -> Effect<LinkAction> {
+    Effect::Act(action)
+}
+
+impl Link {
+    /// Returns the link of `own` to `peer`, whose incarnation may be known.
+    pub fn new(own: Identity, peer: NodeId, votes: bool, height: Height, incarnation: Option<Incarnation>) -> Self {
+        let known = KnownOfYou { incarnation, ..KnownOfYou::default() };
+        let (version, connected, greeted, silent, gone) = (PROTOCOL_VERSION, false, None, 0, false);
+        let (level, members) = (LEVEL_FIRST, Members::default());
+        Self {
+            own,
+            votes,
+            height,
+            level,
+            members,
+            peer_members_height: Height(0),
+            peer,
+            connected,
+            version,
+            greeted,
+            silent,
+            gone,
+            refused: None,
+            known,
+            newest: 0,
+        }
+    }
+
+    /// Sets the version of the protocol that the store has recorded for the peer.
+    #[must_use]
+    pub fn with_newest(self, newest: u32) -> Self {
+        Self { newest, ..self }
+    }
+
+    /// Marks this node as a voter, and sends a HELLO that announces it.
+    pub fn admit(&mut self) -> Effects {
+        self.votes = true;
+        self.send_hello()
+    }
+
+    /// Sets the known wall clocks for the next HELLOs.
+    pub fn set_clocks(&mut self, clocks: Clocks) {
+        self.known.clocks = clocks;
+    }
+
+    /// Sets the height of this node's durable chain.
+    pub fn set_height(&mut self, height: Height) {
+        self.height = height;
+    }
+
+    /// Sets the format level of this node's durable chain. Closes the link if the peer cannot read it.
+    pub fn set_level(&mut self, level: u8) -> Effects {
+        self.level = level;
+        let was_up = self.is_up();
+        if self.version < protocol_for(level) {
+            self.greeted = None;
+        }
+        (was_up && !self.is_up()).then_some(act(LinkAction::Down)).into_iter().collect()
+    }
+
+    /// Sets the stores of the nodes according to this node's durable chain. The peer must have the store that is named
+    /// there (R16).
+    pub fn set_members(&mut self, members: Members) -> Effects {
+        let store = members.store_of(self.peer).filter(|store| self.known.incarnation != Some(*store));
+        // A peer that knows of a later change is right about itself, and this node catches up.
+        let store = store.filter(|_| self.peer_members_height <= members.changed());
+        self.members = members;
+        let Some(store) = store else { return Vec::new() };
+        let was_up = self.is_up();
+        self.set_peer_store(store);
+        (self.greeted, self.refused) = (None, None);
+        was_up.then_some(act(LinkAction::Down)).into_iter().collect()
+    }
+
+    /// Sets the known store of the peer, and forgets the known state of another one. Clocks do not belong to a store.
+    fn set_peer_store(&mut self, incarnation: Incarnation) {
+        let clocks = std::mem::take(&mut self.known.clocks);
+        self.known = KnownOfYou { incarnation: Some(incarnation), clocks, ..KnownOfYou::default() };
+    }
+
+    /// Applies a block that gave a node another store.
+    pub fn on_replaced(&mut self, replacement: &Replacement, height: Height) -> Effects {
+        // The lost entries do not matter here.
+        let members = self.members.after(replacement, height, Seq(0));
+        members.map_or_else(Vec::new, |members| self.set_members(members))
+    }
+
+    /// Returns true after the peer's HELLO on this connection, while the peer is not silent.
+    pub fn is_up(&self) -> bool {
+        self.greeted.is_some() && !self.gone
+    }
+
+    /// Notes that the connection to the peer has opened or closed.
+    pub fn on_connection(&mut self, connected: bool) -> Effects {
+        self.connected = connected;
+        self.refused = None;
+        self.silent = 0;
+        let was_up = self.is_up();
+        (self.greeted, self.gone) = (None, false);
+        let down = was_up.then_some(act(LinkAction::Down));
+        down.into_iter().chain(self.send_hello()).collect()
+    }
+
+    /// Repeats the HELLO. So a lost HELLO and an unreported height do no harm, and a peer that disappeared without
+    /// closing the connection is noticed.
+    pub fn on_heartbeat(&mut self) -> Effects {
+        self.silent = self.silent.saturating_add(1);
+        let gone = self.silent > SILENT_MAX && self.is_up();
+        self.gone |= gone;
+        gone.then_some(act(LinkAction::Down)).into_iter().chain(self.send_hello()).collect()
+    }
+
+    /// Sends a message of this node's roles. Without a link it is dropped, because roles repeat what matters.
+    pub fn send(&self, message: Message) -> Effects {
+        if self.is_up() && self.is_known_to_peer(&message) { vec![act(LinkAction::Send(message))] } else { Vec::new() }
+    }
+
+    /// Asks the peer for money for accounts of this node that have too little (S5).
+    pub fn pull(&self, lacks: Vec<Lack>) -> Effects {
+        let mut hello = self.hello();
+        hello.known.lacks = lacks;
+        if self.is_up() { vec![act(LinkAction::Send(hello.into()))] } else { Vec::new() }
+    }
+
+    /// Takes a message of the peer.
+    pub fn receive(&mut self, message: Message) -> Effects {
+        // A late message of a closed connection must not open the link again.
+        if !self.connected {
+            return Vec::new();
+        }
+        let mut effects = self.on_bytes();
+        effects.extend(self.handle_message(message));
+        effects
+    }
+
+    /// Notes that the peer has sent a message, or a part of a long one.
+    pub fn on_bytes(&mut self) -> Effects {
+        self.silent = 0;
+        match self.greeted {
+            // The peer was only slow, on the same connection.
+            Some((_, votes)) if std::mem::take(&mut self.gone) => vec![act(LinkAction::Up { votes })],
+            _ => Vec::new(),
+        }
+    }
+
+    fn handle_message(&mut self, message: Message) -> Effects {
+        if let Message::Hello(hello) = message {
+            return self.on_hello(*hello);
+        }
+        // The network handles REFUSED. Other messages are dropped until the peer's HELLO has arrived; the sender
+        // repeats the important ones.
+        if matches!(message, Message::Refused(_)) || !self.is_up() {
+            return Vec::new();
+        }
+        if let Some(what) = self.fault(&message) {
+            let refusal = LinkRefusal::Message { peer: self.peer, message: message.name(), what };
+            return vec![act(LinkAction::Refused(refusal))];
+        }
+        self.record_peer_state(&message);
+        vec![act(LinkAction::Deliver(message))]
+    }
+
+    /// Checks if a process with this HELLO, on a new connection, may be the peer.
+    ///
+    /// # Errors
+    /// The reason for a refusal. The link keeps its connection.
+    pub fn judge(&self, hello: &Hello) -> Result<(), LinkRefusal> {
+        if let Some(refusal) = self.refusal_for(hello) {
+            return Err(refusal);
+        }
+        match self.known.epoch {
+            Some(known) if hello.epoch.number < known.number && self.known.incarnation == Some(hello.incarnation) => {
+                Err(LinkRefusal::Epoch { peer: self.peer, found: hello.epoch.number, known: known.number })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn refusal_for(&self, hello: &Hello) -> Option<LinkRefusal> {
+        let peer = self.peer;
+        if hello.version > PROTOCOL_NEWEST || hello.newest < PROTOCOL_VERSION {
+            Some(LinkRefusal::Version { peer, theirs: hello.version, ours: PROTOCOL_VERSION })
+        } else if hello.newest < protocol_for(self.level) {
+            Some(LinkRefusal::Level { peer, level: self.level })
+        } else if hello.cluster != self.own.cluster {
+            Some(LinkRefusal::Cluster { peer, theirs: hello.cluster, ours: self.own.cluster })
+        } else if hello.node != peer {
+            Some(LinkRefusal::Node { expected: peer, found: hello.node })
+        } else if hello.to != self.own.node {
+            Some(LinkRefusal::Receiver { peer, wanted: hello.to, own: self.own.node })
+        } else {
+            // If this node lacks a change of the nodes that the peer has, that change may have given the peer its new
+            // store. So another incarnation is no reason to refuse it.
+            let is_behind = hello.members > self.members.changed();
+            let other = self.known.incarnation.filter(|known| *known != hello.incarnation && !is_behind);
+            other.map(|known| LinkRefusal::Incarnation { peer, found: hello.incarnation, known })
+        }
+    }
+
+    /// Handles the first HELLO of a connection, and the repeated ones of each heartbeat. Stores what is new about the
+    /// peer, passes its content on, and reports the link as up. A HELLO of a new process first reports it as down.
+    fn on_hello(&mut self, hello: Hello) -> Effects {
+        let peer = self.peer;
+        if let Some(refusal) = self.refusal_for(&hello) {
+            // Do not reply: the two nodes would answer each other's HELLOs for ever. The peer learns the reason from
+            // this node's regular HELLOs.
+            let previous = self.refused.replace(refusal.clone());
+            return if previous.as_ref() == Some(&refusal) {
+                Vec::new()
+            } else {
+                vec![act(LinkAction::Refused(refusal))]
+            };
+        }
+        if self.greeted.is_some_and(|(epoch, _)| hello.epoch.number < epoch.number) {
+            return Vec::new();
+        }
+        let mut effects = Vec::new();
+        self.peer_members_height = hello.members;
+        let is_new_store = self.known.incarnation != Some(hello.incarnation);
+        if is_new_store || self.newest != hello.newest {
+            let Hello { incarnation, newest, .. } = hello;
+            effects.push(Effect::Persist(Record::Peer { node: peer, incarnation, newest }));
+            self.newest = newest;
+        }
+        if is_new_store {
+            self.set_peer_store(hello.incarnation);
+        }
+        self.version = hello.newest.clamp(PROTOCOL_VERSION, PROTOCOL_NEWEST);
+        self.known.epoch = Some(hello.epoch);
+        self.known.height = self.known.height.max(hello.height);
+        effects.push(act(LinkAction::Heard {
+            knows: hello.known.incarnation,
+            height: hello.height,
+            client_address: hello.client_address.clone().filter(|address| is_address(address)),
+            newest: hello.newest,
+            members: hello.members,
+        }));
+        // The state of another incarnation says nothing about this store. The peer's refusal has said that it was
+        // another one.
+        if hello.known.incarnation.is_none_or(|known| known == self.own.incarnation) {
+            effects.push(act(LinkAction::Witness(hello.known.clone())));
+            effects.extend(self.overtaken(&hello));
+        }
+        // A process never stops voting, so a HELLO that says otherwise is an older one that arrived late.
+        let voted = self.greeted.is_some_and(|(epoch, votes)| epoch == hello.epoch && votes);
+        let votes = hello.votes || voted;
+        let now = (hello.epoch, votes);
+        let before = self.greeted.replace(now);
+        if before.is_some_and(|(epoch, _)| epoch != hello.epoch) {
+            effects.push(act(LinkAction::Down));
+        }
+        if before != Some(now) {
+            effects.push(act(LinkAction::Up { votes }));
+        }
+        effects.extend(self.reply_to_hello(&hello));
+        effects
+    }
+
+    /// Returns a halt if the peer has seen another process of this node with the same epoch or a later one.
+    ///
+    /// Every process raises the epoch of its store. So the other process has taken the store over, or the store was
+    /// rolled back (R13). If a rollback only lost approvals that no peer had seen, this is the only sign of it.
+    fn overtaken(&self, hello: &Hello) -> Option<Effect<LinkAction>> {
+        let (own, known) = (self.own.epoch, hello.known.epoch?);
+        let overtaken = known != own && known.number >= own.number;
+        overtaken.then_some(Effect::Halt(HaltReason::Overtaken {
+            peer: self.peer,
+            known: known.number,
+            own: own.number,
+        }))
+    }
+
+    /// Returns a HELLO, unless the peer has already heard this process.
+    fn reply_to_hello(&self, hello: &Hello) -> Effects {
+        if hello.known.epoch == Some(self.own.epoch) { Vec::new() } else { self.send_hello() }
+    }
+
+    fn send_hello(&self) -> Effects {
+        if self.connected { vec![act(LinkAction::Send(self.hello().into()))] } else { Vec::new() }
+    }
+
+    /// Returns the HELLO for the peer. All that it says is durable.
+    pub fn hello(&self) -> Hello {
+        Hello {
+            version: PROTOCOL_VERSION,
+            newest: PROTOCOL_NEWEST,
+            cluster: self.own.cluster,
+            node: self.own.node,
+            to: self.peer,
+            incarnation: self.own.incarnation,
+            epoch: self.own.epoch,
+            votes: self.votes,
+            height: self.height,
+            client_address: self.own.client_address.clone(),
+            known: self.known.clone(),
+            members: self.members.changed(),
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "handshake_tests.rs"]
+mod tests;

@@ -1,0 +1,173 @@
+//! Connects the cores of the roles with their mail: the function that handles each message, and the message that each
+//! action sends.
+//!
+//! A *core* has the rules of a role, without I/O: it takes a message, and returns actions for its actor to perform. The
+//! cores have no clocks, so they ignore the distances (answer times) of peers. Their actors use these for timers.
+
+use super::{Examined, HelloHeard, LinkChanged, RoleMessage, ToAcceptor, ToLearner, ToProposer, ToReconcile};
+use crate::ledger::Change;
+use crate::ledger::effect::Effect;
+use crate::paxos::reconcile::{Reconcile, ReconcileAction, ReconcileTimer};
+use crate::paxos::{
+    Acceptor, AcceptorAction, BlocksRequest, Learner, LearnerAction, Message, Proposer, ProposerAction, ProposerTimer,
+};
+use crate::types::{Ballot, Height, NodeId};
+
+/// An action of a core, as its caller performs it.
+#[derive(Debug)]
+pub enum Step<T> {
+    /// A message for other roles.
+    Send(RoleMessage),
+    /// Work that stays with the role, such as a timer to start.
+    Own(T),
+}
+
+impl Acceptor {
+    /// Handles a message. The caller passes a request to the Ledger, which returns it as [`ToAcceptor::Examined`].
+    pub fn handle(&mut self, message: ToAcceptor) -> Vec<Effect<AcceptorAction>> {
+        match message {
+            ToAcceptor::Examined(Examined::Prepare(from, prepare, view)) => {
+                return self.on_prepare(from, prepare, view);
+            }
+            ToAcceptor::Examined(Examined::Accept(from, accept, verdict)) => {
+                return self.on_accept(from, accept, verdict);
+            }
+            ToAcceptor::Applied(height) => return self.on_applied(height),
+            ToAcceptor::Witness(peer, known) => return self.witness(peer, known.promised, known.accepted),
+            ToAcceptor::Idle(idle) => self.on_idle(idle.ballot),
+            ToAcceptor::Admitted => self.admit(),
+            ToAcceptor::Request(_) | ToAcceptor::Distance(_) => {}
+        }
+        Vec::new()
+    }
+}
+
+impl AcceptorAction {
+    /// Returns the message to send, or the vote to watch.
+    pub fn into_step(self) -> Step<(Ballot, Height)> {
+        Step::Send(match self {
+            Self::Send(to, message) => RoleMessage::Transmit(to, message),
+            Self::Overtaken(ballot, height) => RoleMessage::Overtaken(ballot, height),
+            Self::Gap(height) => RoleMessage::Gap(height),
+            Self::AskAgain(from, message) => RoleMessage::Delivered(from, message),
+            Self::Watch(ballot, height) => return Step::Own((ballot, height)),
+        })
+    }
+}
+
+impl Learner {
+    /// Handles a message.
+    pub fn handle(&mut self, message: ToLearner) -> Vec<LearnerAction> {
+        match message {
+            ToLearner::Proposed(ballot, block) => {
+                self.on_proposed(ballot, block);
+                Vec::new()
+            }
+            ToLearner::AskedFor(proposer, block) => self.on_asked_for(proposer, block),
+            ToLearner::Accepted(from, vote) => self.on_accepted(from, vote),
+            ToLearner::Commit(from, commit) => self.on_commit(from, commit),
+            ToLearner::Fetched(blocks) => self.on_fetched(blocks),
+            ToLearner::CompareTip(peer, height, tip) => self.compare(peer, height, tip),
+            ToLearner::Applied(block) => self.on_applied(&block),
+        }
+    }
+}
+
+impl LearnerAction {
+    /// Returns the message to send.
+    pub fn into_message(self) -> RoleMessage {
+        match self {
+            Self::Send(to, message) => RoleMessage::Transmit(to, message),
+            Self::Apply(block, urgency) => RoleMessage::Apply(block, urgency),
+            Self::Gap(height) => RoleMessage::Gap(height),
+            Self::Halt(reason) => RoleMessage::Halt(reason),
+        }
+    }
+}
+
+impl Proposer {
+    /// Handles a message.
+    pub fn handle(&mut self, message: ToProposer) -> Vec<ProposerAction> {
+        match message {
+            ToProposer::Settle(last) => self.on_settle(last),
+            ToProposer::Promise(from, promise) => self.on_promise(from, promise),
+            ToProposer::Composed(collection, composition) => self.on_composed(collection, composition),
+            ToProposer::EntriesDurable(collection) => self.on_entries_durable(collection),
+            ToProposer::Nack(from, nack) => self.on_nack(from, nack),
+            ToProposer::Idle(idle) => self.on_idle(idle),
+            ToProposer::Overtaken(ballot, height) => self.on_overtaken(ballot, height),
+            ToProposer::Chosen(height, hash) => self.on_chosen(height, hash),
+            ToProposer::LinkChanged(LinkChanged { peer, up, votes }) => self.on_link(peer, up, votes),
+            ToProposer::Distance(_) => Vec::new(),
+        }
+    }
+}
+
+impl ProposerAction {
+    /// Returns the message to send, or the timer to start.
+    pub fn into_step(self) -> Step<ProposerTimer> {
+        Step::Send(match self {
+            Self::Send(to, message) => RoleMessage::Transmit(to, message),
+            Self::Compose(collection, logs) => RoleMessage::Compose { collection, logs },
+            Self::Offer(prepare) => RoleMessage::Delivered(prepare.ballot.node, Message::Prepare(prepare)),
+            Self::Proposed(ballot, block) => RoleMessage::Proposed(ballot, block),
+            Self::Done(outcome) => RoleMessage::CollectionDone(outcome),
+            Self::Gap(height) => RoleMessage::Gap(height),
+            Self::Halt(reason) => RoleMessage::Halt(reason),
+            Self::Start(timer) => return Step::Own(timer),
+        })
+    }
+}
+
+impl Reconcile {
+    /// Handles a message.
+    pub fn handle(&mut self, message: ToReconcile) -> Vec<Effect<ReconcileAction>> {
+        match message {
+            ToReconcile::HelloHeard(HelloHeard { peer, knows, height, members, .. }) => {
+                self.on_hello_after(peer, knows, height, members)
+            }
+            ToReconcile::LinkChanged(LinkChanged { peer, up, .. }) => self.on_link(peer, up),
+            ToReconcile::Gap(height) => self.on_gap(height),
+            ToReconcile::ReconcileRequest(from) => self.on_request(from),
+            ToReconcile::ReconcileAck(from, ack) => self.on_ack(from, &ack),
+            ToReconcile::BlocksRequest(from, request) => self.on_blocks_request(from, request),
+            ToReconcile::BlocksResponse(from, response) => self.on_blocks(from, response),
+            ToReconcile::Arriving(from) => {
+                self.on_bytes(from);
+                Vec::new()
+            }
+            ToReconcile::Applied(block) => {
+                let mut effects = self.on_applied(block.height(), block.hash());
+                if matches!(block.change(), Some(Change::Replace(new)) if new.incarnation == self.incarnation()) {
+                    effects.extend(self.on_named(block.height()));
+                }
+                effects
+            }
+            ToReconcile::Distance(_) => Vec::new(),
+        }
+    }
+}
+
+/// Work of the reconciliation that needs a store or a clock.
+#[derive(Debug)]
+pub enum ReconcileTask {
+    /// Reads blocks from the store, and sends them to this peer.
+    Serve(NodeId, BlocksRequest),
+    /// Starts a timer.
+    Start(ReconcileTimer),
+}
+
+impl ReconcileAction {
+    /// Returns the message to send, or the task to perform.
+    pub fn into_step(self) -> Step<ReconcileTask> {
+        Step::Send(match self {
+            Self::Send(to, message) => RoleMessage::Transmit(to, message),
+            Self::Deliver(blocks) => RoleMessage::Fetched(blocks),
+            Self::Compare(peer, height, tip) => RoleMessage::CompareTip(peer, height, tip),
+            Self::Admitted => RoleMessage::Admitted,
+            Self::Ready => RoleMessage::Ready,
+            Self::Serve(to, request) => return Step::Own(ReconcileTask::Serve(to, request)),
+            Self::Start(timer) => return Step::Own(ReconcileTask::Start(timer)),
+        })
+    }
+}

@@ -1,0 +1,129 @@
+//! The mailbox of each role: all messages that it receives from other roles and from peers.
+//!
+//! A variant is a part of the [`RoleMessage`](super::RoleMessage) or [`Message`] of the same name, which documents it.
+
+use std::sync::Arc;
+
+use actix::Message as ActixMessage;
+
+use super::{Distance, Examine, Examined, HelloHeard, LinkChanged};
+use crate::ledger::effect::{HaltReason, Urgency};
+use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs};
+use crate::paxos::message::Clocks;
+use crate::paxos::{
+    Accepted, BlocksRequest, BlocksResponse, CollectionOutcome, Commit, EntryFailed, Idle, KnownOfYou, Message, Nack,
+    Promise, ReconcileAck,
+};
+use crate::types::{Ballot, CollectionNumber, Hash, Height, NodeId};
+
+/// A message with its receiver.
+#[derive(Debug)]
+pub enum Mail {
+    Acceptor(ToAcceptor),
+    Learner(ToLearner),
+    Proposer(ToProposer),
+    Ledger(ToLedger),
+    Reconcile(ToReconcile),
+    /// For the link to this peer.
+    Link(NodeId, ToLink),
+    /// For the links to all peers.
+    Links(ToLink),
+    Root(ToRoot),
+}
+
+/// A message for the Acceptor.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToAcceptor {
+    /// A PREPARE or ACCEPT, as it has arrived.
+    Request(Examine),
+    Examined(Examined),
+    Idle(Idle),
+    Applied(Height),
+    Witness(NodeId, KnownOfYou),
+    Admitted,
+    Distance(Distance),
+}
+
+/// A message for the Learner.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToLearner {
+    Proposed(Ballot, Arc<Block>),
+    AskedFor(NodeId, Arc<Block>),
+    Accepted(NodeId, Accepted),
+    Commit(NodeId, Commit),
+    Fetched(Vec<Arc<Block>>),
+    CompareTip(NodeId, Height, Hash),
+    Applied(Arc<Block>),
+}
+
+/// A message for the Proposer.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToProposer {
+    Settle(Option<ArrivalNumber>),
+    Promise(NodeId, Promise),
+    Composed(CollectionNumber, Composition),
+    EntriesDurable(CollectionNumber),
+    Nack(NodeId, Nack),
+    Idle(Idle),
+    Overtaken(Ballot, Option<Height>),
+    Chosen(Height, Hash),
+    LinkChanged(LinkChanged),
+    Distance(Distance),
+}
+
+/// A message for the Ledger. Requests of clients and readers have their own types.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToLedger {
+    Examine(Examine),
+    Compose(CollectionNumber, Logs),
+    CollectionDone(CollectionOutcome),
+    Apply(Arc<Block>, Urgency),
+    EntryFailed(EntryFailed),
+    Witness(NodeId, KnownOfYou),
+    Admitted,
+    Ready,
+    Distance(Distance),
+}
+
+/// A message for the ReconcileActor.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToReconcile {
+    HelloHeard(HelloHeard),
+    LinkChanged(LinkChanged),
+    Gap(Height),
+    ReconcileRequest(NodeId),
+    ReconcileAck(NodeId, ReconcileAck),
+    BlocksRequest(NodeId, BlocksRequest),
+    BlocksResponse(NodeId, BlocksResponse),
+    Arriving(NodeId),
+    Applied(Arc<Block>),
+    Distance(Distance),
+}
+
+/// A message for a PeerLink. Those of the network have their own types.
+#[derive(Clone, Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToLink {
+    Transmit(Message),
+    Applied(Arc<Block>),
+    Admitted,
+    Lacks(Vec<Lack>),
+    Clocks(Clocks),
+}
+
+/// A message for the root of the node, which reports events and stops the roles.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToRoot {
+    Halt(HaltReason),
+    Admitted,
+    Ready,
+    LinkChanged(LinkChanged),
+    HelloHeard(HelloHeard),
+    Applied(Arc<Block>),
+}

@@ -1,0 +1,339 @@
+//! The thread of the index. All blocking file access happens there, so the node's thread never waits for the disk.
+
+use std::collections::VecDeque;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc;
+
+use tokio::sync::oneshot;
+use tracing::warn;
+
+use super::book::ChainIndex;
+use super::names::{Names, ReadAccess};
+use super::past::{BalanceScan, PAGE_READS};
+use super::references::PaidTwice;
+use super::rows::check_free_space;
+use crate::ledger::{Block, Details, Genesis, Past};
+use crate::types::text::printable;
+use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
+use crate::wire::client::{
+    AccountsQuery, Failure, FailureCode, PaymentsPage, PaymentsQuery, Referred, StatementPage, StatementQuery,
+};
+
+/// Number of entries that are read for a past balance before the next question gets its turn.
+const TURN_READS: u64 = 2_000;
+
+/// The height of the index, or the reason why there is none.
+pub(crate) type Reached = Result<Height, String>;
+
+/// Asks for earlier payments that matter for the decision about a new one.
+pub(crate) struct PastQuery {
+    /// The new payment.
+    pub(crate) id: TransferId,
+    pub(crate) from: AccountId,
+    pub(crate) to: AccountId,
+    pub(crate) details: Details,
+}
+
+/// Returns true for accounts that the client may read.
+pub(crate) type MayRead = Box<dyn Fn(AccountId) -> bool + Send>;
+
+/// A question about the past.
+pub(crate) enum Question {
+    Statement(Statement),
+    Past(Vec<PastQuery>, oneshot::Sender<Result<Vec<Past>, Failure>>),
+    /// Payments with a reference, up to a number of results, of accounts that the client may read.
+    Referred(Box<str>, usize, MayRead, oneshot::Sender<Result<Vec<Referred>, Failure>>),
+    Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<Names, Failure>>),
+    Payments(Box<PaymentsQuery>, Box<dyn ReadAccess>, oneshot::Sender<Result<PaymentsPage, Failure>>),
+}
+
+/// A question about the settled entries of an account.
+pub(crate) struct Statement {
+    pub(crate) query: StatementQuery,
+    pub(crate) reply_to: oneshot::Sender<Result<StatementPage, Failure>>,
+}
+
+const OPENING: &str = "the index is being opened; ask again";
+
+enum Job {
+    Open((Height, Hash), Vec<NodeId>, oneshot::Sender<Reached>),
+    Add(Vec<Arc<Block>>, oneshot::Sender<Reached>),
+    Answer(Question),
+}
+
+/// The index of a node, on its own thread. When it is dropped, the thread ends after all jobs, and releases the file.
+pub(crate) struct IndexThread {
+    jobs: mpsc::Sender<Job>,
+    reached: Arc<AtomicU64>,
+    unreadable: Arc<AtomicBool>,
+    paid_twice: Arc<AtomicU64>,
+}
+
+impl IndexThread {
+    /// Starts the thread. Opens no file yet.
+    pub(crate) fn spawn(path: PathBuf, genesis: Arc<Genesis>) -> io::Result<Self> {
+        let (jobs, queue) = mpsc::channel();
+        let reached = Arc::<AtomicU64>::default();
+        let unreadable = Arc::<AtomicBool>::default();
+        let paid_twice = Arc::<AtomicU64>::default();
+        let worker = Worker {
+            path,
+            genesis,
+            reached: reached.clone(),
+            unreadable: unreadable.clone(),
+            paid_twice: paid_twice.clone(),
+            index: None,
+            is_disk_full: false,
+            scans: VecDeque::new(),
+        };
+        std::thread::Builder::new().name("index".to_owned()).spawn(move || worker.run(&queue))?;
+        Ok(Self { jobs, reached, unreadable, paid_twice })
+    }
+
+    /// Returns the number of payments that were added since the last call, and whose order another site had paid.
+    pub(crate) fn take_paid_twice(&self) -> u64 {
+        self.paid_twice.swap(0, Ordering::Relaxed)
+    }
+
+    /// Returns the height up to which the file was read or written so far.
+    pub(crate) fn reached(&self) -> Height {
+        Height(self.reached.load(Ordering::Relaxed))
+    }
+
+    /// Returns true if a part of the file could not be read. Opening the file again checks all of it.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        self.unreadable.load(Ordering::Relaxed)
+    }
+
+    /// Opens the file for a chain that ends with the block `tip`, and a bank with these added nodes. Returns the height
+    /// of the index.
+    pub(crate) fn open(&self, tip: (Height, Hash), added: Vec<NodeId>) -> oneshot::Receiver<Reached> {
+        let (reply_to, reached) = oneshot::channel();
+        self.send_job(Job::Open(tip, added, reply_to));
+        reached
+    }
+
+    /// Adds the next blocks. After an error, the file must be opened again.
+    pub(crate) fn add(&self, blocks: Vec<Arc<Block>>) -> oneshot::Receiver<Reached> {
+        let (reply_to, reached) = oneshot::channel();
+        self.send_job(Job::Add(blocks, reply_to));
+        reached
+    }
+
+    /// Answers a question. The answer covers all blocks that were added before this call.
+    pub(crate) fn answer(&self, question: Question) {
+        self.send_job(Job::Answer(question));
+    }
+
+    fn send_job(&self, job: Job) {
+        // If the thread has ended, the job is dropped, and its sender gets an error.
+        drop(self.jobs.send(job));
+    }
+}
+
+struct Worker {
+    path: PathBuf,
+    genesis: Arc<Genesis>,
+    reached: Arc<AtomicU64>,
+    unreadable: Arc<AtomicBool>,
+    paid_twice: Arc<AtomicU64>,
+    /// `None` until the file is open, and after an error.
+    index: Option<ChainIndex>,
+    /// True if adding blocks failed on a full disk. The file is then opened again only when there is free space.
+    is_disk_full: bool,
+    /// Statements whose balance is being computed. They take turns, so that a long one does not block other jobs.
+    scans: VecDeque<(Statement, BalanceScan)>,
+}
+
+impl Worker {
+    fn run(mut self, queue: &mpsc::Receiver<Job>) {
+        loop {
+            let job = if self.scans.is_empty() {
+                queue.recv().map_err(|_| mpsc::TryRecvError::Disconnected)
+            } else {
+                queue.try_recv()
+            };
+            match job {
+                Ok(Job::Open(tip, added, reply_to)) => drop(reply_to.send(self.open(tip, added))),
+                Ok(Job::Add(blocks, reply_to)) => drop(reply_to.send(self.add(&blocks))),
+                Ok(Job::Answer(Question::Statement(statement))) => self.begin_statement(statement),
+                Ok(Job::Answer(Question::Past(queries, reply_to))) => {
+                    let result = self.look_up(|index| queries.iter().map(|query| find_past(index, query)).collect());
+                    drop(reply_to.send(result));
+                }
+                Ok(Job::Answer(Question::Referred(reference, count, may_read, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| index.find_by_reference(&reference, count, &may_read))));
+                }
+                Ok(Job::Answer(Question::Accounts(query, access, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| Ok(index.names(&query, &*access)))));
+                }
+                Ok(Job::Answer(Question::Payments(query, access, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| index.payments(&query, &*access, PAGE_READS))));
+                }
+                Err(mpsc::TryRecvError::Empty) => {}
+                Err(mpsc::TryRecvError::Disconnected) => return,
+            }
+            self.continue_next_balance();
+        }
+    }
+
+    fn open(&mut self, tip: (Height, Hash), added: Vec<NodeId>) -> Reached {
+        // Release the lock of the old file first.
+        self.index = None;
+        if self.is_disk_full {
+            // Reading the whole file again would take long, and change nothing.
+            check_free_space(&self.path).map_err(|error| self.describe_error(&error))?;
+            self.is_disk_full = false;
+        }
+        let reached = |height: Height| self.reached.store(height.0, Ordering::Relaxed);
+        let opened = ChainIndex::open(&self.path, self.genesis.clone(), added, tip, reached);
+        let index = opened.map_err(|error| self.describe_error(&error))?;
+        let height = index.height;
+        reached(height);
+        self.unreadable.store(false, Ordering::Relaxed);
+        self.index = Some(index);
+        Ok(height)
+    }
+
+    fn add(&mut self, blocks: &[Arc<Block>]) -> Reached {
+        let Some(mut index) = self.index.take() else { return Err("it is not open".to_owned()) };
+        if let Err(error) = index.add(blocks) {
+            if error.kind() == io::ErrorKind::InvalidData {
+                // The content is useless. If the file cannot be emptied, the next start will find the same error.
+                drop(index.rows.truncate(0));
+            }
+            self.is_disk_full = error.kind() == io::ErrorKind::StorageFull;
+            return Err(self.describe_error(&error));
+        }
+        for PaidTwice { account, reference, ids: [one, other] } in index.paid_twice.drain(..) {
+            // The order in the chain does not say which payment was first.
+            warn!(
+                %account, reference = printable(&reference), ids = format!("{one} {other}"),
+                "two sites have paid the same reference; paxbank find --reference prints the command for the refund"
+            );
+            self.paid_twice.fetch_add(1, Ordering::Relaxed);
+        }
+        let height = index.height;
+        self.reached.store(height.0, Ordering::Relaxed);
+        self.index = Some(index);
+        Ok(height)
+    }
+
+    fn describe_error(&self, error: &io::Error) -> String {
+        format!("{}: {error}", self.path.display())
+    }
+
+    /// Runs a search. Any error but a timeout closes the index and marks it as unreadable, until it is opened again.
+    fn look_up<T>(&mut self, find: impl FnOnce(&mut ChainIndex) -> io::Result<T>) -> Result<T, Failure> {
+        let failure = |code, message| Failure { code, message };
+        let Some(index) = &mut self.index else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
+        find(index).map_err(|error| {
+            if error.kind() == io::ErrorKind::TimedOut {
+                return failure(FailureCode::TimedOut, error.to_string());
+            }
+            let message = self.describe_error(&error);
+            self.index = None;
+            self.unreadable.store(true, Ordering::Relaxed);
+            failure(FailureCode::Store, message)
+        })
+    }
+
+    /// Queues the computation of the balance for the first page of a statement. Later pages have no balance, and are
+    /// answered at once.
+    fn begin_statement(&mut self, statement: Statement) {
+        let Some(index) = &self.index else { return statement.fail(FailureCode::NotReady, OPENING) };
+        let query = &statement.query;
+        match index.begin_balance(query) {
+            None => {
+                let message = format!("there is no account {} at height {}", query.account, index.height);
+                statement.fail(FailureCode::UnknownAccount, message);
+            }
+            Some(scan) if query.before.is_none() => self.scans.push_back((statement, scan)),
+            Some(_) => self.reply_with_page(statement, None),
+        }
+    }
+
+    /// Continues with the balance of the first question. Moves the question to the end if the balance is not complete.
+    fn continue_next_balance(&mut self) {
+        let Some((statement, mut scan)) = self.scans.pop_front() else { return };
+        if statement.reply_to.is_closed() {
+            return;
+        }
+        let Some(index) = &self.index else { return statement.fail(FailureCode::NotReady, OPENING) };
+        match index.continue_balance(&statement.query, &mut scan, TURN_READS) {
+            Ok(true) => self.reply_with_page(statement, Some(&scan)),
+            Ok(false) => self.scans.push_back((statement, scan)),
+            Err(error) => self.fail_unreadable(statement, &error),
+        }
+    }
+
+    fn fail_unreadable(&mut self, statement: Statement, error: &io::Error) {
+        self.index = None;
+        self.unreadable.store(true, Ordering::Relaxed);
+        statement.fail(FailureCode::Store, self.describe_error(error));
+    }
+
+    fn reply_with_page(&mut self, statement: Statement, scan: Option<&BalanceScan>) {
+        let page = self.index.as_ref().map(|index| index.page(&statement.query, scan, PAGE_READS));
+        match page {
+            Some(Ok(Some(mut page))) => {
+                if let Some((settled, uncovered)) = scan.map(BalanceScan::sum) {
+                    (page.settled, page.uncovered) = (Some(settled), Some(uncovered));
+                }
+                drop(statement.reply_to.send(Ok(page)));
+            }
+            Some(Err(error)) => self.fail_unreadable(statement, &error),
+            Some(Ok(None)) | None => statement.fail(FailureCode::NotReady, OPENING),
+        }
+    }
+}
+
+/// Finds what a new payment depends on: an earlier use of its reference, and the payment that it refunds.
+fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery) -> io::Result<Past> {
+    let used = details.reference.as_deref().map(|reference| index.find_use(*from, reference)).transpose()?.flatten();
+    let paid = details.refund_of.map(|payment| index.find_payment(*from, (*to, payment), *id)).transpose()?.flatten();
+    Ok(Past { reached: index.height, used, paid, not_heard: None })
+}
+
+impl Question {
+    pub(crate) fn fail(self, failure: Failure) {
+        match self {
+            Self::Statement(statement) => statement.fail(failure.code, failure.message),
+            Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Accounts(.., reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Payments(.., reply_to) => drop(reply_to.send(Err(failure))),
+        }
+    }
+
+    /// Returns true if the client has stopped waiting.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        match self {
+            Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
+            Self::Past(_, reply_to) => reply_to.is_closed(),
+            Self::Referred(.., reply_to) => reply_to.is_closed(),
+            Self::Accounts(.., reply_to) => reply_to.is_closed(),
+            Self::Payments(.., reply_to) => reply_to.is_closed(),
+        }
+    }
+
+    /// Returns the greatest height that the client has seen.
+    pub(crate) fn seen(&self) -> Height {
+        match self {
+            Self::Statement(Statement { query, .. }) => query.seen,
+            Self::Accounts(query, ..) => query.seen,
+            // The previous page may have come from a node with more blocks.
+            Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.0.max(query.seen)),
+            Self::Past(..) | Self::Referred(..) => Height(0),
+        }
+    }
+}
+
+impl Statement {
+    pub(crate) fn fail(self, code: FailureCode, message: impl Into<String>) {
+        drop(self.reply_to.send(Err(Failure { code, message: message.into() })));
+    }
+}

@@ -1,0 +1,220 @@
+//! The rights of clients at a node, as its access file grants them. A client that the file does not name has none.
+
+mod accounts;
+mod limits;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub use self::accounts::Accounts;
+use self::accounts::any_covers;
+use crate::types::{AccountId, Amount, ClientName};
+use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::ordinary::OrdinaryAccounts;
+use crate::wire::calls::Right;
+use crate::wire::client::{Ask, Transfer};
+
+/// The content of an access file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rights {
+    /// The fingerprint of the file. It shows if nodes have different ones.
+    pub file: Option<Fingerprint>,
+    /// Allows nodes to speak without TLS, while a bank moves to it.
+    pub plain_nodes: bool,
+    /// Withdrawn certificates. They do not count, even if they have not expired.
+    pub withdrawn: BTreeSet<Fingerprint>,
+    /// The rights of each client. Those of [`PLAIN`] are for all clients without TLS.
+    pub clients: BTreeMap<ClientName, Grants>,
+}
+
+/// The name of all clients without TLS in an access file. No certificate has it.
+pub const PLAIN: &str = "plain";
+
+/// The rights of one client.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Grants {
+    /// The fingerprints of its tokens.
+    pub tokens: BTreeSet<Fingerprint>,
+    /// The accounts that it may read.
+    pub read: Vec<Accounts>,
+    /// The accounts that it may spend from and read.
+    pub debit: Vec<Accounts>,
+    /// The accounts that it may open: see [`may_open`](Self::may_open). The list also carries the patterns of
+    /// [`may_freeze`](Self::may_freeze), because released programs name all fields of this struct.
+    pub open: Vec<Accounts>,
+    /// The largest amount of one transfer. Zero if the limit is written in the unit of the bank: see
+    /// [`most_in`](Self::most_in).
+    pub most: Option<Amount>,
+    /// Allows it to start settlements.
+    pub settle: bool,
+    /// Allows it to raise the format level, to name the unit, and to add, replace and remove nodes.
+    pub members: bool,
+    /// Allows it to create money.
+    pub supply: bool,
+    /// Allows it to freeze, close and reopen all accounts.
+    pub freeze: bool,
+}
+
+impl Grants {
+    /// Returns all rights.
+    pub fn all() -> Self {
+        let all = || vec!["*@*".parse().expect("all accounts")];
+        let (tokens, most) = Default::default();
+        Self {
+            tokens,
+            read: all(),
+            debit: all(),
+            open: all(),
+            most,
+            settle: true,
+            members: true,
+            supply: true,
+            freeze: true,
+        }
+    }
+
+    /// Returns the accounts that the client may open.
+    pub fn may_open(&self) -> Vec<Accounts> {
+        self.open.iter().filter(|accounts| !accounts.is_for_freezing()).cloned().collect()
+    }
+
+    /// Returns the accounts that the client may freeze, close and reopen even without [`freeze`](Self::freeze).
+    pub fn may_freeze(&self) -> Vec<Accounts> {
+        self.open.iter().filter(|accounts| accounts.is_for_freezing()).cloned().collect()
+    }
+
+    /// Allows the client to freeze, close and reopen these accounts.
+    pub fn grant_freezing(&mut self, accounts: impl IntoIterator<Item = Accounts>) {
+        self.open.extend(accounts.into_iter().map(Accounts::for_freezing));
+    }
+
+    /// Returns the accounts that are excepted from all grants.
+    pub fn except(&self) -> &[Accounts] {
+        [&self.read, &self.debit, &self.open].into_iter().flatten().next().map_or(&[], Accounts::excepted)
+    }
+
+    /// Returns true if the client may read this account. Assumes that the bank has no ordinary accounts, which are
+    /// named like a share but are none.
+    pub fn may_read(&self, account: AccountId) -> bool {
+        self.may_read_in(&OrdinaryAccounts::default(), account)
+    }
+
+    /// Returns true if the client may read this account, in a bank with these ordinary accounts.
+    pub(crate) fn may_read_in(&self, ordinary: &OrdinaryAccounts, account: AccountId) -> bool {
+        any_covers(&self.read, account, ordinary) || any_covers(&self.debit, account, ordinary)
+    }
+
+    /// Returns true if no pattern for reading begins or ends between two accounts. Then the client may read all accounts
+    /// from one to the other, or none, except for shares.
+    pub(crate) fn reads_alike(&self, one: AccountId, other: AccountId) -> bool {
+        let granted = self.read.iter().chain(&self.debit);
+        let mut patterns = granted.flat_map(|accounts| accounts.excepted().iter().chain([accounts]));
+        one.home() == other.home() && patterns.all(|pattern| pattern.compare_name(one) == pattern.compare_name(other))
+    }
+
+    /// Returns true if the client may read all accounts. Only such a client can read the chain, which cannot be shown
+    /// in part.
+    pub fn may_read_all(&self) -> bool {
+        self.read.iter().any(Accounts::is_all)
+    }
+
+    /// Checks that the client may make this call, in a bank where each account with the name of a share is one.
+    ///
+    /// # Errors
+    /// The missing right, in words that follow the name of the client.
+    pub fn allow(&self, ask: &Ask) -> Result<(), String> {
+        self.allow_in(&OrdinaryAccounts::default(), ask)
+    }
+
+    /// Checks that the client may make this call, in a bank with these ordinary accounts. The result does not reveal
+    /// which accounts exist.
+    ///
+    /// Some answers also leave out what the client may not read.
+    ///
+    /// # Errors
+    /// The missing right, in words that follow the name of the client.
+    pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &Ask) -> Result<(), String> {
+        let unless = |is_allowed: bool, what: &dyn Fn() -> String| if is_allowed { Ok(()) } else { Err(what()) };
+        match ask.row().right {
+            Right::Known => Ok(()),
+            Right::Debit(transfers, details) => {
+                let is_out_of_hold = |index: usize| {
+                    let mut of_transfer = details.iter().filter(|(at, _)| usize::try_from(*at) == Ok(index));
+                    of_transfer.next_back().is_some_and(|(_, details)| details.from_hold.is_some())
+                };
+                let allow = |(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index));
+                transfers.iter().enumerate().try_for_each(allow)?;
+                self.allow_amounts(ordinary, transfers)
+            }
+            Right::Cancel(account) => {
+                // The answer reveals what the account can spend.
+                let spends = any_covers(&self.debit, account, ordinary);
+                unless(spends, &|| format!("may not cancel what concerns {account}; nothing was changed"))
+            }
+            Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), &|| {
+                format!("may not open {account}; nothing was changed")
+            }),
+            Right::Freeze(account) => {
+                let freezes = self.freeze || any_covers(&self.may_freeze(), account, ordinary);
+                unless(freezes, &|| format!("may not freeze, close or open {account}; nothing was changed"))
+            }
+            Right::Read(account) => unless(self.may_read_in(ordinary, account), &|| format!("may not read {account}")),
+            Right::ReadAll => unless(self.may_read_all(), &|| {
+                "may not read all accounts, which chain, logs and genesis show".to_owned()
+            }),
+            Right::Settle => unless(self.settle, &|| "may not settle; nothing was changed".to_owned()),
+            Right::Members => {
+                unless(self.members, &|| "may not change the bank's nodes or format; nothing was changed".to_owned())
+            }
+            Right::Supply => unless(self.supply, &|| "may not make more money; nothing was changed".to_owned()),
+        }
+    }
+
+    /// Checks that the client may debit the payer. For a transfer out of a hold, the right to debit the payee is
+    /// enough. Releasing a hold (amount zero) always needs that right of the payee.
+    fn allow_transfer(
+        &self,
+        ordinary: &OrdinaryAccounts,
+        Transfer(_, from, to, amount): &Transfer,
+        is_out_of_hold: bool,
+    ) -> Result<(), String> {
+        let is_payee = is_out_of_hold && any_covers(&self.debit, *to, ordinary);
+        if is_out_of_hold && *amount == Amount::ZERO && !is_payee {
+            return Err(format!("may not release what is held for {to}; nothing was changed"));
+        }
+        if !is_payee && !any_covers(&self.debit, *from, ordinary) {
+            return Err(format!("may not debit {from}; nothing was executed"));
+        }
+        Ok(())
+    }
+}
+
+impl Rights {
+    /// Returns the client that has this token. If several have it, it counts for none of them.
+    pub fn of_token(&self, token: Fingerprint) -> Option<ClientName> {
+        let mut owners = self.owners(token);
+        owners.next().filter(|_| owners.next().is_none())
+    }
+
+    /// Returns why a token counts for no client.
+    pub(crate) fn no_owner(&self, token: Fingerprint) -> &'static str {
+        match self.owners(token).next() {
+            Some(_) => "several clients in the access file of this node have this token, so it counts for none of them",
+            None => "no client in the access file of this node has this token",
+        }
+    }
+
+    /// Returns all clients that have this token.
+    pub fn owners(&self, token: Fingerprint) -> impl Iterator<Item = ClientName> {
+        self.clients.iter().filter(move |(_, grants)| grants.tokens.contains(&token)).map(|(name, _)| *name)
+    }
+
+    /// Returns the tokens that count for no client, because several have them.
+    pub fn shared_tokens(&self) -> BTreeSet<Fingerprint> {
+        let tokens = self.clients.values().flat_map(|grants| &grants.tokens).copied();
+        tokens.filter(|token| self.owners(*token).nth(1).is_some()).collect()
+    }
+}
+
+#[cfg(test)]
+#[path = "rights_tests.rs"]
+mod tests;

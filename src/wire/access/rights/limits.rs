@@ -1,0 +1,65 @@
+//! The largest transfer that a client may make in each unit (U6).
+
+use std::sync::Arc;
+
+use super::Grants;
+use crate::types::{Amount, Unit, UnitTable};
+use crate::wire::access::ordinary::OrdinaryAccounts;
+use crate::wire::client::Transfer;
+
+impl Grants {
+    /// Limits transfers to amounts as people write them, such as `50.00`, `50 EUR` or `500 PTS`.
+    pub(crate) fn limit_in_units(&mut self, written: &Arc<[Box<str>]>) {
+        self.debit.iter_mut().for_each(|accounts| accounts.most = written.clone());
+        self.most.get_or_insert(Amount::ZERO);
+    }
+
+    /// Returns the limits of one transfer that the access file has in units, and not in smallest parts.
+    pub(crate) fn written_most(&self) -> &[Box<str>] {
+        self.debit.first().map_or(&[], |accounts| &accounts.most)
+    }
+
+    /// Returns the largest amount of one transfer in the bank's own unit. Zero if no limit is an amount in this unit.
+    pub fn most_in(&self, unit: Unit) -> Option<Amount> {
+        let written = self.written_most().iter().filter_map(|written| unit.read(written).ok());
+        written.chain(self.most.filter(|parts| *parts > Amount::ZERO)).min().or(self.most)
+    }
+
+    /// Returns the largest amount of one transfer in a further unit. Zero if the client has limits, and none names this
+    /// unit (U6).
+    pub fn most_in_further(&self, unit: Unit) -> Option<Amount> {
+        let naming = self.written_most().iter().filter(|written| {
+            written.trim_matches(|c: char| !c.is_ascii_alphabetic()).eq_ignore_ascii_case(unit.name())
+        });
+        self.most.map(|_| naming.filter_map(|written| unit.read(written).ok()).min().unwrap_or_default())
+    }
+
+    /// Checks that no transfer is larger than the limit in its unit.
+    pub(super) fn allow_amounts(&self, ordinary: &OrdinaryAccounts, transfers: &[Transfer]) -> Result<(), String> {
+        let units = ordinary.units();
+        let Some(most_own) = self.most_in(units.own()) else { return Ok(()) };
+        let most_of = |from| units.further_of(from).and_then(|unit| self.most_in_further(unit)).unwrap_or(most_own);
+        let too_large = transfers.iter().find(|Transfer(_, from, _, amount)| *amount > most_of(*from));
+        let Some(Transfer(_, from, _, amount)) = too_large else { return Ok(()) };
+        Err(format!("{}; nothing was executed", self.limit_text(&units, units.of(*from), most_of(*from), *amount)))
+    }
+
+    /// Explains why the limit `most` in this unit does not allow an amount.
+    fn limit_text(&self, units: &UnitTable, unit: Unit, most: Amount, amount: Amount) -> String {
+        let is_invalid = |written: &str| units.iter().all(|unit| unit.read(written).is_err());
+        let has_no_limit = || unit != units.own() || self.written_most().iter().any(|one| unit.read(one).is_err());
+        if most > Amount::ZERO || !has_no_limit() {
+            return format!("may transfer at most {} at a time, and not {}", unit.show(most), unit.show(amount));
+        }
+        match self.written_most().iter().find(|written| unit == units.own() && is_invalid(written)) {
+            Some(written) => format!(
+                "may transfer nothing: its limit {written:?} in the access file is no amount in the unit of this bank \
+                 (paxbank unit)"
+            ),
+            None => {
+                let name = if unit.is_none() { "money" } else { unit.name() };
+                format!("may transfer no {name}: `most` in the access file allows none")
+            }
+        }
+    }
+}

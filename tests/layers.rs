@@ -1,0 +1,58 @@
+//! The folders of `src` are layers: each uses only those before it. Unit tests may use any.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+const LAYERS: [&str; 10] = ["types", "ledger", "paxos", "wire", "store", "client", "actors", "node", "http", "cli"];
+
+fn source() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("src")
+}
+
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder).expect("a folder").map(|entry| entry.expect("an entry").path())
+}
+
+fn rust_files(folder: &Path) -> Vec<PathBuf> {
+    let files = entries(folder).flat_map(|path| if path.is_dir() { rust_files(&path) } else { vec![path] });
+    let is_test = |path: &Path| path.to_string_lossy().ends_with("tests.rs");
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "rs") && !is_test(path)).collect()
+}
+
+/// Returns the first name of each `crate::` path in a line. Comments may link to any layer.
+fn roots(line: &str) -> impl Iterator<Item = &str> {
+    let code = if line.trim_start().starts_with("//") { "" } else { line };
+    code.split("crate::").skip(1).filter_map(|path| path.split(|c: char| !c.is_alphanumeric() && c != '_').next())
+}
+
+#[test]
+fn src_holds_two_files_and_the_ten_folders() {
+    let mut found: Vec<_> = entries(&source()).map(|path| path.file_name().unwrap().to_owned()).collect();
+    let mut expected = [&LAYERS[..], &["lib.rs", "main.rs"]].concat();
+    found.sort();
+    expected.sort_unstable();
+    assert_eq!(found, expected);
+}
+
+#[test]
+fn each_folder_uses_only_those_before_it() {
+    let mut faults = Vec::new();
+    for (place, layer) in LAYERS.into_iter().enumerate() {
+        // A client is built without any store.
+        let may_use = |root: &str| LAYERS[..=place].contains(&root) && (layer, root) != ("client", "store");
+        for file in rust_files(&source().join(layer)) {
+            for (index, line) in
+                fs::read_to_string(&file).unwrap().lines().take_while(|line| !line.ends_with("mod tests {")).enumerate()
+            {
+                if !roots(line).all(may_use) {
+                    faults.push(format!("{}:{}: {}", file.display(), index + 1, line.trim()));
+                }
+            }
+        }
+    }
+    assert!(
+        faults.is_empty(),
+        "these lines use a later folder, or a path of an earlier release:\n{}",
+        faults.join("\n")
+    );
+}
