@@ -40,7 +40,7 @@ use super::message::{ReadClock, StopWaiting};
 use super::task::Task;
 use crate::ledger::{Answers, Described};
 use crate::wire::access::Access;
-use crate::wire::client::{Failure, FailureCode, Outcome, TRANSFERS_MAX, Told};
+use crate::wire::client::{Failure, FailureCode, Outcome, ReplyBody, TRANSFERS_MAX};
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
 use questions::ClientQuestion;
@@ -279,15 +279,15 @@ impl ClientConnection {
             self.ready.pop_front();
             let Some(call) = self.calls.get_mut(&slot) else { continue };
             let response = match call.failure.take() {
-                Some(failure) if call.decided.is_empty() => Told::Failed(failure),
+                Some(failure) if call.decided.is_empty() => ReplyBody::Failed(failure),
                 failure => {
                     call.failure = failure;
-                    Told::Outcomes(std::mem::take(&mut call.decided))
+                    ReplyBody::Outcomes(std::mem::take(&mut call.decided))
                 }
             };
-            let is_over = call.open == 0 || matches!(response, Told::Failed(_));
+            let is_over = call.open == 0 || matches!(response, ReplyBody::Failed(_));
             if is_over && let Some(audit) = call.audit.take() {
-                audit.write_line(if let Told::Failed(failure) = &response { Some(failure) } else { None });
+                audit.write_line(if let ReplyBody::Failed(failure) = &response { Some(failure) } else { None });
             }
             outcomes.send(self.encoder.frame(call.tag, response, self.pulse.newest_version()));
             if is_over {

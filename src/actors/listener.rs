@@ -22,7 +22,7 @@ use super::index::{NO_INDEX, Statements};
 use super::message::ReadClock;
 use super::task::Task;
 use crate::wire::access::Access;
-use crate::wire::client::{Failure, FailureCode, Reply, Told};
+use crate::wire::client::{Failure, FailureCode, Reply, ReplyBody};
 use crate::wire::frame::frame_of;
 
 /// Maximum number of connected clients. Clients also get at most half of the files that the process may open, so that
@@ -192,7 +192,7 @@ impl Handler<AcceptedStream> for ListenerActor {
         if self.clients.len() >= self.clients_max && !self.make_room() {
             debug!("a client is turned away: too many are connected");
             let message = format!("{} clients wait for answers, which is the limit of this node", self.clients_max);
-            let told = Told::Failed(Failure { code: FailureCode::Busy, message });
+            let told = ReplyBody::Failed(Failure { code: FailureCode::Busy, message });
             // The frame is short, so the system accepts it at once.
             drop(stream.try_write(&frame_of(&Reply { tag: 0, told })));
             return;

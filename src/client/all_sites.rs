@@ -10,9 +10,9 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use super::reads::is_too_old;
-use super::{Client, ClientError, Heard, Hold, HoldPage, ReadLevel, WholeBalance, millis};
+use super::{Client, ClientError, FromNode, Hold, HoldPage, ReadLevel, WholeBalance, millis};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{Ask, Told};
+use crate::wire::client::{CallBody, ReplyBody};
 
 /// Time limit for the other sites. Without their answers, the chain counts.
 const SITES_WITHIN: Duration = Duration::from_secs(1);
@@ -30,11 +30,11 @@ impl Client {
         account: AccountId,
         read: ReadLevel,
         deadline: Duration,
-    ) -> Result<Heard<WholeBalance>, ClientError> {
-        let ask = |read, within| Ask::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
+    ) -> Result<FromNode<WholeBalance>, ClientError> {
+        let ask = |read, within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
         let (mut node, mut first, peers_up) =
             match self.ask(Some(account.home()), true, deadline, |within| ask(read, within)).await {
-                Ok((node, Told::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
+                Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
                 Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
                 Err(error) if is_too_old(&error) => return self.balance_at_older_nodes(account, read, deadline).await,
                 Err(error) => return Err(error),
@@ -43,7 +43,7 @@ impl Client {
         let sites = first.parts.iter().map(|part| part.site).filter(|site| peers_up.contains(site)).collect();
         let mut others = Vec::new();
         for (site, answer) in self.ask_sites(sites, deadline, |within| ask(ReadLevel::Local, within)).await {
-            let Told::WholeBalance { mut balance, .. } = answer else { continue };
+            let ReplyBody::WholeBalance { mut balance, .. } = answer else { continue };
             // The entries of the home must never be left out, so its answer comes first.
             if site == self.directory.serving_node(account.home()) {
                 balance.not_heard.clone_from(&first.not_heard);
@@ -53,7 +53,7 @@ impl Client {
         }
         let balance = first.with_answers(&others);
         self.record_height(balance.height);
-        Ok(Heard { node, told: balance })
+        Ok(FromNode { node, told: balance })
     }
 
     /// Lists up to `count` open holds on an account and for it, wherever they were made. `after` is
@@ -67,11 +67,11 @@ impl Client {
         after: Option<(AccountId, TransferId)>,
         count: usize,
         deadline: Duration,
-    ) -> Result<Heard<HoldPage>, ClientError> {
+    ) -> Result<FromNode<HoldPage>, ClientError> {
         let count = count.max(1);
-        let ask = |_| Ask::HoldPage { account, after, count: count as u64, seen: self.seen() };
+        let ask = |_| CallBody::HoldPage { account, after, count: count as u64, seen: self.seen() };
         let (node, first, peers_up) = match self.ask(Some(account.home()), true, deadline, ask).await {
-            Ok((node, Told::HoldPage { page, peers_up })) => (node, page, peers_up),
+            Ok((node, ReplyBody::HoldPage { page, peers_up })) => (node, page, peers_up),
             Ok((node, _)) => return Err(self.unexpected_response(node, "holds")),
             Err(error) if is_too_old(&error) => {
                 return self.holds_at_older_nodes(account, after, count, deadline).await;
@@ -82,7 +82,7 @@ impl Client {
         let (height, mut not_heard) = (first.height, first.not_heard.clone());
         let mut pages = BTreeMap::from([(node, first)]);
         for (site, answer) in self.ask_sites(peers_up, deadline, ask).await {
-            if let Told::HoldPage { page, .. } = answer {
+            if let ReplyBody::HoldPage { page, .. } = answer {
                 not_heard.remove(&site);
                 pages.insert(site, page);
             }
@@ -95,7 +95,7 @@ impl Client {
         let holds = pages.iter().flat_map(|(site, page)| page.holds.iter().filter(|hold| source(hold) == *site));
         let holds = holds.filter(|hold| end.is_none_or(|end| hold.key() <= end)).cloned().collect();
         let page = HoldPage::new(height, holds, count);
-        Ok(Heard { node, told: HoldPage { next: page.next.or(end), not_heard, ..page } })
+        Ok(FromNode { node, told: HoldPage { next: page.next.or(end), not_heard, ..page } })
     }
 
     /// Asks these sites at the same time, and returns the answers that come soon.
@@ -103,8 +103,8 @@ impl Client {
         &self,
         sites: BTreeSet<NodeId>,
         deadline: Duration,
-        ask: impl Fn(Duration) -> Ask,
-    ) -> Vec<(NodeId, Told)> {
+        ask: impl Fn(Duration) -> CallBody,
+    ) -> Vec<(NodeId, ReplyBody)> {
         let within = deadline.min(SITES_WITHIN);
         let answers = sites.into_iter().map(|site| timeout(within, self.ask(Some(site), false, within, &ask)));
         join_all(answers).await.into_iter().flatten().flatten().collect()

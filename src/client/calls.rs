@@ -13,7 +13,7 @@ use super::connection::locked;
 use super::error::NodeError;
 use crate::ledger::{Answer, Cause};
 use crate::types::{Amount, NodeId};
-use crate::wire::client::{Outcome, Reply, Told};
+use crate::wire::client::{Outcome, Reply, ReplyBody};
 
 /// A home's answer to one transfer.
 #[derive(Clone)]
@@ -51,7 +51,7 @@ impl BatchResult {
 pub(super) struct FinishedBatch(pub(super) BatchResult);
 
 /// The result of a call with one answer.
-pub(super) type Answered = Result<Told, Arc<NodeError>>;
+pub(super) type Answered = Result<ReplyBody, Arc<NodeError>>;
 
 /// The waiting calls of one connection. Callers add them, and the reader task completes them.
 pub(super) struct Calls {
@@ -172,24 +172,24 @@ impl Calls {
         table.last_reply = Instant::now();
         if tag == 0 || tag > table.tag {
             return Err(match response {
-                Told::Failed(failure) => failure.message,
+                ReplyBody::Failed(failure) => failure.message,
                 _ => format!("it answered call {tag}, which was never made"),
             });
         }
         let Some(waiting) = table.waiting.remove(&tag) else { return Ok(()) };
         match (waiting, response) {
-            (Waiting::One(answer), Told::Failed(failure)) => {
+            (Waiting::One(answer), ReplyBody::Failed(failure)) => {
                 // The caller may have stopped waiting, so errors of `send` are ignored here and below.
                 let _ = answer.send(Err(Arc::new(NodeError::Failed { node: self.node, failure })));
             }
             (Waiting::One(answer), response) => {
                 let _ = answer.send(Ok(response));
             }
-            (Waiting::Batch { answers, ended, .. }, Told::Failed(failure)) => {
+            (Waiting::Batch { answers, ended, .. }, ReplyBody::Failed(failure)) => {
                 let error = Some(Arc::new(NodeError::Failed { node: self.node, failure }));
                 let _ = ended.send(FinishedBatch(BatchResult { answers, sent: true, error }));
             }
-            (Waiting::Batch { mut answers, open, ended }, Told::Outcomes(outcomes)) => {
+            (Waiting::Batch { mut answers, open, ended }, ReplyBody::Outcomes(outcomes)) => {
                 let filled = fill(&mut answers, outcomes, self.node);
                 let open = match &filled {
                     Ok(count) => open - count,

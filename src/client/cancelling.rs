@@ -17,7 +17,7 @@ use super::transfers::Cancelling;
 use super::{Client, Findings, Receipt, moment_after};
 use crate::ledger::{Action, Answer, Cause, Found, Reason, Verdict, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
-use crate::wire::client::{Ask, FailureCode, Told};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody};
 use crate::wire::wall_clock_ms;
 
 /// The minimum time for searching a chain. A long chain takes longer than most deadlines, and the caller needs a
@@ -232,12 +232,12 @@ impl Client {
     ) -> Result<Vec<(AccountId, Receipt)>, Missed> {
         let mut receipts = Vec::new();
         for part in parts {
-            let response = self.try_once(node, until, Ask::Cancel { id, account: *part }).await;
+            let response = self.try_once(node, until, CallBody::Cancel { id, account: *part }).await;
             let response = response.map_err(|(error, retry)| match error.node_error() {
                 Some(last) if last.code() == FailureCode::Version.name() => (ClientError::WrongPlace(last), retry),
                 _ => (error, retry),
             })?;
-            let Told::Outcomes(mut outcomes) = response else {
+            let ReplyBody::Outcomes(mut outcomes) = response else {
                 return Err(self.unexpected_response(node, "an outcome").into());
             };
             let outcome = outcomes.pop().and_then(|mut outcome| {
@@ -322,8 +322,8 @@ impl Client {
     /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some
     /// seconds after it has answered `expired`.
     pub(super) async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
-        let response = self.try_once(home, Instant::now() + LOOKUP_WITHIN, Ask::Status).await;
-        let Ok(Told::Status(status)) = response else { return None };
+        let response = self.try_once(home, Instant::now() + LOOKUP_WITHIN, CallBody::Status).await;
+        let Ok(ReplyBody::Status(status)) = response else { return None };
         status.clock_ms.filter(|from_ms| *from_ms > wall_clock_ms())
     }
 

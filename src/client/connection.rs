@@ -21,8 +21,8 @@ use super::units::KnownUnits;
 use crate::ledger::block::NODES_MAX;
 use crate::types::{FurtherUnit, NodeId};
 use crate::wire::client::{
-    Ask, CLIENT_PROTOCOL_VERSION, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyFrame, Told, Welcome,
-    common_version,
+    CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
+    Welcome, common_version,
 };
 use crate::wire::connect::connect_any;
 use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_value};
@@ -144,7 +144,7 @@ impl NodeConnection {
     /// Reads the node's clock again. Returns false if the node does not answer.
     async fn read_clock(&self) -> bool {
         let began = Instant::now();
-        let Some(Told::Welcome(welcome)) = self.ask_best_effort(greeting(None), CLOCK_WITHIN).await else {
+        let Some(ReplyBody::Welcome(welcome)) = self.ask_best_effort(greeting(None), CLOCK_WITHIN).await else {
             return false;
         };
         locked(&self.steady).learn(SteadyReading::new(welcome.steady_ms, began));
@@ -152,7 +152,7 @@ impl NodeConnection {
     }
 
     /// Sends a call whose answer is not essential. A slow answer is no reason to close the connection.
-    pub(super) async fn ask_best_effort(&self, ask: Ask, within: Duration) -> Option<Told> {
+    pub(super) async fn ask_best_effort(&self, ask: CallBody, within: Duration) -> Option<ReplyBody> {
         let (_permit, queue_slot) = self.reserve_call(Instant::now() + within).await?;
         let (tag, answer) = self.calls.wait_for_one().ok()?;
         queue_slot.send(self.frame(tag.number(), ask));
@@ -171,7 +171,11 @@ impl NodeConnection {
     }
 
     /// Sends a call with one answer. `ask` gets the time that the node may take.
-    pub(super) async fn ask(&self, until: Instant, ask: impl FnOnce(Duration) -> Ask) -> Result<Told, Arc<NodeError>> {
+    pub(super) async fn ask(
+        &self,
+        until: Instant,
+        ask: impl FnOnce(Duration) -> CallBody,
+    ) -> Result<ReplyBody, Arc<NodeError>> {
         let began = Instant::now();
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
@@ -184,7 +188,12 @@ impl NodeConnection {
     }
 
     /// Sends a call with `count` orders, and waits until all have answers, or until the deadline.
-    pub(super) async fn submit(&self, until: Instant, count: usize, ask: impl FnOnce(Duration) -> Ask) -> BatchResult {
+    pub(super) async fn submit(
+        &self,
+        until: Instant,
+        count: usize,
+        ask: impl FnOnce(Duration) -> CallBody,
+    ) -> BatchResult {
         let began = Instant::now();
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else {
             return BatchResult::unsent(count, self.last_error());
@@ -205,7 +214,7 @@ impl NodeConnection {
     }
 
     /// Encodes a call. A node that knows no further units has none.
-    fn frame(&self, tag: u64, ask: Ask) -> Vec<u8> {
+    fn frame(&self, tag: u64, ask: CallBody) -> Vec<u8> {
         let is_checked = self.protocol_version >= KNOWS_FURTHER_UNITS && ask.has_amounts();
         frame_of(&CallFrame::new(tag, ask, self.units.parsed_with().filter(|_| is_checked)))
     }

@@ -14,7 +14,7 @@ use super::directory::NotFound;
 use super::{Client, ClientError, NodeError, Outcome, Payment, Receipt, moment_after};
 use crate::ledger::{Reason, Verdict, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{Ask, Told};
+use crate::wire::client::{CallBody, ReplyBody};
 
 /// The search for the deciding sites of one batch.
 struct SiteSearch {
@@ -130,7 +130,8 @@ impl Client {
 
     /// Returns true if the site of `share` has approved a payment with this id out of it, or is deciding about one.
     async fn has_accepted(&self, share: AccountId, id: TransferId, until: Instant) -> bool {
-        let Ok(Told::Traces { traces, .. }) = self.try_once(share.home(), until, Ask::Trace { id }).await else {
+        let Ok(ReplyBody::Traces { traces, .. }) = self.try_once(share.home(), until, CallBody::Trace { id }).await
+        else {
             return false;
         };
         traces.iter().any(|found| found.from == share && !matches!(found.verdict, Verdict::Refused(_)))

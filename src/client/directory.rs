@@ -18,7 +18,7 @@ use super::error::NodeError;
 use super::greeting::Greeter;
 use super::units::KnownUnits;
 use crate::types::{Hash, NodeId};
-use crate::wire::client::{Ask, Told, Welcome};
+use crate::wire::client::{CallBody, ReplyBody, Welcome};
 use crate::wire::connect::look_up;
 
 /// Maximum number of learned addresses that are tried in addition to the given ones: two for each node of the largest
@@ -270,7 +270,7 @@ impl Directory {
             return self.open(address, expected, until).await;
         };
         let soon = until.min(Instant::now() + self.connect_within);
-        if let Ok(Told::Status(status)) = connection.ask(soon, |_| Ask::Status).await {
+        if let Ok(ReplyBody::Status(status)) = connection.ask(soon, |_| CallBody::Status).await {
             self.clocks.learn(&status);
             self.learn(connection.node(), status.homes);
         }

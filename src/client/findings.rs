@@ -13,7 +13,7 @@ use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN};
 use super::{Client, Payer, moment_after};
 use crate::ledger::{Found, Trace, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{Ask, Referred, Told};
+use crate::wire::client::{CallBody, Referred, ReplyBody};
 
 /// All uses of an id, from the answers of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -146,9 +146,9 @@ impl Client {
         let mut heard = BTreeSet::new();
         let deciders = self.deciders(payer).unwrap_or_default();
         // Use the whole deadline for one attempt, because a retry would begin the search of a long chain again.
-        let ask = move |node| self.try_for(node, until, until, Ask::Trace { id });
+        let ask = move |node| self.try_for(node, until, until, CallBody::Trace { id });
         let take = |node, response| {
-            let Told::Traces { height, traces } = response else {
+            let ReplyBody::Traces { height, traces } = response else {
                 return Err(self.unexpected_response(node, "traces"));
             };
             self.record_height(height);
@@ -179,8 +179,8 @@ impl Client {
         for undecided in found.values_mut().filter(|found| found.verdict == Verdict::Pending) {
             let (home, soon) = (undecided.from.home(), Instant::now() + REMAINING_NODES_WITHIN);
             if let Ok(connection) = self.directory.connection(Some(home), soon).await
-                && let Some(Told::Traces { traces, .. }) =
-                    connection.ask_best_effort(Ask::Trace { id }, REMAINING_NODES_WITHIN).await
+                && let Some(ReplyBody::Traces { traces, .. }) =
+                    connection.ask_best_effort(CallBody::Trace { id }, REMAINING_NODES_WITHIN).await
                 && let Some(now) = traces.into_iter().find(|now| now.from == undecided.from)
             {
                 *undecided = now;

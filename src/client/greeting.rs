@@ -12,15 +12,16 @@ use crate::types::FurtherUnit;
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Identity, Party};
 use crate::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, FailureCode, ReplyFrame, Told, Welcome, common_version,
+    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, ReplyBody, ReplyFrame, Welcome,
+    common_version,
 };
 use crate::wire::frame::{FrameError, read_value, write_frame};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 
 /// Returns the first call of a client.
-pub(super) fn greeting(token: Option<&str>) -> Ask {
+pub(super) fn greeting(token: Option<&str>) -> CallBody {
     let token = token.map(str::to_owned);
-    Ask::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token }
+    CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token }
 }
 
 /// Opens connections. A client with an identity uses TLS only.
@@ -85,13 +86,13 @@ impl Greeter {
                 (_, error) => unreachable(explain_missing_welcome(&error)),
             })?;
         let welcome = match reply.told {
-            Told::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
-            Told::Welcome(Welcome { version: theirs, .. }) => {
+            ReplyBody::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
+            ReplyBody::Welcome(Welcome { version: theirs, .. }) => {
                 let why = format!("it speaks version {theirs}, the client supports up to {CLIENT_PROTOCOL_NEWEST}");
                 return Err(version(why));
             }
-            Told::Failed(failure) if failure.code == FailureCode::Version => return Err(version(failure.message)),
-            Told::Failed(failure) => return Err(unreachable(failure.message)),
+            ReplyBody::Failed(failure) if failure.code == FailureCode::Version => return Err(version(failure.message)),
+            ReplyBody::Failed(failure) => return Err(unreachable(failure.message)),
             _ => return Err(unreachable("it did not identify itself".to_owned())),
         };
         match shown {

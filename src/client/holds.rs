@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use super::cancelling::{has_expired, is_same_request};
 use super::error::{Outcome, Unknown, Why};
-use super::{Client, ClientError, Heard, Payment, Receipt, moment_after};
+use super::{Client, ClientError, FromNode, Payment, Receipt, moment_after};
 use crate::ledger::{Cause, Found, Verdict, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{Ask, Hold, Told};
+use crate::wire::client::{CallBody, Hold, ReplyBody};
 use crate::wire::wall_clock_ms;
 
 /// The time for one home to list its holds. After that, the others are asked.
@@ -32,10 +32,10 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub async fn holds(&self, account: AccountId, deadline: Duration) -> Result<Heard<Vec<Hold>>, ClientError> {
-        let (node, response) = self.ask(Some(account.home()), true, deadline, |_| Ask::Holds { account }).await?;
-        let Told::Holds(holds) = response else { return Err(self.unexpected_response(node, "holds")) };
-        Ok(Heard { node, told: holds })
+    pub async fn holds(&self, account: AccountId, deadline: Duration) -> Result<FromNode<Vec<Hold>>, ClientError> {
+        let (node, response) = self.ask(Some(account.home()), true, deadline, |_| CallBody::Holds { account }).await?;
+        let ReplyBody::Holds(holds) = response else { return Err(self.unexpected_response(node, "holds")) };
+        Ok(FromNode { node, told: holds })
     }
 
     /// Finds an open hold by its id, in the list of the first of these accounts that the client may read.
@@ -48,7 +48,7 @@ impl Client {
         let mut failed = None;
         for account in accounts {
             match self.holds(*account, within).await {
-                Ok(Heard { told: holds, .. }) => return Ok(holds.into_iter().find(|hold| hold.id == id)),
+                Ok(FromNode { told: holds, .. }) => return Ok(holds.into_iter().find(|hold| hold.id == id)),
                 Err(error) => failed = failed.or(Some(error)),
             }
         }
@@ -216,10 +216,10 @@ impl Client {
         if !hold.from.is_share() && self.shares_at(hold.from.home(), hold.from, within).await.ok()?.is_empty() {
             return None;
         }
-        let ask = |_| Ask::Trace { id: hold.id };
+        let ask = |_| CallBody::Trace { id: hold.id };
         let response =
             self.ask(Some(hold.from.home()), true, until.saturating_duration_since(Instant::now()), ask).await;
-        let Ok((_, Told::Traces { traces, .. })) = response else { return None };
+        let Ok((_, ReplyBody::Traces { traces, .. })) = response else { return None };
         let is_elsewhere = |found: &&Found| found.from != hold.from && found.from.purse() == hold.from.purse();
         approval_of(hold, traces.iter().filter(is_elsewhere))
     }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Client, ClientError, Heard};
-use crate::wire::client::{AccountsPage, AccountsQuery, Ask, PaymentsPage, PaymentsQuery, Told};
+use super::{Client, ClientError, FromNode};
+use crate::wire::client::{AccountsPage, AccountsQuery, CallBody, PaymentsPage, PaymentsQuery, ReplyBody};
 
 impl Client {
     /// Returns a page of the settled accounts that this client may read, with their states and balances.
@@ -17,14 +17,14 @@ impl Client {
         &self,
         query: &AccountsQuery,
         deadline: Duration,
-    ) -> Result<Heard<AccountsPage>, ClientError> {
-        let ask = || Ask::Accounts(AccountsQuery { seen: self.seen().max(query.seen), ..query.clone() });
+    ) -> Result<FromNode<AccountsPage>, ClientError> {
+        let ask = || CallBody::Accounts(AccountsQuery { seen: self.seen().max(query.seen), ..query.clone() });
         match self.ask_for_list(ask, deadline).await? {
-            Heard { node, told: Told::Accounts(page) } if page.next.is_none() || page.next > query.after => {
+            FromNode { node, told: ReplyBody::Accounts(page) } if page.next.is_none() || page.next > query.after => {
                 self.record_height(page.height);
-                Ok(Heard { node, told: page })
+                Ok(FromNode { node, told: page })
             }
-            Heard { node, .. } => Err(self.unexpected_response(node, "the next accounts")),
+            FromNode { node, .. } => Err(self.unexpected_response(node, "the next accounts")),
         }
     }
 
@@ -57,24 +57,30 @@ impl Client {
         &self,
         query: &PaymentsQuery,
         deadline: Duration,
-    ) -> Result<Heard<PaymentsPage>, ClientError> {
-        let ask = || Ask::Payments(Box::new(PaymentsQuery { seen: self.seen().max(query.seen), ..query.clone() }));
+    ) -> Result<FromNode<PaymentsPage>, ClientError> {
+        let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen: self.seen().max(query.seen), ..query.clone() }));
         match self.ask_for_list(ask, deadline).await? {
-            Heard { node, told: Told::Payments(mut page) } if query.before.is_none() || page.next < query.before => {
+            FromNode { node, told: ReplyBody::Payments(mut page) }
+                if query.before.is_none() || page.next < query.before =>
+            {
                 self.record_height(page.height);
                 // Nodes compare only the numbers.
                 if is_for_own_unit(query) {
                     let units = self.directory.units.table();
                     page.payments.retain(|payment| units.further_of(payment.from).is_none());
                 }
-                Ok(Heard { node, told: page })
+                Ok(FromNode { node, told: page })
             }
-            Heard { node, .. } => Err(self.unexpected_response(node, "the next payments")),
+            FromNode { node, .. } => Err(self.unexpected_response(node, "the next payments")),
         }
     }
 
     /// Asks each node in turn, and begins with one whose address this client was given.
-    async fn ask_for_list(&self, ask: impl Fn() -> Ask, deadline: Duration) -> Result<Heard<Told>, ClientError> {
+    async fn ask_for_list(
+        &self,
+        ask: impl Fn() -> CallBody,
+        deadline: Duration,
+    ) -> Result<FromNode<ReplyBody>, ClientError> {
         self.nodes(deadline).await?;
         self.ask_any(self.given_nodes().first().copied(), ask, deadline).await
     }

@@ -11,12 +11,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::error::{ClientError, NodeError};
-use super::reads::{Heard, MoreAnswers, Retry};
+use super::reads::{FromNode, MoreAnswers, Retry};
 use super::status::STATUS_WITHIN;
 use super::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
-use crate::wire::client::{Ask, Failure, FailureCode, MemberStatus, PeerStatus, State, Status, Told};
+use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, PeerStatus, ReplyBody, State, Status};
 use crate::wire::members::{NO_ROOM, name_is_used_up};
 
 /// The largest difference between clocks with which nodes can be replaced or removed.
@@ -43,12 +43,12 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub async fn members(&self, deadline: Duration) -> Result<Heard<Vec<MemberStatus>>, ClientError> {
-        let Heard { node, told: response } = self.ask_any(None, || Ask::Members, deadline).await?;
-        let Told::Members(members) = response else {
+    pub async fn members(&self, deadline: Duration) -> Result<FromNode<Vec<MemberStatus>>, ClientError> {
+        let FromNode { node, told: response } = self.ask_any(None, || CallBody::Members, deadline).await?;
+        let ReplyBody::Members(members) = response else {
             return Err(self.unexpected_response(node, "the nodes of its bank"));
         };
-        Ok(Heard { node, told: members })
+        Ok(FromNode { node, told: members })
     }
 
     /// Lets the bank continue with the new store that `node` shows, because the old one is lost. Unsettled approvals of
@@ -57,20 +57,22 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the node is there with its old store.
-    pub async fn replace(&self, node: NodeId, deadline: Duration) -> Result<Heard<Height>, ClientError> {
+    pub async fn replace(&self, node: NodeId, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
         self.check_clocks().await?;
         let until = moment_after(Instant::now(), deadline);
         let (contact, store) = self.wait_for_new_store(node, until).await?;
         let Some(store) = store else {
             // Another call has let it in.
             self.wait_until_serving(node, self.seen(), until).await?;
-            return Ok(Heard { node: contact, told: self.seen() });
+            return Ok(FromNode { node: contact, told: self.seen() });
         };
-        let ask = |within| Ask::Replace { node, store, within_ms: millis(within) };
+        let ask = |within| CallBody::Replace { node, store, within_ms: millis(within) };
         let (contact, response) = self.change(contact, &[node].into(), until, ask).await?;
-        let Told::Replaced { height } = response else { return Err(self.unexpected_response(contact, "a height")) };
+        let ReplyBody::Replaced { height } = response else {
+            return Err(self.unexpected_response(contact, "a height"));
+        };
         self.wait_until_serving_after_loss(node, height, until).await?;
-        Ok(Heard { node: contact, told: height })
+        Ok(FromNode { node: contact, told: height })
     }
 
     /// Adds `node` to the bank, once it has shown itself. Returns the height from which it belongs to the bank. The
@@ -78,7 +80,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the bank has a node of that name.
-    pub async fn add(&self, node: NodeId, deadline: Duration) -> Result<Heard<Height>, ClientError> {
+    pub async fn add(&self, node: NodeId, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
         let mut waits_for = None;
@@ -88,7 +90,7 @@ impl Client {
                 Ok((contact, member)) => match self.try_to_add(node, (contact, member), until).await? {
                     Addition::Done(height) => {
                         self.wait_until_serving(node, height, until).await?;
-                        return Ok(Heard { node: contact, told: height });
+                        return Ok(FromNode { node: contact, told: height });
                     }
                     Addition::Waits(error) => waits_for = Some(error),
                     Addition::Asked => continue,
@@ -113,7 +115,7 @@ impl Client {
         let waits = |text| Ok(Addition::Waits(failed(contact, FailureCode::NotReady, text)));
         // The contact has not seen the node. The change is sent anyway, so that a client without the right fails now.
         let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
-            self.check_objections(contact, Ask::Add { node, store: NO_STORE, within_ms: 0 }).await?;
+            self.check_objections(contact, CallBody::Add { node, store: NO_STORE, within_ms: 0 }).await?;
             return waits(format!(
                 "{node} has not connected to {contact}: start it with --founders, with {contact} among its --peer, and \
                  with the --opening or --genesis of the others; its log shows what is wrong"
@@ -135,7 +137,7 @@ impl Client {
             },
             // The node is no member, and has tried to connect: ask the bank to add it with that store.
             PeerStatus { newcomer: Some(store), .. } if outside => {
-                let ask = |within| Ask::Add { node, store, within_ms: millis(within) };
+                let ask = |within| CallBody::Add { node, store, within_ms: millis(within) };
                 match self.change(contact, &[node].into(), until, ask).await {
                     Err(error) if matches!(error, ClientError::Failed(_)) || Instant::now() >= until => Err(error),
                     // All nodes restart then, and the next poll shows the result.
@@ -160,8 +162,8 @@ impl Client {
     }
 
     async fn not_ready_reason(&self, node: NodeId) -> String {
-        let response = self.try_once(node, Instant::now() + STATUS_WITHIN, Ask::Status).await;
-        let Ok(Told::Status(Status { state, reason, homes, peers_up, .. })) = response else {
+        let response = self.try_once(node, Instant::now() + STATUS_WITHIN, CallBody::Status).await;
+        let Ok(ReplyBody::Status(Status { state, reason, homes, peers_up, .. })) = response else {
             return "it has not caught up yet; ask again".to_owned();
         };
         let missing: Vec<_> = homes.keys().filter(|peer| **peer != node && !peers_up.contains(peer)).collect();
@@ -190,7 +192,12 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub async fn remove(&self, node: NodeId, heir: NodeId, deadline: Duration) -> Result<Heard<Height>, ClientError> {
+    pub async fn remove(
+        &self,
+        node: NodeId,
+        heir: NodeId,
+        deadline: Duration,
+    ) -> Result<FromNode<Height>, ClientError> {
         let runs = self.is_serving(node).await?;
         self.remove_as(node, heir, runs, deadline).await
     }
@@ -205,7 +212,7 @@ impl Client {
         heir: NodeId,
         runs: bool,
         deadline: Duration,
-    ) -> Result<Heard<Height>, ClientError> {
+    ) -> Result<FromNode<Height>, ClientError> {
         self.check_clocks().await?;
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
@@ -214,7 +221,7 @@ impl Client {
             match self.member_seen_by_peer(node, left()).await {
                 // Done: another node reports that the node has left, with this heir.
                 Ok((contact, Some(MemberStatus { heir: Some(now), .. }))) if now == heir => {
-                    break Heard { node: contact, told: self.seen() };
+                    break FromNode { node: contact, told: self.seen() };
                 }
                 Err(error) if is_last => return Err(error),
                 // Only another node can remove a node that is off, and none has answered. Poll again.
@@ -226,7 +233,7 @@ impl Client {
                         Ok((contact, _)) if !runs => (contact, [node].into()),
                         _ => (node, BTreeSet::new()),
                     };
-                    let ask = |within| Ask::Remove { node, heir, within_ms: millis(within) };
+                    let ask = |within| CallBody::Remove { node, heir, within_ms: millis(within) };
                     match self.change(contact, &without, until, ask).await {
                         Err(error @ ClientError::Failed { .. }) => return Err(error),
                         // The time is over, and the node has stopped. Only the operator may give up its approvals.
@@ -283,8 +290,8 @@ impl Client {
         let Some(other) = report.nodes.values().flatten().find(ready) else {
             return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));
         };
-        let (contact, response) = self.ask(Some(other.node), false, within, |_| Ask::Members).await?;
-        let Told::Members(members) = response else {
+        let (contact, response) = self.ask(Some(other.node), false, within, |_| CallBody::Members).await?;
+        let ReplyBody::Members(members) = response else {
             return Err(self.unexpected_response(contact, "the nodes of its bank"));
         };
         Ok((contact, members.into_iter().find(|member| member.node == node)))
@@ -311,8 +318,8 @@ impl Client {
         let nodes = self.directory.homes().into_keys().chain([node]).collect::<BTreeSet<_>>();
         let check_node = |other| async move {
             let silent = || (ClientError::Late(Arc::new(NodeError::Silent { node: other })), Retry::Later);
-            match self.try_once(other, until, Ask::Status).await {
-                Ok(Told::Status(Status { state, height: node_height, .. }))
+            match self.try_once(other, until, CallBody::Status).await {
+                Ok(ReplyBody::Status(Status { state, height: node_height, .. }))
                     if node_height >= height && (other != node || state == State::Ready) =>
                 {
                     Ok(())
@@ -339,7 +346,7 @@ impl Client {
 
     /// Sends the change with a dummy store, to fail early instead of waiting for the node. Returns an error only if a
     /// retry cannot help, for example because this client lacks the right.
-    async fn check_objections(&self, contact: NodeId, change: Ask) -> Result<(), ClientError> {
+    async fn check_objections(&self, contact: NodeId, change: CallBody) -> Result<(), ClientError> {
         match self.try_once(contact, Instant::now() + STATUS_WITHIN, change).await {
             Err((error @ ClientError::Failed(_), _)) => Err(error),
             _ => Ok(()),
@@ -353,8 +360,8 @@ impl Client {
         contact: NodeId,
         without: &BTreeSet<NodeId>,
         until: Instant,
-        ask: impl Fn(Duration) -> Ask,
-    ) -> Result<(NodeId, Told), ClientError> {
+        ask: impl Fn(Duration) -> CallBody,
+    ) -> Result<(NodeId, ReplyBody), ClientError> {
         let left = || until.saturating_duration_since(Instant::now());
         let error = match self.try_for(contact, until, until, ask(left())).await {
             Ok(response) => return Ok((contact, response)),
@@ -405,7 +412,7 @@ impl Client {
             if std::mem::take(&mut is_first)
                 && let Some(other) = others().find(|status| status.state == State::Ready)
             {
-                let ask = Ask::Replace { node, store: NO_STORE, within_ms: 0 };
+                let ask = CallBody::Replace { node, store: NO_STORE, within_ms: 0 };
                 self.check_objections(other.node, ask).await?;
             }
             if Instant::now() + POLL_INTERVAL >= until {

@@ -6,7 +6,7 @@
 //! - [`Client::whole_balance`], [`Client::whole_statement`], [`Client::find`], [`Client::chain`]: reads.
 //! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
-//! - [`Outcome`], [`Receipt`], [`Heard`], [`ClientError`]: the results of these calls.
+//! - [`Outcome`], [`Receipt`], [`FromNode`], [`ClientError`]: the results of these calls.
 //! - [`render`]: the same as JSON and as text. `history`: compares recorded calls with the chain.
 //!
 //! A [`Client`] gets the client addresses of some nodes, and learns those of the others from them. It has one
@@ -20,22 +20,22 @@
 //! ```no_run
 //! use std::time::Duration;
 //!
-//! use paxos_banking::client::{Client, ClientOptions, Outcome, ReadLevel};
-//! use paxos_banking::ledger::{Request, Wait};
+//! use paxos_banking::client::{Client, ClientOptions, Outcome, Payment, ReadLevel};
+//! use paxos_banking::ledger::Wait;
 //! use paxos_banking::types::Amount;
 //!
 //! #[tokio::main(flavor = "current_thread")]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let bank = Client::new(["127.0.0.1:7101", "127.0.0.1:7102"], ClientOptions::default())?;
 //!     let (from, to, amount) = ("A".parse()?, "B".parse()?, Amount::new(250));
-//!     let request = Request { id: bank.new_id(), from, to, amount, wait: Wait::Local };
-//!     match bank.transfer(request, Duration::from_secs(10)).await? {
+//!     let payment = Payment::new(bank.new_id(), from, to, amount);
+//!     match bank.pay(&payment, Wait::Local, Duration::from_secs(10)).await?.outcome {
 //!         Outcome::Approved(approval) => println!("approved as entry {}:{}", approval.origin, approval.seq),
 //!         Outcome::Refused(reason) => println!("refused: {}", reason.code()),
 //!         Outcome::Unknown(unknown) => println!("ask again for {}: {}", unknown.id, unknown.why),
 //!     }
 //!     let balance = bank.balance(from, ReadLevel::Settled, Duration::from_secs(5)).await?;
-//!     println!("{from} has {}, says node {} at height {}", balance.told.settled, balance.node, balance.told.height);
+//!     println!("{from} has {}, says node {} at height {}", balance.settled, balance.node, balance.height);
 //!     Ok(())
 //! }
 //! ```
@@ -100,7 +100,9 @@ pub(crate) use payer::Payer;
 #[doc(hidden)]
 pub use payer::parts_at;
 pub use payments::Payment;
-pub use reads::Heard;
+pub use reads::FromNode;
+#[doc(hidden)]
+pub use reads::FromNode as Heard;
 pub use receipt::Receipt;
 pub use recorded::{balance_line, outcome_line, receipt_line};
 pub use statements::{PastBalance, StatementPages, WholeStatement};

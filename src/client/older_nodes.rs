@@ -7,11 +7,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::reads::is_too_old;
-use super::{Balance, Client, ClientError, Heard, HoldPage, PartBalance, Payer, ReadLevel, WholeBalance, millis};
+use super::{Balance, Client, ClientError, FromNode, HoldPage, PartBalance, Payer, ReadLevel, WholeBalance, millis};
 use crate::ledger::HoldId;
 use crate::ledger::home::sum;
 use crate::types::{AccountId, NodeId, Seq};
-use crate::wire::client::{Ask, Told};
+use crate::wire::client::{CallBody, ReplyBody};
 
 impl Client {
     /// Returns the balance at the home, and the settled balances of the shares. The total lacks money that the home is
@@ -21,8 +21,8 @@ impl Client {
         account: AccountId,
         read: ReadLevel,
         within: Duration,
-    ) -> Result<Heard<WholeBalance>, ClientError> {
-        let Heard { node, told: own } = self.balance(account, read, within).await?;
+    ) -> Result<FromNode<WholeBalance>, ClientError> {
+        let FromNode { node, told: own } = self.balance(account, read, within).await?;
         let holds = match self.holds(account, within).await {
             Err(error) if is_too_old(&error) => Vec::new(),
             holds => holds?.told,
@@ -35,7 +35,7 @@ impl Client {
         let shares = self.shares_at(node, account, within).await?;
         let parts = [&own].into_iter().chain(&shares).map(part).collect();
         let balance = WholeBalance::new(account, own.height, own.state, parts);
-        Ok(Heard { node, told: WholeBalance { not_heard: own.not_heard, ..balance } })
+        Ok(FromNode { node, told: WholeBalance { not_heard: own.not_heard, ..balance } })
     }
 
     /// Returns a page of the holds that one node knows.
@@ -45,12 +45,12 @@ impl Client {
         after: Option<HoldId>,
         count: usize,
         within: Duration,
-    ) -> Result<Heard<HoldPage>, ClientError> {
+    ) -> Result<FromNode<HoldPage>, ClientError> {
         let height = self.balance(account, ReadLevel::Settled, within).await?.told.height;
-        let Heard { node, told: mut holds } = self.holds(account, within).await?;
+        let FromNode { node, told: mut holds } = self.holds(account, within).await?;
         holds.retain(|hold| Some(hold.key()) > after);
         let not_heard = self.directory.homes().into_keys().filter(|other| *other != node).collect();
-        Ok(Heard { node, told: HoldPage { not_heard, ..HoldPage::new(height, holds, count) } })
+        Ok(FromNode { node, told: HoldPage { not_heard, ..HoldPage::new(height, holds, count) } })
     }
 
     /// Returns the balances of the shares of an account in the chain of `node`, or of the next node that answers.
@@ -63,9 +63,9 @@ impl Client {
         let shares = self.parts_of(Payer::Account(account)).into_iter().filter(|part| *part != account);
         let balances = shares.map(async |share| {
             let (read, seen) = (ReadLevel::Settled, self.seen());
-            let ask = |within| Ask::Balance { account: share, read, seen, within_ms: millis(within) };
+            let ask = |within| CallBody::Balance { account: share, read, seen, within_ms: millis(within) };
             match self.ask(Some(node), true, within, ask).await {
-                Ok((_, Told::Balance(balance))) if balance.account == share => Ok(Some(balance)),
+                Ok((_, ReplyBody::Balance(balance))) if balance.account == share => Ok(Some(balance)),
                 Ok((node, _)) => Err(self.unexpected_response(node, "a balance")),
                 Err(error) if error.code() == "unknown_account" => Ok(None),
                 Err(error) => Err(error),

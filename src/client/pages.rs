@@ -9,7 +9,7 @@ use super::Client;
 use super::error::ClientError;
 use crate::ledger::{Block, Entry, Extras};
 use crate::types::{Height, NodeId, Seq};
-use crate::wire::client::{Ask, Told};
+use crate::wire::client::{CallBody, ReplyBody};
 
 /// The unsettled entries in the log of one home, page by page.
 pub struct LogPages {
@@ -67,11 +67,11 @@ impl LogPages {
     /// As [`LogPages::next`].
     pub async fn next_with_extras(&mut self) -> Result<Option<(Vec<Entry>, Extras)>, ClientError> {
         let Some(from) = self.next else { return Ok(None) };
-        let ask = |_| Ask::Log { from };
+        let ask = |_| CallBody::Log { from };
         let (node, response) = self.client.ask(Some(self.node), false, self.page_within, ask).await?;
         let (page, extras) = match response {
-            Told::Log(page) => (page, Extras::default()),
-            Told::Entries { entries, extras } => (entries, extras),
+            ReplyBody::Log(page) => (page, Extras::default()),
+            ReplyBody::Entries { entries, extras } => (entries, extras),
             _ => return Err(self.client.unexpected_response(node, "its log")),
         };
         // Entries that were settled meanwhile are missing, so numbers may be skipped. They must still increase.
@@ -106,12 +106,12 @@ impl ChainPages {
         if from > to {
             return Ok(None);
         }
-        let ask = Ask::Chain { from, to };
+        let ask = CallBody::Chain { from, to };
         let (node, response) = match self.node {
             Some(node) => self.client.ask(Some(node), false, self.page_within, |_| ask.clone()).await?,
             None => self.ask_any_node(ask).await?,
         };
-        let Told::Chain { height, blocks } = response else {
+        let ReplyBody::Chain { height, blocks } = response else {
             return Err(self.client.unexpected_response(node, "its chain"));
         };
         self.node = Some(node);
@@ -133,7 +133,7 @@ impl ChainPages {
 
     /// Asks any node. If its chain is lower than the greatest height that this client has seen, asks each other node
     /// once.
-    async fn ask_any_node(&self, ask: Ask) -> Result<(NodeId, Told), ClientError> {
+    async fn ask_any_node(&self, ask: CallBody) -> Result<(NodeId, ReplyBody), ClientError> {
         let mut found = self.client.ask(None, true, self.page_within, |_| ask.clone()).await?;
         let first = found.0;
         for other in self.client.directory.homes().into_keys().filter(|node| *node != first) {
@@ -152,9 +152,9 @@ impl ChainPages {
 }
 
 /// Returns the height of the chain in an answer with blocks.
-fn height_of(response: &Told) -> Option<Height> {
+fn height_of(response: &ReplyBody) -> Option<Height> {
     match response {
-        Told::Chain { height, .. } => Some(*height),
+        ReplyBody::Chain { height, .. } => Some(*height),
         _ => None,
     }
 }

@@ -59,7 +59,7 @@ impl Payer {
     pub(super) fn is_replaced_in(self, found: &Found) -> bool {
         let Self::Part(part) = self else { return false };
         let is_other_part = part.is_share() && found.from != part && found.from.purse() == part.purse();
-        let is_order = found.details.as_ref().is_some_and(Details::is_order);
+        let is_order = found.details.as_ref().is_some_and(Details::is_invoice);
         is_other_part && is_order && matches!(found.verdict, Verdict::Approved(_))
     }
 }

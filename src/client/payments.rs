@@ -66,7 +66,7 @@ impl Payment {
 
     /// Returns true if the payment has a reference and names a site, which need not be the one that makes it (S10).
     pub(crate) fn is_order_at_site(&self) -> bool {
-        self.details.is_order() && self.from.is_share()
+        self.details.is_invoice() && self.from.is_share()
     }
 
     /// Returns what the payment asks for: a transfer, a hold, or the release of a hold.

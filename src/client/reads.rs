@@ -12,15 +12,23 @@ use super::error::{ClientError, NodeError};
 use super::{Client, millis, moment_after};
 use crate::ledger::Genesis;
 use crate::types::{AccountId, Height, NodeId, UnitTable};
-use crate::wire::client::{Ask, Balance, Failure, FailureCode, ReadLevel, Told};
+use crate::wire::client::{Balance, CallBody, Failure, FailureCode, ReadLevel, ReplyBody};
 
 /// An answer, and the node that it came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Heard<T> {
+pub struct FromNode<T> {
     /// The node that answered.
     pub node: NodeId,
     /// The answer.
     pub told: T,
+}
+
+impl<T> std::ops::Deref for FromNode<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.told
+    }
 }
 
 /// Time limit for the remaining nodes once an answer is certain. They may still know the block of a transfer, or
@@ -68,41 +76,41 @@ impl Client {
         account: AccountId,
         read: ReadLevel,
         deadline: Duration,
-    ) -> Result<Heard<Balance>, ClientError> {
-        let ask = |within| Ask::Balance { account, read, seen: self.seen(), within_ms: millis(within) };
+    ) -> Result<FromNode<Balance>, ClientError> {
+        let ask = |within| CallBody::Balance { account, read, seen: self.seen(), within_ms: millis(within) };
         let may_ask_others = read == ReadLevel::Settled;
         let (node, response) = self.ask(Some(account.home()), may_ask_others, deadline, ask).await?;
-        let Told::Balance(balance) = response else { return Err(self.unexpected_response(node, "a balance")) };
+        let ReplyBody::Balance(balance) = response else { return Err(self.unexpected_response(node, "a balance")) };
         self.record_height(balance.height);
-        Ok(Heard { node, told: balance })
+        Ok(FromNode { node, told: balance })
     }
 
     /// Returns the genesis of the bank: its nodes and opening balances.
     ///
     /// # Errors
     /// [`ClientError`].
-    pub async fn genesis(&self, node: Option<NodeId>, deadline: Duration) -> Result<Heard<Genesis>, ClientError> {
+    pub async fn genesis(&self, node: Option<NodeId>, deadline: Duration) -> Result<FromNode<Genesis>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let (node, response) = self.ask(node, node.is_none(), deadline, |_| Ask::Genesis { after: None }).await?;
+        let (node, response) = self.ask(node, node.is_none(), deadline, |_| CallBody::Genesis { after: None }).await?;
         let rest = move |after| async move {
             let left = until.saturating_duration_since(Instant::now());
-            self.ask(Some(node), false, left, |_| Ask::Genesis { after }).await.map(|(_, response)| response)
+            self.ask(Some(node), false, left, |_| CallBody::Genesis { after }).await.map(|(_, response)| response)
         };
         let genesis = self.whole_genesis(node, response, rest).await?;
-        Ok(Heard { node, told: genesis })
+        Ok(FromNode { node, told: genesis })
     }
 
     /// Completes a genesis after its first page. `ask` requests the page that follows an account.
-    async fn whole_genesis<E: From<ClientError>, F: Future<Output = Result<Told, E>>>(
+    async fn whole_genesis<E: From<ClientError>, F: Future<Output = Result<ReplyBody, E>>>(
         &self,
         node: NodeId,
-        first: Told,
+        first: ReplyBody,
         ask: impl Fn(Option<AccountId>) -> F,
     ) -> Result<Genesis, E> {
         let no_answer = || self.unexpected_response(node, "the genesis of its bank");
-        let Told::Genesis(mut pages) = first else { return Err(no_answer().into()) };
+        let ReplyBody::Genesis(mut pages) = first else { return Err(no_answer().into()) };
         while !pages.is_whole() {
-            let Told::Genesis(next) = ask(pages.last()).await? else { return Err(no_answer().into()) };
+            let ReplyBody::Genesis(next) = ask(pages.last()).await? else { return Err(no_answer().into()) };
             if !pages.add(next) {
                 return Err(no_answer().into());
             }
@@ -126,14 +134,14 @@ impl Client {
         &self,
         node: Option<NodeId>,
         deadline: Duration,
-    ) -> Result<Heard<(Height, BTreeSet<NodeId>)>, ClientError> {
-        let ask = |within| Ask::Settle { within_ms: millis(within) };
+    ) -> Result<FromNode<(Height, BTreeSet<NodeId>)>, ClientError> {
+        let ask = |within| CallBody::Settle { within_ms: millis(within) };
         let (node, response) = self.ask_with_attempt_limit(node, node.is_none(), deadline, deadline, ask).await?;
-        let Told::Settled { height, not_heard } = response else {
+        let ReplyBody::Settled { height, not_heard } = response else {
             return Err(self.unexpected_response(node, "a height"));
         };
         self.record_height(height);
-        Ok(Heard { node, told: (height, not_heard) })
+        Ok(FromNode { node, told: (height, not_heard) })
     }
 
     /// Makes a node give the money of shared accounts to the other sites, and accept none until it restarts.
@@ -147,7 +155,7 @@ impl Client {
         &self,
         node: NodeId,
         deadline: Duration,
-    ) -> Result<Heard<(Height, BTreeSet<NodeId>)>, ClientError> {
+    ) -> Result<FromNode<(Height, BTreeSet<NodeId>)>, ClientError> {
         self.nodes(deadline).await?;
         if let Some(heir) = self.heirs().get(&node) {
             // Its heir would be drained instead, and its customers could not pay.
@@ -156,13 +164,13 @@ impl Client {
             let failure = Failure { code: FailureCode::BadCall, message };
             return Err(ClientError::of(Arc::new(NodeError::Failed { node: *heir, failure })));
         }
-        let ask = |within| Ask::Drain { within_ms: millis(within) };
+        let ask = |within| CallBody::Drain { within_ms: millis(within) };
         let (node, response) = self.ask_with_attempt_limit(Some(node), false, deadline, deadline, ask).await?;
-        let Told::Settled { height, not_heard } = response else {
+        let ReplyBody::Settled { height, not_heard } = response else {
             return Err(self.unexpected_response(node, "a height"));
         };
         self.record_height(height);
-        Ok(Heard { node, told: (height, not_heard) })
+        Ok(FromNode { node, told: (height, not_heard) })
     }
 
     /// Returns the genesis of each node, and the errors of nodes that did not answer. Asks all nodes at the same time.
@@ -177,7 +185,7 @@ impl Client {
         let nodes = self.nodes(deadline).await?;
         let mut geneses = BTreeMap::new();
         let ask = move |node| async move {
-            let page = move |after| self.try_once(node, until, Ask::Genesis { after });
+            let page = move |after| self.try_once(node, until, CallBody::Genesis { after });
             self.whole_genesis(node, page(None).await?, page).await
         };
         let not_heard = self.ask_each(nodes.into_keys(), until, ask, |node, genesis| {
@@ -249,12 +257,18 @@ impl Client {
     }
 
     /// Asks `node` once. An error includes whether a retry can help.
-    pub(super) async fn try_once(&self, node: NodeId, until: Instant, ask: Ask) -> Result<Told, Missed> {
+    pub(super) async fn try_once(&self, node: NodeId, until: Instant, ask: CallBody) -> Result<ReplyBody, Missed> {
         self.try_for(node, until, Instant::now() + self.options.try_within, ask).await
     }
 
     /// Asks `node` once, with the time limit `end` for this attempt.
-    pub(super) async fn try_for(&self, node: NodeId, until: Instant, end: Instant, ask: Ask) -> Result<Told, Missed> {
+    pub(super) async fn try_for(
+        &self,
+        node: NodeId,
+        until: Instant,
+        end: Instant,
+        ask: CallBody,
+    ) -> Result<ReplyBody, Missed> {
         let connection = self.directory.connection(Some(node), until).await.map_err(|missing| {
             let retry = if missing.is_permanent { Retry::Never } else { Retry::Later };
             (ClientError::of(missing.error), retry)
@@ -275,8 +289,8 @@ impl Client {
         node: Option<NodeId>,
         may_ask_others: bool,
         deadline: Duration,
-        ask: impl Fn(Duration) -> Ask,
-    ) -> Result<(NodeId, Told), ClientError> {
+        ask: impl Fn(Duration) -> CallBody,
+    ) -> Result<(NodeId, ReplyBody), ClientError> {
         self.ask_with_attempt_limit(node, may_ask_others, deadline, self.options.try_within, ask).await
     }
 
@@ -287,8 +301,8 @@ impl Client {
         may_ask_others: bool,
         deadline: Duration,
         try_within: Duration,
-        ask: impl Fn(Duration) -> Ask,
-    ) -> Result<(NodeId, Told), ClientError> {
+        ask: impl Fn(Duration) -> CallBody,
+    ) -> Result<(NodeId, ReplyBody), ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let mut delays = self.delays();
         let (mut wanted, mut previous, mut skipped) = (node, None, BTreeSet::new());

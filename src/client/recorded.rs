@@ -1,7 +1,7 @@
 //! Records requests and answers of a client as lines of a history (docs/client-history.md).
 
 use super::error::{ClientError, Outcome};
-use super::reads::Heard;
+use super::reads::FromNode;
 use super::receipt::Receipt;
 use crate::client::history::{Line, Told};
 use crate::wire::client::Balance;
@@ -31,9 +31,9 @@ pub fn receipt_line(asked: Line, ret: u64, result: &Result<Receipt, ClientError>
 }
 
 /// Returns the line of a read with its answer at the time `ret`.
-pub fn balance_line(asked: Line, ret: u64, result: &Result<Heard<Balance>, ClientError>) -> Line {
+pub fn balance_line(asked: Line, ret: u64, result: &Result<FromNode<Balance>, ClientError>) -> Line {
     match result {
-        Ok(Heard { node, told: balance }) => asked.heard(ret, *node, balance.clone()),
+        Ok(FromNode { node, told: balance }) => asked.heard(ret, *node, balance.clone()),
         Err(_) => asked.told(ret, Told::Unknown),
     }
 }

@@ -12,11 +12,11 @@ use tokio::time::{Instant, sleep_until};
 
 use super::error::{ClientError, NodeError};
 use super::reads::{MoreAnswers, Retry, too_old};
-use super::{Client, Findings, Heard, moment_after};
+use super::{Client, Findings, FromNode, moment_after};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{
-    Ask, FailureCode, KNOWS_ALL_SITES, REFERRED_MAX, REFERS_TO_LOGS, Referred, StatementEntry, StatementPage,
-    StatementQuery, Told,
+    CallBody, FailureCode, KNOWS_ALL_SITES, REFERRED_MAX, REFERS_TO_LOGS, Referred, ReplyBody, StatementEntry,
+    StatementPage, StatementQuery,
 };
 
 /// The balance of an account at an earlier time.
@@ -47,7 +47,7 @@ pub struct StatementPages {
 /// The settled entries of an account at all sites, the newest first. Transfers between the sites are left out.
 pub struct WholeStatement {
     /// The node that answered first, the height of the statement, and the sums at the end of the period.
-    pub head: Heard<StatementPage>,
+    pub head: FromNode<StatementPage>,
     pages: StatementPages,
     entries: VecDeque<StatementEntry>,
 }
@@ -81,7 +81,7 @@ impl Client {
         account: AccountId,
         unix_ms: u64,
         deadline: Duration,
-    ) -> Result<Heard<PastBalance>, ClientError> {
+    ) -> Result<FromNode<PastBalance>, ClientError> {
         self.past_balance(self.whole_query(account, deadline).await?, unix_ms, deadline).await
     }
 
@@ -117,7 +117,7 @@ impl Client {
         account: AccountId,
         unix_ms: u64,
         deadline: Duration,
-    ) -> Result<Heard<PastBalance>, ClientError> {
+    ) -> Result<FromNode<PastBalance>, ClientError> {
         self.past_balance(StatementQuery::new(account), unix_ms, deadline).await
     }
 
@@ -126,12 +126,12 @@ impl Client {
         query: StatementQuery,
         unix_ms: u64,
         deadline: Duration,
-    ) -> Result<Heard<PastBalance>, ClientError> {
+    ) -> Result<FromNode<PastBalance>, ClientError> {
         let (account, query) = (query.account, StatementQuery { to_ms: unix_ms, count: 0, ..query });
-        let Heard { node, told: page } = self.statement_page(&query, deadline).await?;
+        let FromNode { node, told: page } = self.statement_page(&query, deadline).await?;
         let Some(settled) = page.settled else { return Err(self.unexpected_response(node, "a balance")) };
         let (uncovered, height) = (page.uncovered.unwrap_or_default(), page.height);
-        Ok(Heard { node, told: PastBalance { account, settled, uncovered, height } })
+        Ok(FromNode { node, told: PastBalance { account, settled, uncovered, height } })
     }
 
     /// Returns the settled payments with a reference, as one node knows them. [`Client::find_referred`] also finds
@@ -139,7 +139,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::balance_at`].
-    pub async fn referred(&self, reference: &str, deadline: Duration) -> Result<Heard<Vec<Referred>>, ClientError> {
+    pub async fn referred(&self, reference: &str, deadline: Duration) -> Result<FromNode<Vec<Referred>>, ClientError> {
         let mut heard = self.referred_at(None, reference, deadline).await?;
         heard.told.retain(|payment| payment.height > Height(0));
         Ok(heard)
@@ -158,14 +158,14 @@ impl Client {
         let mut found: BTreeMap<(AccountId, TransferId), Referred> = BTreeMap::new();
         let mut heard = BTreeSet::new();
         let ask = move |node| async move {
-            let response = self.try_once(node, until, Ask::Refer { reference: reference.into() }).await;
+            let response = self.try_once(node, until, CallBody::Refer { reference: reference.into() }).await;
             response.map_err(|(error, retry)| match error.node_error() {
                 Some(error) if is_without_index(&error) => (ClientError::Failed(error), Retry::Never),
                 _ => (error, retry),
             })
         };
         let take = |node, response| {
-            let Told::Referred(payments) = response else {
+            let ReplyBody::Referred(payments) = response else {
                 return Err(self.unexpected_response(node, "payments with a reference"));
             };
             for payment in payments {
@@ -210,13 +210,13 @@ impl Client {
         node: Option<NodeId>,
         reference: &str,
         deadline: Duration,
-    ) -> Result<Heard<Vec<Referred>>, ClientError> {
-        let ask = || Ask::Refer { reference: reference.into() };
-        let Heard { node, told: response } = self.ask_any(node, ask, deadline).await?;
-        let Told::Referred(payments) = response else {
+    ) -> Result<FromNode<Vec<Referred>>, ClientError> {
+        let ask = || CallBody::Refer { reference: reference.into() };
+        let FromNode { node, told: response } = self.ask_any(node, ask, deadline).await?;
+        let ReplyBody::Referred(payments) = response else {
             return Err(self.unexpected_response(node, "payments with a reference"));
         };
-        Ok(Heard { node, told: payments })
+        Ok(FromNode { node, told: payments })
     }
 
     /// Returns one page of a statement.
@@ -224,12 +224,12 @@ impl Client {
         &self,
         query: &StatementQuery,
         within: Duration,
-    ) -> Result<Heard<StatementPage>, ClientError> {
-        let ask = || Ask::Statement(StatementQuery { seen: self.seen(), ..query.clone() });
-        let Heard { node, told: response } = self.ask_any(Some(query.account.home()), ask, within).await?;
-        let Told::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
+    ) -> Result<FromNode<StatementPage>, ClientError> {
+        let ask = || CallBody::Statement(StatementQuery { seen: self.seen(), ..query.clone() });
+        let FromNode { node, told: response } = self.ask_any(Some(query.account.home()), ask, within).await?;
+        let ReplyBody::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
         self.record_height(page.height);
-        Ok(Heard { node, told: page })
+        Ok(FromNode { node, told: page })
     }
 
     /// Asks each node in turn until one answers, and starts with `home`. Stops when the only remaining nodes have no
@@ -237,9 +237,9 @@ impl Client {
     pub(super) async fn ask_any(
         &self,
         home: Option<NodeId>,
-        ask: impl Fn() -> Ask,
+        ask: impl Fn() -> CallBody,
         within: Duration,
-    ) -> Result<Heard<Told>, ClientError> {
+    ) -> Result<FromNode<ReplyBody>, ClientError> {
         let until = moment_after(Instant::now(), within);
         let nodes = self.nodes(within).await?;
         let mut order: Vec<NodeId> = nodes.into_keys().collect();
@@ -251,7 +251,7 @@ impl Client {
                 // Leave half of the remaining time to the other nodes.
                 let soon = until.min(Instant::now() + until.saturating_duration_since(Instant::now()) / 2);
                 let error = match self.try_once(*node, soon, ask()).await {
-                    Ok(response) => return Ok(Heard { node: *node, told: response }),
+                    Ok(response) => return Ok(FromNode { node: *node, told: response }),
                     Err((error, _)) => error,
                 };
                 match error.node_error() {
@@ -306,7 +306,7 @@ impl StatementPages {
     ///
     /// # Errors
     /// As [`Client::balance_at`]. The call can be repeated for the same page.
-    pub async fn next(&mut self) -> Result<Option<Heard<StatementPage>>, ClientError> {
+    pub async fn next(&mut self) -> Result<Option<FromNode<StatementPage>>, ClientError> {
         while let Some(query) = &self.query {
             let heard = self.client.statement_page(query, self.page_within).await?;
             let page = &heard.told;

@@ -17,7 +17,7 @@ use super::transfers::NewState;
 use super::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
 use crate::ledger::{AccountState, Approval, Cause, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
-use crate::wire::client::{Ask, Balance, ReadLevel, State, Told};
+use crate::wire::client::{Balance, CallBody, ReadLevel, ReplyBody, State};
 
 /// Time limit for a question to one site, after which the client goes on without it.
 const SITE_WITHIN: Duration = Duration::from_secs(2);
@@ -202,8 +202,8 @@ impl Client {
 
     /// Checks that a site serves clients, and has the block at `height`.
     async fn check_height(&self, site: NodeId, height: Height, until: Instant) -> Result<(), Missed> {
-        match self.try_once(site, until, Ask::Status).await? {
-            Told::Status(status) if status.state == State::Ready && status.height >= height => Ok(()),
+        match self.try_once(site, until, CallBody::Status).await? {
+            ReplyBody::Status(status) if status.state == State::Ready && status.height >= height => Ok(()),
             _ => Err((ClientError::Late(Arc::new(NodeError::Silent { node: site })), Retry::Later)),
         }
     }
@@ -258,9 +258,10 @@ impl Client {
         account: AccountId,
         until: Instant,
     ) -> Result<Balance, ClientError> {
-        let ask = Ask::Balance { account, read: ReadLevel::Settled, seen: self.seen(), within_ms: millis(SITE_WITHIN) };
+        let ask =
+            CallBody::Balance { account, read: ReadLevel::Settled, seen: self.seen(), within_ms: millis(SITE_WITHIN) };
         match self.try_once(node, until, ask).await.map_err(|(error, _)| error)? {
-            Told::Balance(balance) => Ok(balance),
+            ReplyBody::Balance(balance) => Ok(balance),
             _ => Err(self.unexpected_response(node, "a balance")),
         }
     }

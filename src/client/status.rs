@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Client;
 use super::error::{ClientError, NodeError};
 use crate::types::NodeId;
-use crate::wire::client::{Ask, SentMessage, State, Status, Told};
+use crate::wire::client::{CallBody, ReplyBody, SentMessage, State, Status};
 use crate::wire::connect::LOOKUP_WITHIN;
 use crate::wire::members::name_is_used_up;
 use crate::wire::wall_clock_ms;
@@ -127,8 +127,8 @@ impl Client {
     /// Returns the time by which `home` accepts ids now, if it reports that.
     pub(crate) async fn clock_for_ids(&self, home: NodeId) -> Option<u64> {
         // Use the connection over which ids were sent. Other connections get the wall clock of the home.
-        match self.try_once(home, Instant::now() + STATUS_WITHIN, Ask::Status).await {
-            Ok(Told::Status(status)) => status.clock_ms,
+        match self.try_once(home, Instant::now() + STATUS_WITHIN, CallBody::Status).await {
+            Ok(ReplyBody::Status(status)) => status.clock_ms,
             _ => None,
         }
     }
@@ -138,8 +138,8 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn sent_by(&self, node: NodeId, after: u64, deadline: Duration) -> Result<Vec<SentMessage>, ClientError> {
-        let (node, response) = self.ask(Some(node), false, deadline, |_| Ask::Sent { after }).await?;
-        let Told::Sent(messages) = response else {
+        let (node, response) = self.ask(Some(node), false, deadline, |_| CallBody::Sent { after }).await?;
+        let ReplyBody::Sent(messages) = response else {
             return Err(self.unexpected_response(node, "the messages that it sent"));
         };
         Ok(messages)
@@ -158,8 +158,8 @@ impl Client {
         let until = until.min(Instant::now() + STATUS_WITHIN.max(began.elapsed() * 2));
         let node = connection.node();
         let asked_ms = wall_clock_ms();
-        match connection.ask(until, |_| Ask::Status).await {
-            Ok(Told::Status(status)) if status.node == node => {
+        match connection.ask(until, |_| CallBody::Status).await {
+            Ok(ReplyBody::Status(status)) if status.node == node => {
                 self.directory.clocks.learn(&status);
                 let clock = status.clock_ms.map(|reported_ms| ClockLead::new(reported_ms, asked_ms, wall_clock_ms()));
                 Ok((status, clock))

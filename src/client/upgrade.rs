@@ -11,12 +11,12 @@ use tokio::time::{Instant, sleep_until};
 use super::directory::unknown_node;
 use super::error::{ClientError, NodeError};
 use super::greeting::greeting;
-use super::reads::{Heard, Missed, MoreAnswers, Retry, too_old};
+use super::reads::{FromNode, Missed, MoreAnswers, Retry, too_old};
 use super::{Client, millis, moment_after};
 use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::level::program_for;
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit};
-use crate::wire::client::{Ask, Failure, FailureCode, Levels, State, Status, Told};
+use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, State, Status};
 
 impl Client {
     /// Raises the chain to the newest format level that this program reads, and returns that level with the height.
@@ -30,9 +30,9 @@ impl Client {
         &self,
         without: &BTreeSet<NodeId>,
         deadline: Duration,
-    ) -> Result<Heard<(u8, Height)>, ClientError> {
+    ) -> Result<FromNode<(u8, Height)>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let ask = |within| Ask::Upgrade { without: without.clone(), within_ms: millis(within) };
+        let ask = |within| CallBody::Upgrade { without: without.clone(), within_ms: millis(within) };
         let wanted = self.node_for_upgrade(without).await?;
         let connection =
             self.directory.connection(wanted, until).await.map_err(|missing| ClientError::of(missing.error))?;
@@ -45,7 +45,7 @@ impl Client {
         }
         let (node, response) =
             self.ask_with_attempt_limit(Some(connection.node()), false, deadline, deadline, ask).await?;
-        let Told::Upgraded { level, height } = response else {
+        let ReplyBody::Upgraded { level, height } = response else {
             return Err(self.unexpected_response(node, "a format level"));
         };
         if level < LEVEL_NEWEST {
@@ -61,7 +61,7 @@ impl Client {
         let has_level = |levels: &Levels| levels.chain >= level;
         self.ask_each(others, until, |node| self.check_levels(node, until, has_level), |_, ()| Ok(MoreAnswers::Needed))
             .await;
-        Ok(Heard { node, told: (level, height) })
+        Ok(FromNode { node, told: (level, height) })
     }
 
     /// Returns the node that can raise the chain furthest: it serves clients, and reads the newest level.
@@ -92,7 +92,7 @@ impl Client {
                 (Err(ClientError::NoNode(_)), Some(node)) => return Err(self.not_ready(node).await),
                 (asked, _) => asked?,
             };
-            let Told::Welcome(welcome) = response else { return Err(self.unexpected_response(node, "its unit")) };
+            let ReplyBody::Welcome(welcome) = response else { return Err(self.unexpected_response(node, "its unit")) };
             self.directory.units.learn_own(welcome.unit);
             if let Some(unit) = welcome.unit {
                 return Ok(unit);
@@ -121,10 +121,10 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the bank has another unit, or a node runs too old a program.
-    pub async fn name_unit(&self, unit: Unit, deadline: Duration) -> Result<Heard<Height>, ClientError> {
+    pub async fn name_unit(&self, unit: Unit, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
         self.change_money(
             deadline,
-            |within| Ask::Unit { unit, within_ms: millis(within) },
+            |within| CallBody::Unit { unit, within_ms: millis(within) },
             |levels| levels.unit == unit,
         )
         .await
@@ -138,8 +138,8 @@ impl Client {
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the word or the name is taken, if an account with the word exists,
     /// or if a node runs too old a program.
-    pub async fn add_unit(&self, further: FurtherUnit, deadline: Duration) -> Result<Heard<Height>, ClientError> {
-        let ask = |within| Ask::FurtherUnit { further, within_ms: millis(within) };
+    pub async fn add_unit(&self, further: FurtherUnit, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
+        let ask = |within| CallBody::FurtherUnit { further, within_ms: millis(within) };
         self.change_money(deadline, ask, |levels| levels.units().further().contains(&further)).await
     }
 
@@ -150,8 +150,13 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the total is already higher, or if a node runs too old a program.
-    pub async fn supply(&self, to: AccountId, total: Amount, deadline: Duration) -> Result<Heard<Height>, ClientError> {
-        let ask = |within| Ask::Supply { to, total, within_ms: millis(within) };
+    pub async fn supply(
+        &self,
+        to: AccountId,
+        total: Amount,
+        deadline: Duration,
+    ) -> Result<FromNode<Height>, ClientError> {
+        let ask = |within| CallBody::Supply { to, total, within_ms: millis(within) };
         self.change_money(deadline, ask, |levels| levels.total_for(to) >= Some(total)).await
     }
 
@@ -159,9 +164,9 @@ impl Client {
     async fn change_money(
         &self,
         deadline: Duration,
-        ask: impl Fn(Duration) -> Ask,
+        ask: impl Fn(Duration) -> CallBody,
         is_reached: impl Fn(&Levels) -> bool,
-    ) -> Result<Heard<Height>, ClientError> {
+    ) -> Result<FromNode<Height>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let connection =
             self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
@@ -170,7 +175,9 @@ impl Client {
         }
         let (node, response) =
             self.ask_with_attempt_limit(Some(connection.node()), true, deadline, deadline, ask).await?;
-        let Told::Settled { height, .. } = response else { return Err(self.unexpected_response(node, "a height")) };
+        let ReplyBody::Settled { height, .. } = response else {
+            return Err(self.unexpected_response(node, "a height"));
+        };
         self.record_height(height);
         let others = self.directory.homes().into_keys().filter(|other| *other != node);
         self.ask_each(
@@ -180,7 +187,7 @@ impl Client {
             |_, ()| Ok(MoreAnswers::Needed),
         )
         .await;
-        Ok(Heard { node, told: height })
+        Ok(FromNode { node, told: height })
     }
 
     /// Returns an error with [`Again::Later`] unless the chain of this node has reached the wanted state.
@@ -190,8 +197,8 @@ impl Client {
         until: Instant,
         is_reached: impl Fn(&Levels) -> bool,
     ) -> Result<(), Missed> {
-        match self.try_once(node, until, Ask::Status).await? {
-            Told::Status(Status { levels: Some(levels), .. }) if is_reached(&levels) => Ok(()),
+        match self.try_once(node, until, CallBody::Status).await? {
+            ReplyBody::Status(Status { levels: Some(levels), .. }) if is_reached(&levels) => Ok(()),
             _ => Err((ClientError::Late(Arc::new(NodeError::Silent { node })), Retry::Later)),
         }
     }

@@ -25,7 +25,7 @@ use crate::types::ClientName;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::Grants;
 use crate::wire::access::{Access, Credentials};
-use crate::wire::client::Ask;
+use crate::wire::client::CallBody;
 
 /// Maximum number of concurrent requests, and of idle clients in the pool. The number of clients of a node is limited,
 /// and other programs need connections too.
@@ -161,7 +161,7 @@ impl HttpCaller {
 
     /// Checks the caller's right to data that this server has already read. Other requests are checked by the node that
     /// answers them.
-    pub(super) fn check(&self, ask: &Ask) -> Result<(), Problem> {
+    pub(super) fn check(&self, ask: &CallBody) -> Result<(), Problem> {
         let ordinary = self.clients.access.as_ref().map(|access| access.ordinary().clone()).unwrap_or_default();
         let allow = |name, grants: &Grants| grants.allow_in(&ordinary, ask).map_err(|what| format!("{name} {what}"));
         let allowed = self.with_grants(allow)?;

@@ -29,7 +29,7 @@ use super::feed::{BlockFeed, Numbered, POLL_INTERVAL, READ_TIMEOUT};
 use super::place::Mark;
 use crate::client::json::StatementEntryJson;
 use crate::types::{AccountId, Height};
-use crate::wire::client::{Ask, State, StatementQuery};
+use crate::wire::client::{CallBody, State, StatementQuery};
 
 /// Maximum number of open streams.
 pub(crate) const STREAMS_MAX: usize = 64;
@@ -188,10 +188,10 @@ enum Subject {
 
 impl Subject {
     /// Returns a question that the reader of the stream must be allowed to ask.
-    fn ask(self) -> Ask {
+    fn ask(self) -> CallBody {
         match self {
-            Self::Blocks => Ask::Chain { from: Height(1), to: Height(1) },
-            Self::Account(account) => Ask::Statement(StatementQuery::new(account)),
+            Self::Blocks => CallBody::Chain { from: Height(1), to: Height(1) },
+            Self::Account(account) => CallBody::Statement(StatementQuery::new(account)),
         }
     }
 }

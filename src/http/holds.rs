@@ -16,7 +16,7 @@ use super::payments::{NewPayment, send, send_with, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{Client, Details, Heard, Payment};
+use crate::client::{Client, Details, FromNode, Payment};
 use crate::ledger::Wait;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::HOLDS_TOLD_MAX;
@@ -240,7 +240,7 @@ pub(super) async fn get_holds(
     if !(1..=HOLDS_TOLD_MAX).contains(&count) {
         return Err(Problem::usage(format!("count is 1 to {HOLDS_TOLD_MAX}")));
     }
-    let Heard { node, told: page } =
+    let FromNode { node, told: page } =
         caller.client().await?.hold_page(*account, after, count, params.within_ms.0).await?;
     Ok(web::Json(AccountHolds {
         account: *account,

@@ -8,7 +8,7 @@ use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
 use super::waiting::Within;
 use crate::client::json::{ListedAccountJson, ListedPaymentJson};
-use crate::client::{AccountsQuery, Client, CursorError, Heard, PaymentCursor, PaymentsQuery};
+use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
 
@@ -63,7 +63,7 @@ pub(super) async fn list_accounts(
     let all = AccountsQuery::with_prefix(&prefix.unwrap_or_default());
     let all = all.map_err(|error| Problem::usage(format!("prefix: {error}")))?;
     let query = AccountsQuery { after, count: check_count(count.unwrap_or(all.count))?, ..all };
-    let Heard { node, told: page } = caller.client().await?.list_accounts(&query, within_ms.0).await?;
+    let FromNode { node, told: page } = caller.client().await?.list_accounts(&query, within_ms.0).await?;
     let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
     Ok(web::Json(AccountList { height: page.height, node, accounts, next: page.next }))
 }
@@ -174,7 +174,7 @@ pub(super) async fn list_payments(
     if let Some(before) = query.before {
         check_in_chain(&client, before).await?;
     }
-    let Heard { node, told: page } = client.list_payments(&query, within).await?;
+    let FromNode { node, told: page } = client.list_payments(&query, within).await?;
     let (payments, next) = (page.payments.iter().map(ListedPaymentJson::from).collect(), page.next);
     Ok(web::Json(PaymentList { height: page.height, node, payments, next: next.map(|next| next.to_string()) }))
 }

@@ -15,7 +15,7 @@ use super::answer::Problem;
 use super::clients::HttpCaller;
 use super::watch::MessageSummary;
 use crate::client::json::{BalanceJson, BlockJson, EntryJson, StatusJson};
-use crate::client::{Client, ClientError, Heard, ReadLevel};
+use crate::client::{Client, ClientError, FromNode, ReadLevel};
 use crate::ledger;
 use crate::types::{AccountId, Height, NodeId};
 use crate::wire::access::identity::Fingerprint;
@@ -168,7 +168,7 @@ async fn query_node(
         // This client has seen no height yet, so that a home that is cut off and lacks blocks answers too.
         let asker = client.clone().sharing_seen_height(Arc::default());
         match asker.balance(AccountId::of_node(node), read, WITHIN).await {
-            Ok(Heard { node, told }) => {
+            Ok(FromNode { node, told }) => {
                 let balance = BalanceJson::new(told.account, told.spendable, told.settled, told.height, node);
                 Some(Some(BalanceJson { state: Some(told.state).filter(|state| !state.is_open()), ..balance }))
             }

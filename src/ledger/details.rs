@@ -134,7 +134,7 @@ impl Details {
 
     /// Returns true for a payment with a reference that any site could make: it is no refund, and concerns no hold.
     #[cfg(feature = "client")]
-    pub(crate) fn is_order(&self) -> bool {
+    pub(crate) fn is_invoice(&self) -> bool {
         self.reference.is_some() && self.refund_of.is_none() && self.until_ms.is_none() && self.from_hold.is_none()
     }
 

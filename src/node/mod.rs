@@ -32,8 +32,8 @@ use crate::actors::client_connection::ClientPorts;
 use crate::actors::ledger::{UseClock, UseSteadyClock};
 pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
-    BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent, Outgoing,
-    ReadBank, ReadBlocks, ReadClock, SettleNow, Stop, Submit, SubmitOrder, Wish,
+    AdminCommand, BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent,
+    Outgoing, ReadBank, ReadBlocks, ReadClock, SettleNow, Stop, Submit, SubmitOrder,
 };
 use crate::actors::network::Acquainted;
 use crate::actors::persistence::PersistenceTiming;
@@ -428,14 +428,14 @@ impl Node {
     /// # Errors
     /// [`NotRunning`] if the node has stopped, or the time is over.
     pub async fn raise(&self, level: u8, within: Duration) -> Result<Collected, NotRunning> {
-        self.change(Wish::Level(level), within).await
+        self.change(AdminCommand::Level(level), within).await
     }
 
     /// Changes the bank itself. Waits until the chain has the change, or until it is rejected.
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped, or the time is over.
-    pub async fn change(&self, wish: Wish, within: Duration) -> Result<Collected, NotRunning> {
+    pub async fn change(&self, wish: AdminCommand, within: Duration) -> Result<Collected, NotRunning> {
         let (reply_to, collected) = oneshot::channel();
         self.ledger.send(ChangeBank { wish, within, reply_to }).await.map_err(|_| NotRunning(self.id))?;
         collected.await.map_err(|_| NotRunning(self.id))

@@ -12,7 +12,7 @@ use crate::actors::counts::Counts;
 use crate::actors::listener::ReadPlaces;
 use crate::actors::message::{IsHindered, ReadClock, ReadUnsettled};
 use crate::types::{Hash, NodeId};
-use crate::wire::client::{Ask, Status, Told};
+use crate::wire::client::{CallBody, ReplyBody, Status};
 
 /// Sends queries to a node.
 #[derive(Clone)]
@@ -75,7 +75,7 @@ impl Monitor {
 
     /// Returns the complete status, or `None` if the store does not respond.
     pub async fn whole_status(&self) -> Option<Status> {
-        let Ok(Told::Status(status)) = self.service.answer(Ask::Status).await else { return None };
+        let Ok(ReplyBody::Status(status)) = self.service.answer(CallBody::Status).await else { return None };
         let reason = status.reason.or(self.clock.send(ReadClock).await.unwrap_or_default().trouble);
         Some(Status { reason, ..status })
     }

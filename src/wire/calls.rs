@@ -1,8 +1,8 @@
-//! The table of calls: one row for each [`Ask`], with everything that a node checks before it handles the call.
+//! The table of calls: one row for each [`CallBody`], with everything that a node checks before it handles the call.
 
 use std::fmt::Display;
 
-use super::client::{Ask, CLIENT_PROTOCOL_VERSION, KNOWS_ALL_SITES, Transfer};
+use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, Transfer};
 use crate::ledger::Details;
 use crate::types::{AccountId, TransferId};
 
@@ -66,7 +66,7 @@ pub(crate) enum Route<'a> {
     Question,
 }
 
-impl Ask {
+impl CallBody {
     /// Returns the row of this call.
     pub(crate) fn row(&self) -> CallRow<'_> {
         use Audit::{About, Name, Never};

@@ -2,7 +2,7 @@
 //!
 //! A client sends [`Call`]s, each with a tag of its own, without waiting for replies. Each [`Reply`] repeats the tag of
 //! its call, and replies come in any order. A call of transfers gets replies until each transfer has its outcome. Any
-//! other call gets one reply. The first call on a connection is [`Ask::Hello`].
+//! other call gets one reply. The first call on a connection is [`CallBody::Hello`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,6 +11,8 @@ use std::time::Duration;
 use serde::de::value::{self, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use self::{CallBody as Ask, ReplyBody as Told};
 pub use super::access_status::AccessStatus;
 pub use super::account::{Balance, Hold, HoldPage};
 pub use super::envelope::{CallFrame, ReplyFrame};
@@ -66,7 +68,7 @@ pub struct Call {
     /// Number that the client has chosen for the call.
     pub tag: u64,
     /// The question or request.
-    pub ask: Ask,
+    pub ask: CallBody,
 }
 
 impl Call {
@@ -80,8 +82,8 @@ impl Call {
     }
 }
 
-impl Ask {
-    /// Reads [`Ask::Transfers`] or [`Ask::Pay`] without serde, which is faster.
+impl CallBody {
+    /// Reads [`CallBody::Transfers`] or [`CallBody::Pay`] without serde, which is faster.
     pub(super) fn read_transfers(from: &mut Reader<'_>) -> Option<Self> {
         from.begin(1)?;
         let has_deadline = match from.text()? {
@@ -120,13 +122,13 @@ impl Ask {
 /// The questions and requests of clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Ask {
-    /// The first call on a connection. Answered by [`Told::Welcome`].
+pub enum CallBody {
+    /// The first call on a connection. Answered by [`ReplyBody::Welcome`].
     Hello {
         /// Lowest version that the client speaks.
         version: u32,
     },
-    /// The first call, with all its fields. A node reads it as [`Ask::Hello`], and the other fields with [`newest_in`]
+    /// The first call, with all its fields. A node reads it as [`CallBody::Hello`], and the other fields with [`newest_in`]
     /// and [`token_in`].
     #[serde(rename = "hello", skip_deserializing)]
     Greet {
@@ -138,7 +140,7 @@ pub enum Ask {
         #[serde(skip_serializing_if = "Option::is_none")]
         token: Option<String>,
     },
-    /// Transfers out of accounts of this home, at most [`TRANSFERS_MAX`]. Answered by [`Told::Outcomes`].
+    /// Transfers out of accounts of this home, at most [`TRANSFERS_MAX`]. Answered by [`ReplyBody::Outcomes`].
     Transfers {
         /// Event to wait for.
         wait: Wait,
@@ -147,7 +149,7 @@ pub enum Ask {
         /// The transfers, which are decided in this order.
         transfers: Vec<Transfer>,
     },
-    /// Transfers with a deadline, after which the home refuses them for good. Otherwise like [`Ask::Transfers`].
+    /// Transfers with a deadline, after which the home refuses them for good. Otherwise like [`CallBody::Transfers`].
     /// Version 3.
     Pay {
         /// Event to wait for.
@@ -163,12 +165,12 @@ pub enum Ask {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         details: Vec<(u32, Details)>,
     },
-    /// Pays as much as the debit account has, up to the amount of the transfer. Answered by [`Told::Outcomes`] with one
+    /// Pays as much as the debit account has, up to the amount of the transfer. Answered by [`ReplyBody::Outcomes`] with one
     /// outcome, whose index is 0, without waiting for a settlement. Version 6.
     PayUpTo {
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
-        /// Deadline, as for [`Ask::Pay`].
+        /// Deadline, as for [`CallBody::Pay`].
         until_ms: u64,
         /// The transfer, with the price as its amount.
         transfer: Transfer,
@@ -176,7 +178,7 @@ pub enum Ask {
         #[serde(default, skip_serializing_if = "Details::is_empty")]
         details: Details,
     },
-    /// Refuses the request with this id for good, unless it is approved. Answered by [`Told::Outcomes`] with one
+    /// Refuses the request with this id for good, unless it is approved. Answered by [`ReplyBody::Outcomes`] with one
     /// outcome, whose index is 0. Version 3.
     Cancel {
         /// Id of the request.
@@ -184,7 +186,7 @@ pub enum Ask {
         /// The debit account, or the account to open.
         account: AccountId,
     },
-    /// Opens an account at this home. Answered by [`Told::Outcomes`] with one outcome, whose index is 0.
+    /// Opens an account at this home. Answered by [`ReplyBody::Outcomes`] with one outcome, whose index is 0.
     Open {
         /// Id of the opening, kept through retries. Id and account identify the request (R10).
         id: TransferId,
@@ -195,7 +197,7 @@ pub enum Ask {
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
     },
-    /// Freezes, closes or reopens an account of this home. Answered by [`Told::Outcomes`] with one outcome, whose index
+    /// Freezes, closes or reopens an account of this home. Answered by [`ReplyBody::Outcomes`] with one outcome, whose index
     /// is 0. Version 5. From version 6 on, a node also freezes and reopens its share of another node's account.
     Set {
         /// Id of the request, kept through retries.
@@ -209,12 +211,12 @@ pub enum Ask {
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
     },
-    /// The holds on an account, and those for it. Answered by [`Told::Holds`]. Version 5.
+    /// The holds on an account, and those for it. Answered by [`ReplyBody::Holds`]. Version 5.
     Holds {
         /// The account.
         account: AccountId,
     },
-    /// Reads a page of the holds on an account and for it. Answered by [`Told::HoldPage`]. Version 6.
+    /// Reads a page of the holds on an account and for it. Answered by [`ReplyBody::HoldPage`]. Version 6.
     HoldPage {
         /// The account.
         account: AccountId,
@@ -225,12 +227,12 @@ pub enum Ask {
         /// Greatest height that the client has seen. A node below it answers `not_ready`.
         seen: Height,
     },
-    /// Looks up an id. Answered by [`Told::Traces`].
+    /// Looks up an id. Answered by [`ReplyBody::Traces`].
     Trace {
         /// The id.
         id: TransferId,
     },
-    /// Reads a balance. Answered by [`Told::Balance`].
+    /// Reads a balance. Answered by [`ReplyBody::Balance`].
     Balance {
         /// The account.
         account: AccountId,
@@ -241,7 +243,7 @@ pub enum Ask {
         /// Time limit for a fresh read, in milliseconds.
         within_ms: u64,
     },
-    /// Reads the balance of an account at all sites, at any node. Answered by [`Told::WholeBalance`]. Version 6.
+    /// Reads the balance of an account at all sites, at any node. Answered by [`ReplyBody::WholeBalance`]. Version 6.
     WholeBalance {
         /// The account.
         account: AccountId,
@@ -252,49 +254,49 @@ pub enum Ask {
         /// Time limit for a fresh read, in milliseconds.
         within_ms: u64,
     },
-    /// Reads unsettled entries of this home. Answered by [`Told::Log`].
+    /// Reads unsettled entries of this home. Answered by [`ReplyBody::Log`].
     Log {
         /// Seq of the first entry.
         from: Seq,
     },
-    /// Reads blocks of this node's chain. Answered by [`Told::Chain`].
+    /// Reads blocks of this node's chain. Answered by [`ReplyBody::Chain`].
     Chain {
         /// Height of the first block. Genesis is not a block.
         from: Height,
         /// Height of the last block.
         to: Height,
     },
-    /// Reads the genesis of the bank. Answered by [`Told::Genesis`].
+    /// Reads the genesis of the bank. Answered by [`ReplyBody::Genesis`].
     Genesis {
         /// Account after which the page begins; `None` for the first page.
         after: Option<AccountId>,
     },
-    /// Starts a settlement. Answered by [`Told::Settled`].
+    /// Starts a settlement. Answered by [`ReplyBody::Settled`].
     Settle {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
     /// Moves the money that this node can spend of shared accounts to the other nodes, because this one will be
-    /// stopped. Answered by [`Told::Settled`]. Version 5.
+    /// stopped. Answered by [`ReplyBody::Settled`]. Version 5.
     Drain {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Reads the status of the node, in every state. Answered by [`Told::Status`].
+    /// Reads the status of the node, in every state. Answered by [`ReplyBody::Status`].
     Status,
-    /// Reads settled entries of an account. Answered by [`Told::Statement`].
+    /// Reads settled entries of an account. Answered by [`ReplyBody::Statement`].
     Statement(StatementQuery),
     /// Finds the payments with a reference, out of any account: settled ones, and from version 5 on those in the node's
-    /// log. Answered by [`Told::Referred`]. Version 4.
+    /// log. Answered by [`ReplyBody::Referred`]. Version 4.
     Refer {
         /// The reference.
         reference: Box<str>,
     },
-    /// Lists the settled accounts that the client may read. Answered by [`Told::Accounts`]. Version 6.
+    /// Lists the settled accounts that the client may read. Answered by [`ReplyBody::Accounts`]. Version 6.
     Accounts(AccountsQuery),
-    /// Lists the settled payments that the client may read. Answered by [`Told::Payments`]. Version 6.
+    /// Lists the settled payments that the client may read. Answered by [`ReplyBody::Payments`]. Version 6.
     Payments(Box<PaymentsQuery>),
-    /// Raises the chain to the newest format level that this node reads. Answered by [`Told::Upgraded`] when that level
+    /// Raises the chain to the newest format level that this node reads. Answered by [`ReplyBody::Upgraded`] when that level
     /// is in force. Version 4.
     Upgrade {
         /// Nodes that are off for good, and need not take part.
@@ -302,21 +304,21 @@ pub enum Ask {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Names the unit of the bank, once and for ever. Answered by [`Told::Settled`]. Version 5.
+    /// Names the unit of the bank, once and for ever. Answered by [`ReplyBody::Settled`]. Version 5.
     Unit {
         /// The unit.
         unit: Unit,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Adds a unit besides the bank's own, once and for ever. Answered by [`Told::Settled`]. Version 6.
+    /// Adds a unit besides the bank's own, once and for ever. Answered by [`ReplyBody::Settled`]. Version 6.
     FurtherUnit {
         /// The unit, and the word of its accounts.
         further: FurtherUnit,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Creates money until the bank has a total. Answered by [`Told::Settled`]. Version 5.
+    /// Creates money until the bank has a total. Answered by [`ReplyBody::Settled`]. Version 5.
     Supply {
         /// Account that gets the new money.
         to: AccountId,
@@ -325,24 +327,24 @@ pub enum Ask {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Lists the nodes of the bank. Answered by [`Told::Members`]. Version 4.
+    /// Lists the nodes of the bank. Answered by [`ReplyBody::Members`]. Version 4.
     Members,
-    /// Lists the last messages that the node has sent to others. Answered by [`Told::Sent`]. Version 4.
+    /// Lists the last messages that the node has sent to others. Answered by [`ReplyBody::Sent`]. Version 4.
     Sent {
         /// Greatest number that the client knows. The reply has later messages.
         after: u64,
     },
-    /// Gives a node a new store in place of its lost one. Answered by [`Told::Replaced`] when the chain has the change.
+    /// Gives a node a new store in place of its lost one. Answered by [`ReplyBody::Replaced`] when the chain has the change.
     /// Version 4.
     Replace {
         /// The node.
         node: NodeId,
-        /// Its new store, as [`Ask::Members`] reports it.
+        /// Its new store, as [`CallBody::Members`] reports it.
         store: Incarnation,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Removes a node: the one that gets the call, or one that is off for good. Answered by [`Told::Removed`] when the
+    /// Removes a node: the one that gets the call, or one that is off for good. Answered by [`ReplyBody::Removed`] when the
     /// chain has the change. Version 4.
     Remove {
         /// The node.
@@ -352,11 +354,11 @@ pub enum Ask {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Adds a new node to the bank. Answered by [`Told::Added`] when the chain has the change. Version 4.
+    /// Adds a new node to the bank. Answered by [`ReplyBody::Added`] when the chain has the change. Version 4.
     Add {
         /// The node.
         node: NodeId,
-        /// Its store, as [`Ask::Members`] reports it.
+        /// Its store, as [`CallBody::Members`] reports it.
         store: Incarnation,
         /// Time limit in milliseconds.
         within_ms: u64,
@@ -413,19 +415,19 @@ pub struct Reply {
     /// Tag of the call; 0 if the call could not be read. The node closes the connection then.
     pub tag: u64,
     /// The answer.
-    pub told: Told,
+    pub told: ReplyBody,
 }
 
 /// The answers of nodes.
 #[expect(clippy::large_enum_variant, reason = "an answer is built once, and encoded")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Told {
-    /// Answer to [`Ask::Hello`].
+pub enum ReplyBody {
+    /// Answer to [`CallBody::Hello`].
     Welcome(Welcome),
-    /// Answer to [`Ask::Transfers`] and similar calls: some outcomes.
+    /// Answer to [`CallBody::Transfers`] and similar calls: some outcomes.
     Outcomes(Vec<Outcome>),
-    /// Answer to [`Ask::Trace`]: a trace for each debit account that has used the id, as far as this node knows. For
+    /// Answer to [`CallBody::Trace`]: a trace for each debit account that has used the id, as far as this node knows. For
     /// accounts of other homes, it knows the settled ones.
     Traces {
         /// Height up to which the chain was searched.
@@ -433,81 +435,81 @@ pub enum Told {
         /// The traces.
         traces: Vec<Found>,
     },
-    /// Answer to [`Ask::Balance`].
+    /// Answer to [`CallBody::Balance`].
     Balance(Balance),
-    /// Answer to [`Ask::WholeBalance`].
+    /// Answer to [`CallBody::WholeBalance`].
     WholeBalance {
         /// The balance in this node's chain, with its own unsettled entries.
         balance: WholeBalance,
         /// Nodes to which this node has a link.
         peers_up: BTreeSet<NodeId>,
     },
-    /// Answer to [`Ask::Log`]: at most [`LOG_PAGE_MAX`] entries in seq order.
+    /// Answer to [`CallBody::Log`]: at most [`LOG_PAGE_MAX`] entries in seq order.
     Log(Vec<LogEntry>),
-    /// Answer to [`Ask::Log`] if some of the entries have times or details.
+    /// Answer to [`CallBody::Log`] if some of the entries have times or details.
     Entries {
         /// At most [`LOG_PAGE_MAX`] entries in seq order.
         entries: Vec<LogEntry>,
         /// Times and details of the entries.
         extras: Extras,
     },
-    /// Answer to [`Ask::Chain`]: as many blocks as fit into a reply, or none if the chain has none.
+    /// Answer to [`CallBody::Chain`]: as many blocks as fit into a reply, or none if the chain has none.
     Chain {
         /// Height of the node.
         height: Height,
         /// The blocks in height order, without a gap.
         blocks: Vec<Arc<Block>>,
     },
-    /// Answer to [`Ask::Genesis`]: at most [`GENESIS_PAGE_MAX`] accounts.
+    /// Answer to [`CallBody::Genesis`]: at most [`GENESIS_PAGE_MAX`] accounts.
     Genesis(GenesisPage),
-    /// Answer to [`Ask::Settle`].
+    /// Answer to [`CallBody::Settle`].
     Settled {
         /// Height after the settlement.
         height: Height,
         /// Nodes whose unsettled entries the settlement does not include.
         not_heard: BTreeSet<NodeId>,
     },
-    /// Answer to [`Ask::Status`].
+    /// Answer to [`CallBody::Status`].
     Status(Status),
-    /// Answer to [`Ask::Statement`]: at most [`STATEMENT_PAGE_MAX`] entries.
+    /// Answer to [`CallBody::Statement`]: at most [`STATEMENT_PAGE_MAX`] entries.
     Statement(StatementPage),
-    /// Answer to [`Ask::Refer`]: at most [`REFERRED_MAX`] payments, the newest first.
+    /// Answer to [`CallBody::Refer`]: at most [`REFERRED_MAX`] payments, the newest first.
     Referred(Vec<Referred>),
-    /// Answer to [`Ask::Holds`]: at most [`HOLDS_TOLD_MAX`] holds.
+    /// Answer to [`CallBody::Holds`]: at most [`HOLDS_TOLD_MAX`] holds.
     Holds(Vec<Hold>),
-    /// Answer to [`Ask::Accounts`]: at most [`LIST_PAGE_MAX`] accounts.
+    /// Answer to [`CallBody::Accounts`]: at most [`LIST_PAGE_MAX`] accounts.
     Accounts(AccountsPage),
-    /// Answer to [`Ask::Payments`]: at most [`LIST_PAGE_MAX`] payments.
+    /// Answer to [`CallBody::Payments`]: at most [`LIST_PAGE_MAX`] payments.
     Payments(PaymentsPage),
-    /// Answer to [`Ask::HoldPage`].
+    /// Answer to [`CallBody::HoldPage`].
     HoldPage {
         /// The holds of this node, and the settled ones of all others.
         page: HoldPage,
         /// Nodes to which this node has a link.
         peers_up: BTreeSet<NodeId>,
     },
-    /// Answer to [`Ask::Upgrade`].
+    /// Answer to [`CallBody::Upgrade`].
     Upgraded {
         /// Format level in force.
         level: u8,
         /// Height from which on the level is in force.
         height: Height,
     },
-    /// Answer to [`Ask::Members`]: all nodes by name.
+    /// Answer to [`CallBody::Members`]: all nodes by name.
     Members(Vec<MemberStatus>),
-    /// Answer to [`Ask::Sent`]: the last messages in their order, at most [`SENT_MAX`].
+    /// Answer to [`CallBody::Sent`]: the last messages in their order, at most [`SENT_MAX`].
     Sent(Vec<SentMessage>),
-    /// Answer to [`Ask::Replace`].
+    /// Answer to [`CallBody::Replace`].
     Replaced {
         /// Height from which on the new store counts.
         height: Height,
     },
-    /// Answer to [`Ask::Remove`].
+    /// Answer to [`CallBody::Remove`].
     Removed {
         /// Height from which on the heir is the home.
         height: Height,
     },
-    /// Answer to [`Ask::Add`].
+    /// Answer to [`CallBody::Add`].
     Added {
         /// Height from which on the node takes part.
         height: Height,

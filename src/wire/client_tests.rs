@@ -11,7 +11,7 @@ fn round_trip(reply: &Reply) -> Reply {
 
 fn outcomes(answers: Vec<Answer>) -> Reply {
     let outcomes = (0u32..).zip(answers).map(|(index, answer)| Outcome::new(index, answer));
-    Reply { tag: 7, told: Told::Outcomes(outcomes.collect()) }
+    Reply { tag: 7, told: ReplyBody::Outcomes(outcomes.collect()) }
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn every_answer_survives_encoding_and_decoding() {
         Answer::NotReady,
         Answer::Pending,
     ];
-    let Told::Outcomes(decoded) = round_trip(&outcomes(answers.clone())).told else { panic!("outcomes") };
+    let ReplyBody::Outcomes(decoded) = round_trip(&outcomes(answers.clone())).told else { panic!("outcomes") };
     let decoded: Vec<_> = decoded.into_iter().map(|outcome| outcome.answer(home).unwrap()).collect();
     assert_eq!(decoded, answers);
 }
@@ -46,7 +46,7 @@ fn a_full_call_of_the_longest_names_fits_its_frame() {
     let account = AccountId::new(&"a".repeat(32), home).unwrap();
     let transfer = Transfer(u128::MAX.into(), account, account, Amount::new(u64::MAX));
     let transfers = vec![transfer; TRANSFERS_MAX];
-    let ask = Ask::Transfers { wait: Wait::Settled, within_ms: u64::MAX, transfers };
+    let ask = CallBody::Transfers { wait: Wait::Settled, within_ms: u64::MAX, transfers };
     assert!(frame_of(&Call { tag: u64::MAX, ask }).len() - 4 <= CALL_LIMITS.bytes_max);
 }
 
@@ -59,7 +59,7 @@ fn the_status_of_an_older_node_decodes_without_program_clock_and_writes() {
                          00 a6 62 61 6c 6c 6f 74 c0 a8 70 65 65 72 73 5f 75 70 90 a5 73 74 6f 72 65 a6 6d 65 6d 6f 72 79 \
                          a6 62 65 68 69 6e 64 00 a5 68 6f 6d 65 73 81 a1 41 c0";
     let bytes: Vec<u8> = OLDER.split_whitespace().map(|byte| u8::from_str_radix(byte, 16).unwrap()).collect();
-    let Told::Status(status) = codec::decode::<Reply>(&bytes).unwrap().told else { panic!("a status") };
+    let ReplyBody::Status(status) = codec::decode::<Reply>(&bytes).unwrap().told else { panic!("a status") };
     assert_eq!((status.state, status.program, status.clock_ms, status.writes), (State::Ready, None, None, None));
 }
 

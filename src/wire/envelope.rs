@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::client::{Ask, Told};
+use super::client::{CallBody, ReplyBody};
 use crate::types::FurtherUnit;
 use crate::types::codec::{self, DecodeError, Reader};
 
@@ -14,7 +14,7 @@ pub struct CallFrame {
     /// Number that the client has chosen for the call.
     pub tag: u64,
     /// The question or request.
-    pub ask: Ask,
+    pub ask: CallBody,
     /// How many further units the client knew when it parsed the amounts that a person has typed. The node rejects an
     /// amount for an account of a later unit. `None` for amounts of programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -28,7 +28,7 @@ pub struct ReplyFrame {
     /// Tag of the call.
     pub tag: u64,
     /// The answer.
-    pub told: Told,
+    pub told: ReplyBody,
     /// All further units of the bank, in the order in which it got them. Empty if the connection has carried them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub further_units: Vec<FurtherUnit>,
@@ -36,7 +36,7 @@ pub struct ReplyFrame {
 
 impl CallFrame {
     /// Creates a call.
-    pub fn new(tag: u64, ask: Ask, units_known: Option<u8>) -> Self {
+    pub fn new(tag: u64, ask: CallBody, units_known: Option<u8>) -> Self {
         Self { tag, ask, units_known }
     }
 
@@ -54,7 +54,7 @@ impl CallFrame {
         from.name("tag")?;
         let tag = from.number()?;
         from.name("ask")?;
-        let ask = Ask::read_transfers(from)?;
+        let ask = CallBody::read_transfers(from)?;
         let units_known = match fields {
             2 => None,
             3 => Some(u8::try_from(from.name("units_known").and_then(|()| from.number())?).ok()?),
@@ -66,7 +66,7 @@ impl CallFrame {
 
 impl ReplyFrame {
     /// Creates a reply.
-    pub fn new(tag: u64, told: Told, further_units: Vec<FurtherUnit>) -> Self {
+    pub fn new(tag: u64, told: ReplyBody, further_units: Vec<FurtherUnit>) -> Self {
         Self { tag, told, further_units }
     }
 }

@@ -1,8 +1,8 @@
 //! Frames on sockets, and the messages between clients and nodes in them.
 //!
 //! - [`read_frame`], [`write_frame`]: one message of a node or a client, within [`FrameLimits`].
-//! - [`client::Call`], [`client::Reply`]: a client's [`client::Ask`] with its tag, and the node's [`client::Told`].
-//! - `Ask::row` in `calls.rs`: name, first version, right, audit line, weight and handler of each call.
+//! - [`client::Call`], [`client::Reply`]: a client's [`client::CallBody`] with its tag, and the node's [`client::ReplyBody`].
+//! - `CallBody::row` in `calls.rs`: name, first version, right, audit line, weight and handler of each call.
 //! - [`client::common_version`]: the version of the protocol that a connection uses.
 //! - `connect`, `socket`: connections with and without TLS. [`access`]: who connects, and what they may do.
 //!

@@ -6,7 +6,7 @@ use std::time::Duration;
 use paxos_banking::client::{ClientError, Outcome, Why};
 use paxos_banking::ledger::{Answer, Request, Wait};
 use paxos_banking::types::{Amount, Height, TransferId};
-use paxos_banking::wire::client::{Ask, Call, State, Status, Told};
+use paxos_banking::wire::client::{Call, CallBody, ReplyBody, State, Status};
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 
@@ -32,18 +32,18 @@ fn start(bank: &mut Bank, name: &'static str, ahead: i64, mut lost: usize) -> No
         }
     };
     bank.start_bare(name, move |call| match &call.ask {
-        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-        Ask::Status => {
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => {
             let clock_ms = Some(wall_clock_ms().saturating_add_signed(ahead * 1_000));
-            vec![Act::Send(Told::Status(Status { clock_ms, ..good.clone() }))]
+            vec![Act::Send(ReplyBody::Status(Status { clock_ms, ..good.clone() }))]
         }
-        Ask::Transfers { .. } if lost > 0 => {
+        CallBody::Transfers { .. } if lost > 0 => {
             lost -= 1;
             vec![Act::Close]
         }
-        Ask::Transfers { transfers, .. } => vec![take(call, transfers[0].0)],
-        Ask::Open { id, .. } => vec![take(call, *id)],
-        Ask::Trace { .. } => vec![Act::Send(Told::Traces { height: Height(1), traces: Vec::new() })],
+        CallBody::Transfers { transfers, .. } => vec![take(call, transfers[0].0)],
+        CallBody::Open { id, .. } => vec![take(call, *id)],
+        CallBody::Trace { .. } => vec![Act::Send(ReplyBody::Traces { height: Height(1), traces: Vec::new() })],
         _ => panic!("{call:?}"),
     })
 }
@@ -144,8 +144,8 @@ async fn the_exit_status_is_5_only_if_a_node_given_in_nodes_has_stopped() {
         let welcome = bank.welcome(name);
         let reply = Status { state, ..status(node(name), &welcome) };
         bank.start_bare(name, move |call| match call.ask {
-            Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-            _ => vec![Act::Send(Told::Status(reply.clone()))],
+            CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+            _ => vec![Act::Send(ReplyBody::Status(reply.clone()))],
         })
     };
     let (a, b) = (of("A", State::Stopped), of("B", State::Ready));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use paxos_banking::ledger::{AccountState, Answer, Approval, Reason, Trace, Verdict};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Ask, Balance, Call, Failure, FailureCode, GenesisPage, LogEntry, Told};
+use paxos_banking::wire::client::{Balance, Call, CallBody, Failure, FailureCode, GenesisPage, LogEntry, ReplyBody};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -106,8 +106,8 @@ async fn unwritable_output_is_status_2_for_queries_and_keeps_the_status_of_a_tra
     let blocks = chain(2);
     let (mut bank, full) = (Bank::new().await, || Stdio::from(std::fs::File::create("/dev/full").unwrap()));
     let node = bank.start("A", move |call| match &call.ask {
-        Ask::Transfers { .. } => vec![all(call, &approved("A", 1, None))],
-        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis(), *after)))],
+        CallBody::Transfers { .. } => vec![all(call, &approved("A", 1, None))],
+        CallBody::Genesis { after } => vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&genesis(), *after)))],
         _ => vec![page(&blocks, call)],
     });
     for (arguments, expected) in [
@@ -189,7 +189,7 @@ async fn the_help_of_every_command_begins_with_examples_and_its_short_form_has_n
 async fn a_refusal_for_an_unknown_account_comes_with_advice() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
         let reason = Reason::UnknownAccount { height: Height(3), account: transfers[0].2 };
         vec![all(call, &Answer::Refused(reason))]
     });
@@ -209,8 +209,8 @@ async fn a_transfer_reports_its_outcome_as_text_json_and_exit_status() {
     let refusal =
         Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(20), not_heard: [node("C")].into() };
     let home = bank.start("A", move |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else {
-            return vec![Act::Send(Told::Traces { height: Height(3), traces: Vec::new() })];
+        let CallBody::Transfers { transfers, .. } = &call.ask else {
+            return vec![Act::Send(ReplyBody::Traces { height: Height(3), traces: Vec::new() })];
         };
         match transfers[0].3.units() {
             1 => vec![all(call, &approved("A", 5, Some(2)))],
@@ -270,7 +270,7 @@ async fn an_opening_is_asked_for_until_it_is_settled_under_one_id() {
     let mut bank = Bank::new().await;
     let mut tries = 0;
     let home = bank.start("A", move |call| {
-        let Ask::Open { account, id, .. } = &call.ask else { panic!("an opening is expected, not {call:?}") };
+        let CallBody::Open { account, id, .. } = &call.ask else { panic!("an opening is expected, not {call:?}") };
         assert_eq!(id.to_string(), ID);
         tries += 1;
         match (account.name(), tries) {
@@ -376,7 +376,7 @@ async fn a_signal_ends_a_transfer_at_once_and_its_id_is_told() {
 async fn a_signal_stops_a_run_which_prints_its_outcomes_and_how_to_resume() {
     let mut bank = Bank::new().await;
     let home = bank.start("B", |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
         match transfers[0].3.units() {
             1 => vec![all(call, &approved("B", 1, None))],
             _ => vec![],
@@ -419,10 +419,10 @@ async fn lines_whose_home_is_not_reached_were_not_sent() {
 }
 
 fn trace(call: &Call, verdict: Option<Verdict>) -> Act {
-    let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
+    let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
     let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
     let traces = verdict.map(|verdict| Trace { id, from, to, amount, verdict }.into());
-    Act::Send(Told::Traces { height: Height(4), traces: traces.into_iter().collect() })
+    Act::Send(ReplyBody::Traces { height: Height(4), traces: traces.into_iter().collect() })
 }
 
 #[tokio::test]
@@ -432,7 +432,7 @@ async fn an_outcome_is_put_together_from_all_nodes_and_says_who_was_not_heard() 
     let (a, _b) = (
         bank.start("A", |call| vec![trace(call, None)]),
         bank.start("B", move |call| {
-            let seen = matches!(call.ask, Ask::Trace { id } if id.to_string() == ID);
+            let seen = matches!(call.ask, CallBody::Trace { id } if id.to_string() == ID);
             vec![trace(call, seen.then_some(Verdict::Approved(approval)))]
         }),
     );
@@ -454,10 +454,10 @@ async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
     let mut bank = Bank::new().await;
     let exists = || Reason::AccountExists { height: Height(4), account: "A".parse().unwrap() };
     let respond = move |call: &Call| {
-        let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
+        let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
         let (account, amount, verdict) = ("A".parse().unwrap(), Amount::ZERO, Verdict::Refused(exists()));
         let traces = vec![Trace { id, from: account, to: account, amount, verdict }.into()];
-        vec![Act::Send(Told::Traces { height: Height(4), traces })]
+        vec![Act::Send(ReplyBody::Traces { height: Height(4), traces })]
     };
     let a = bank.start("A", respond);
     let ask = ["outcome", ID, "--nodes", &a.address, "--deadline", "2s"];
@@ -474,13 +474,13 @@ async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
 async fn balances_settlements_and_the_state_of_nodes_are_shown_as_text_and_json() {
     let mut bank = Bank::new().await;
     let a = bank.start("A", |call| match &call.ask {
-        Ask::Balance { account, .. } if account.name() == "x" || account.is_share() => {
+        CallBody::Balance { account, .. } if account.name() == "x" || account.is_share() => {
             vec![failed(FailureCode::UnknownAccount)]
         }
-        Ask::Balance { account, .. } => {
+        CallBody::Balance { account, .. } => {
             let (spendable, settled) = (Some(Amount::new(70)), Amount::new(80));
             let not_heard = [node("C")].into();
-            vec![Act::Send(Told::Balance(Balance {
+            vec![Act::Send(ReplyBody::Balance(Balance {
                 account: *account,
                 spendable,
                 settled,
@@ -489,7 +489,7 @@ async fn balances_settlements_and_the_state_of_nodes_are_shown_as_text_and_json(
                 state: AccountState::Open,
             }))]
         }
-        _ => vec![Act::Send(Told::Settled { height: Height(3), not_heard: [node("C")].into() })],
+        _ => vec![Act::Send(ReplyBody::Settled { height: Height(3), not_heard: [node("C")].into() })],
     });
     bank.close("B");
     bank.close("C");
@@ -529,12 +529,12 @@ async fn chains_and_logs_of_many_pages_are_one_json_value_also_where_a_page_is_m
     let script = move |broken: bool| {
         let (served, genesis) = (served.clone(), genesis.clone());
         move |call: &Call| match call.ask {
-            Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, after)))],
-            Ask::Log { from } => {
+            CallBody::Genesis { after } => vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&genesis, after)))],
+            CallBody::Log { from } => {
                 let seqs = [3, 4, 7].into_iter().map(Seq).filter(|seq| *seq >= from).take(2);
-                vec![Act::Send(Told::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
+                vec![Act::Send(ReplyBody::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
             }
-            Ask::Chain { from, .. } if broken && from > Height(2) => vec![failed(FailureCode::Store)],
+            CallBody::Chain { from, .. } if broken && from > Height(2) => vec![failed(FailureCode::Store)],
             _ => vec![page(&served, call)],
         }
     };
@@ -562,7 +562,7 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
         (std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true)), "01ARZ3NDEKTSV4RRFFQ69G5FAV");
     let quiet = silent.clone();
     let home = bank.start("A", move |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
         match transfers[0].3.units() {
             99 => vec![all(call, &Answer::Refused(Reason::AmountZero))],
             3 if quiet.load(std::sync::atomic::Ordering::Relaxed) => vec![],
@@ -618,7 +618,7 @@ async fn verify_waits_once_for_all_silent_nodes_and_names_where_each_may_be() {
     welcome.homes.insert(node("B"), None);
     welcome.homes.insert(node("C"), None);
     let a = bank.start_as("A", welcome, move |call| match call.ask {
-        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, after)))],
+        CallBody::Genesis { after } => vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&genesis, after)))],
         _ => vec![page(&blocks, call)],
     });
     let nodes = [a.address.as_str(), &b, &c].join(",");
@@ -638,7 +638,7 @@ async fn verify_finds_two_histories_and_damage_and_names_who_was_not_heard() {
     let serve = |genesis: &paxos_banking::ledger::Genesis, blocks: &[std::sync::Arc<paxos_banking::ledger::Block>]| {
         let (genesis, blocks) = (genesis.clone(), blocks.to_vec());
         move |call: &Call| match call.ask {
-            Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, after)))],
+            CallBody::Genesis { after } => vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&genesis, after)))],
             _ => vec![page(&blocks, call)],
         }
     };
@@ -683,7 +683,7 @@ async fn a_bank_too_old_for_statements_gives_a_version_error() {
     let old = |_: &Call| {
         let message = "it does not decode: unknown variant `statement`, expected one of `hello`, `transfers`";
         let failure = Failure { code: FailureCode::BadCall, message: message.to_owned() };
-        vec![Act::SendTo(0, Told::Failed(failure)), Act::Close]
+        vec![Act::SendTo(0, ReplyBody::Failed(failure)), Act::Close]
     };
     let nodes = ["A", "B", "C"].map(|name| bank.start(name, old));
     let (status, value) = json_of(&["balance", "A", "--at", "2026-11-30", "--nodes", &nodes[0].address]).await;

@@ -1,7 +1,7 @@
 //! Tests of `paxbank doctor`, with scripted nodes and on this machine.
 
 use paxos_banking::types::{Hash, Height};
-use paxos_banking::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Failure, FailureCode, State, Status, Told};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReplyBody, State, Status};
 use serde_json::{Value, json};
 
 use crate::commands::{json_of, text_of};
@@ -14,11 +14,11 @@ fn start(bank: &mut Bank, name: &str, change: impl Fn(&mut Status) + Send + 'sta
     let mut good = Status { height: Height(3), peers_up: peers, ..status(welcome.node, &welcome) };
     "redb:A/A.redb".clone_into(&mut good.store);
     bank.start_bare(name, move |call| match call.ask {
-        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-        Ask::Status => {
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => {
             let mut status = good.clone();
             change(&mut status);
-            vec![Act::Send(Told::Status(status))]
+            vec![Act::Send(ReplyBody::Status(status))]
         }
         _ => panic!("{call:?}"),
     })
@@ -89,7 +89,7 @@ async fn problems_of_nodes_are_reported_with_advice() {
     });
     let other = bank.start_bare("B", |_| {
         let message = "this node speaks 7".to_owned();
-        vec![Act::Send(Told::Failed(Failure { code: FailureCode::Version, message }))]
+        vec![Act::Send(ReplyBody::Failed(Failure { code: FailureCode::Version, message }))]
     });
     let nodes = format!("{},{},{}", stopped.address, other.address, failing.address);
     let (status, value) = json_of(&["doctor", "--nodes", &nodes]).await;

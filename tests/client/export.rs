@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use paxos_banking::ledger::{Block, Genesis};
 use paxos_banking::types::Height;
-use paxos_banking::wire::client::{Ask, Call, FailureCode, GenesisPage, Told};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, ReplyBody};
 use serde_json::json;
 
 use crate::commands::{json_of, paxbank, text_of};
@@ -26,14 +26,14 @@ pub fn answer(
     call: &Call,
 ) -> Vec<Act> {
     match call.ask {
-        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-        Ask::Status => {
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => {
             let mut status = status(welcome.node, welcome);
             status.height = Height(blocks.len() as u64);
             status.log = Some(2);
-            vec![Act::Send(Told::Status(status))]
+            vec![Act::Send(ReplyBody::Status(status))]
         }
-        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(genesis, after)))],
+        CallBody::Genesis { after } => vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(genesis, after)))],
         _ => vec![page(blocks, call)],
     }
 }
@@ -114,7 +114,7 @@ async fn an_export_overwrites_no_file_and_leaves_no_partial_one() {
     // B fails after block 2, and C has another history from block 3 on.
     let (welcome, genesis, served) = (bank.welcome("B"), bank.genesis.clone(), blocks.clone());
     let b = bank.start_bare("B", move |call| match call.ask {
-        Ask::Chain { from, .. } if from > Height(2) => vec![failed(FailureCode::Store)],
+        CallBody::Chain { from, .. } if from > Height(2) => vec![failed(FailureCode::Store)],
         _ => answer(&welcome, &genesis, &served, call),
     });
     let forged = [&blocks[..2], &chain_from(9, 5)[2..]].concat();
@@ -187,7 +187,7 @@ async fn an_interrupted_export_leaves_nothing_behind() {
     let mut bank = Bank::new().await;
     let (welcome, genesis, blocks) = (bank.welcome("A"), bank.genesis.clone(), chain(5));
     let a = bank.start_bare("A", move |call| match call.ask {
-        Ask::Chain { from, .. } if from > Height(2) => vec![],
+        CallBody::Chain { from, .. } if from > Height(2) => vec![],
         _ => answer(&welcome, &genesis, &blocks, call),
     });
     let directory = tempfile::tempdir().unwrap();
@@ -196,7 +196,7 @@ async fn an_interrupted_export_leaves_nothing_behind() {
     command.arg("export").arg(&path).args(["--nodes", &a.address, "--deadline", "60s"]).kill_on_drop(true);
     let mut child = command.stderr(std::process::Stdio::null()).spawn().unwrap();
     let calls = a.calls.clone();
-    let waits = |ask: &Ask| matches!(ask, Ask::Chain { from, .. } if *from > Height(2));
+    let waits = |ask: &CallBody| matches!(ask, CallBody::Chain { from, .. } if *from > Height(2));
     while !calls.lock().unwrap().iter().any(waits) {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }

@@ -7,7 +7,7 @@ use paxos_banking::ledger::Answer;
 use paxos_banking::text::printable;
 use paxos_banking::types::Seq;
 use paxos_banking::wire::client::{
-    Ask, Call, Failure, FailureCode, Outcome as WireOutcome, REPLY_BYTES_MAX, Status, Told, Welcome,
+    Call, CallBody, Failure, FailureCode, Outcome as WireOutcome, REPLY_BYTES_MAX, ReplyBody, Status, Welcome,
 };
 use tokio::time::Instant;
 
@@ -119,13 +119,13 @@ async fn is_dropped_and_retried(nonsense: impl Fn(&Call) -> Act + Send + 'static
 #[tokio::test]
 async fn an_invalid_response_closes_the_connection_and_the_transfer_is_retried() {
     let outcome = || WireOutcome::new(0, Answer::Busy);
-    is_dropped_and_retried(|call| Act::SendTo(call.tag + 1, Told::Outcomes(Vec::new()))).await;
-    is_dropped_and_retried(|_| Act::SendTo(0, Told::Outcomes(Vec::new()))).await;
+    is_dropped_and_retried(|call| Act::SendTo(call.tag + 1, ReplyBody::Outcomes(Vec::new()))).await;
+    is_dropped_and_retried(|_| Act::SendTo(0, ReplyBody::Outcomes(Vec::new()))).await;
     is_dropped_and_retried(|_| Act::Raw(b"\x00\x00\x00\x05hello".to_vec())).await;
     is_dropped_and_retried(|_| Act::Raw(u32::try_from(REPLY_BYTES_MAX + 1).unwrap().to_be_bytes().to_vec())).await;
-    is_dropped_and_retried(|_| Act::Send(Told::Outcomes(vec![WireOutcome::new(1, Answer::Busy)]))).await;
-    is_dropped_and_retried(move |_| Act::Send(Told::Outcomes(vec![outcome(), outcome()]))).await;
-    is_dropped_and_retried(|_| Act::Send(Told::Log(Vec::new()))).await;
+    is_dropped_and_retried(|_| Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(1, Answer::Busy)]))).await;
+    is_dropped_and_retried(move |_| Act::Send(ReplyBody::Outcomes(vec![outcome(), outcome()]))).await;
+    is_dropped_and_retried(|_| Act::Send(ReplyBody::Log(Vec::new()))).await;
 }
 
 #[tokio::test]
@@ -133,13 +133,13 @@ async fn an_answer_that_comes_too_late_harms_nobody() {
     let mut bank = Bank::new().await;
     let mut late = None;
     let home = bank.start("A", move |call| {
-        let busy = |tag| Act::SendTo(tag, Told::Outcomes(vec![WireOutcome::new(0, Answer::Busy)]));
+        let busy = |tag| Act::SendTo(tag, ReplyBody::Outcomes(vec![WireOutcome::new(0, Answer::Busy)]));
         match late.take() {
             // This response has no outcome of any transfer. It only shows that the connection works, so that the client
             // keeps it.
             None => {
                 late = Some(call.tag);
-                vec![Act::Send(Told::Outcomes(Vec::new()))]
+                vec![Act::Send(ReplyBody::Outcomes(Vec::new()))]
             }
             Some(tag) => vec![busy(tag), all(call, &approved("A", 1, None))],
         }
@@ -158,9 +158,9 @@ async fn control_characters_in_texts_from_a_node_are_escaped() {
     welcome.homes.insert(node("B"), Some(format!("{words}:1")));
     let status = Status { reason: Some(words.to_owned()), store: words.to_owned(), ..status(node("A"), &welcome) };
     let a = bank.start_bare("A", move |call| match &call.ask {
-        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-        Ask::Status => vec![Act::Send(Told::Status(status.clone()))],
-        _ => vec![Act::Send(Told::Failed(Failure { code: FailureCode::BadCall, message: words.to_owned() }))],
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => vec![Act::Send(ReplyBody::Status(status.clone()))],
+        _ => vec![Act::Send(ReplyBody::Failed(Failure { code: FailureCode::BadCall, message: words.to_owned() }))],
     });
     for command in [&["status"][..], &["transfer", "A", "B", "1"], &["log", "A"]] {
         let output = paxbank(&[command, &["--nodes", &a.address]].concat()).await;

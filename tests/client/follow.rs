@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use paxos_banking::ledger::Block;
 use paxos_banking::types::Height;
-use paxos_banking::wire::client::{Ask, Call, Told};
+use paxos_banking::wire::client::{Call, CallBody, ReplyBody};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout};
@@ -95,11 +95,11 @@ async fn all_nodes_may_be_away_for_a_while_and_one_that_hangs_or_is_behind_is_le
     let welcome = bank.welcome("B");
     let (mut respond, height) = (growing(&blocks, &front), front.clone());
     let b = bank.start_bare("B", move |call| match call.ask {
-        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-        Ask::Status => {
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => {
             let mut status = status(welcome.node, &welcome);
             status.height = Height(height.load(Ordering::Relaxed));
-            vec![Act::Send(Told::Status(status))]
+            vec![Act::Send(ReplyBody::Status(status))]
         }
         _ => respond(call),
     });
@@ -129,17 +129,17 @@ async fn follow_starts_after_the_longest_chain_and_rejects_a_block_with_a_wrong_
     let welcome = bank.welcome("A");
     let (mut respond, end) = (growing(&forged, &height), (Height(2), blocks[1].hash()));
     let a = bank.start_bare("A", move |call| match call.ask {
-        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-        Ask::Status => {
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => {
             let mut status = status(welcome.node, &welcome);
             (status.height, status.tip) = end;
-            vec![Act::Send(Told::Status(status))]
+            vec![Act::Send(ReplyBody::Status(status))]
         }
         _ => respond(call),
     });
     let calls = a.calls.clone();
     let mut following = Following::start(&["--nodes", &a.address]);
-    while !calls.lock().unwrap().iter().any(|ask| matches!(ask, Ask::Chain { .. })) {
+    while !calls.lock().unwrap().iter().any(|ask| matches!(ask, CallBody::Chain { .. })) {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     height.store(5, Ordering::Relaxed);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use paxos_banking::ledger::Block;
 use paxos_banking::types::Seq;
-use paxos_banking::wire::client::{Ask, Call, FailureCode, LogEntry, Told};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, LogEntry, ReplyBody};
 use serde_json::json;
 
 use crate::commands::{json_of, paxbank, text_of};
@@ -32,10 +32,10 @@ fn with_log(bank: &mut Bank, name: &str, blocks: &[Arc<Block>], unsettled: u64) 
     let (welcome, genesis, blocks) = (bank.welcome(name), bank.genesis.clone(), blocks.to_vec());
     let is_home = name == "A";
     bank.start_bare(name, move |call: &Call| match call.ask {
-        Ask::Log { from } => {
+        CallBody::Log { from } => {
             let entry = LogEntry(Seq(unsettled), operation(unsettled + 1));
             let log = [entry].into_iter().filter(|entry| is_home && entry.0 >= from).collect();
-            vec![Act::Send(Told::Log(log))]
+            vec![Act::Send(ReplyBody::Log(log))]
         }
         _ => answer(&welcome, &genesis, &blocks, call),
     })
@@ -141,8 +141,8 @@ async fn a_wrong_file_is_status_2_and_wrong_chains_are_5() {
     ["A", "B"].iter().for_each(|name| bank.close(name));
     let (welcome, genesis) = (bank.welcome("C"), bank.genesis.clone());
     let c = bank.start_bare("C", move |call| match call.ask {
-        Ask::Chain { .. } => vec![failed(FailureCode::Store)],
-        Ask::Log { .. } => vec![Act::Send(Told::Log(vec![]))],
+        CallBody::Chain { .. } => vec![failed(FailureCode::Store)],
+        CallBody::Log { .. } => vec![Act::Send(ReplyBody::Log(vec![]))],
         _ => answer(&welcome, &genesis, &[], call),
     });
     assert_eq!(json_of(&["check-history", file, "--nodes", &c.address, "--deadline", "1s"]).await.0, 5);

@@ -8,8 +8,8 @@ use paxos_banking::client::{Client, ClientOptions};
 use paxos_banking::ledger::{Answer, Approval, Genesis, Request, Wait};
 use paxos_banking::types::{Amount, Hash, Height, NodeId, Seq, Unit};
 use paxos_banking::wire::client::{
-    Ask, CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, Failure, FailureCode, Outcome, PeerStatuses, Reply, State, Status,
-    Told, Transfer, Welcome,
+    CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, CallBody, Failure, FailureCode, Outcome, PeerStatuses, Reply,
+    ReplyBody, State, Status, Transfer, Welcome,
 };
 use paxos_banking::wire::frame::{read_value, write_frame};
 use tokio::io::AsyncWriteExt as _;
@@ -19,9 +19,9 @@ use tokio::task::{AbortHandle, JoinSet};
 /// Reactions of a node to a call.
 pub enum Act {
     /// Answers the call.
-    Send(Told),
+    Send(ReplyBody),
     /// Sends an answer with this tag.
-    SendTo(u64, Told),
+    SendTo(u64, ReplyBody),
     /// Sends raw bytes.
     Raw(Vec<u8>),
     /// Closes the connection.
@@ -40,7 +40,7 @@ pub struct Bank {
 /// A node that runs until it is dropped.
 pub struct Node {
     pub address: String,
-    pub calls: Arc<Mutex<Vec<Ask>>>,
+    pub calls: Arc<Mutex<Vec<CallBody>>>,
     task: AbortHandle,
 }
 
@@ -53,14 +53,14 @@ impl Drop for Node {
 impl Node {
     /// Returns the number of connections so far.
     pub fn hellos(&self) -> usize {
-        self.calls.lock().unwrap().iter().filter(|ask| matches!(ask, Ask::Hello { .. })).count()
+        self.calls.lock().unwrap().iter().filter(|ask| matches!(ask, CallBody::Hello { .. })).count()
     }
 
     /// Returns the transfers of each call so far.
     pub fn transfers(&self) -> Vec<Vec<Transfer>> {
         let calls = self.calls.lock().unwrap();
-        let of = |ask: &Ask| match ask {
-            Ask::Transfers { transfers, .. } => Some(transfers.clone()),
+        let of = |ask: &CallBody| match ask {
+            CallBody::Transfers { transfers, .. } => Some(transfers.clone()),
             _ => None,
         };
         calls.iter().filter_map(of).collect()
@@ -134,8 +134,8 @@ impl Bank {
         let address = listener.local_addr().unwrap().to_string();
         let status = status(welcome.node, &welcome);
         let whole = move |call: &Call| match &call.ask {
-            Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-            Ask::Status => vec![Act::Send(Told::Status(status.clone()))],
+            CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+            CallBody::Status => vec![Act::Send(ReplyBody::Status(status.clone()))],
             _ => script(call),
         };
         run(listener, address, Arc::new(Mutex::new(whole)))
@@ -187,12 +187,12 @@ fn run(listener: TcpListener, address: String, script: Script) -> Node {
     Node { address, calls, task: task.abort_handle() }
 }
 
-async fn serve(mut stream: TcpStream, script: Script, calls: Arc<Mutex<Vec<Ask>>>) {
+async fn serve(mut stream: TcpStream, script: Script, calls: Arc<Mutex<Vec<CallBody>>>) {
     while let Ok(call) = read_value::<Call>(&mut stream, &CALL_LIMITS).await {
         // No account in these tests is shared between sites.
-        if matches!(&call.ask, Ask::Balance { account, .. } if account.is_share()) {
+        if matches!(&call.ask, CallBody::Balance { account, .. } if account.is_share()) {
             let failure = Failure { code: FailureCode::UnknownAccount, message: "there is none".to_owned() };
-            let _ = write_frame(&mut stream, &Reply { tag: call.tag, told: Told::Failed(failure) }).await;
+            let _ = write_frame(&mut stream, &Reply { tag: call.tag, told: ReplyBody::Failed(failure) }).await;
             continue;
         }
         calls.lock().unwrap().push(call.ask.clone());
@@ -244,15 +244,15 @@ pub fn approved(origin: &str, seq: u64, height: Option<u64>) -> Answer {
 /// Gives the same answer to all transfers of a call, or to its opening.
 pub fn all(call: &Call, answer: &Answer) -> Act {
     let count = match &call.ask {
-        Ask::Transfers { transfers, .. } | Ask::Pay { transfers, .. } => transfers.len(),
-        Ask::Open { .. } => 1,
+        CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => transfers.len(),
+        CallBody::Open { .. } => 1,
         _ => panic!("transfers or an opening are expected, not {call:?}"),
     };
-    Act::Send(Told::Outcomes((0..count).map(|n| Outcome::new(n.try_into().unwrap(), answer.clone())).collect()))
+    Act::Send(ReplyBody::Outcomes((0..count).map(|n| Outcome::new(n.try_into().unwrap(), answer.clone())).collect()))
 }
 
 pub fn failed(code: FailureCode) -> Act {
-    Act::Send(Told::Failed(Failure { code, message: "as the script wants it".to_owned() }))
+    Act::Send(ReplyBody::Failed(Failure { code, message: "as the script wants it".to_owned() }))
 }
 
 /// Returns the id of another bank.

@@ -8,7 +8,7 @@ use paxos_banking::client::{Client, ClientError, Outcome, Payment};
 use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict, Wait};
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, Call, FailureCode, Outcome as WireOutcome, Told, Transfer, Welcome,
+    CLIENT_PROTOCOL_NEWEST, Call, CallBody, FailureCode, Outcome as WireOutcome, ReplyBody, Transfer, Welcome,
 };
 use serde_json::json;
 use tokio::time::Instant;
@@ -31,7 +31,7 @@ fn payment(client: &Client) -> Payment {
 
 fn refused(cause: Cause) -> Act {
     let reason = Reason::InsufficientFunds { height: Height(1), spendable: Amount::new(5), not_heard: [].into() };
-    Act::Send(Told::Outcomes(vec![WireOutcome::with_cause(0, Answer::Refused(reason), Some(&cause))]))
+    Act::Send(ReplyBody::Outcomes(vec![WireOutcome::with_cause(0, Answer::Refused(reason), Some(&cause))]))
 }
 
 #[tokio::test]
@@ -49,8 +49,8 @@ async fn the_client_waits_past_the_deadline_for_the_final_reply_of_the_home() {
     assert_eq!((receipt.code(), receipt.cause.clone()), (Some("too_late"), Some(Cause::TooLate)));
     assert!(matches!(receipt.outcome, Outcome::Refused(Reason::InsufficientFunds { .. })));
     let calls = home.calls.lock().unwrap().clone();
-    let until = |ask: &Ask| match ask {
-        Ask::Pay { until_ms, .. } => Some(*until_ms),
+    let until = |ask: &CallBody| match ask {
+        CallBody::Pay { until_ms, .. } => Some(*until_ms),
         _ => None,
     };
     let until: Vec<u64> = calls.iter().filter_map(until).collect();
@@ -79,8 +79,8 @@ async fn a_forgotten_payment_of_a_part_is_unknown_until_a_search_finds_it() {
     let mut bank = Bank::new().await;
     let mut searches = 0;
     let home = home(&mut bank, move |call| {
-        let Ask::Trace { id } = call.ask else {
-            return vec![Act::Send(Told::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))];
+        let CallBody::Trace { id } = call.ask else {
+            return vec![Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))];
         };
         searches += 1;
         let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(35));
@@ -89,7 +89,7 @@ async fn a_forgotten_payment_of_a_part_is_unknown_until_a_search_finds_it() {
         vec![if searches == 1 {
             failed(FailureCode::BadCall)
         } else {
-            Act::Send(Told::Traces { height: Height(4), traces })
+            Act::Send(ReplyBody::Traces { height: Height(4), traces })
         }]
     });
     bank.close("B");
@@ -106,15 +106,15 @@ async fn a_forgotten_id_is_approved_if_a_block_contains_it_and_expired_otherwise
     for is_settled in [true, false] {
         let mut bank = Bank::new().await;
         let home = home(&mut bank, move |call| match &call.ask {
-            Ask::Cancel { .. } => {
-                vec![Act::Send(Told::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))]
+            CallBody::Cancel { .. } => {
+                vec![Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))]
             }
-            Ask::Trace { id } => {
+            CallBody::Trace { id } => {
                 let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
                 let approval = Approval { origin: node("A"), seq: Seq(2), height: Some(Height(4)) };
                 let trace = Trace { id: *id, from, to, amount, verdict: Verdict::Approved(approval) }.into();
                 let traces = if is_settled { vec![trace] } else { vec![] };
-                vec![Act::Send(Told::Traces { height: Height(4), traces })]
+                vec![Act::Send(ReplyBody::Traces { height: Height(4), traces })]
             }
             other => panic!("{other:?}"),
         });
@@ -135,12 +135,12 @@ async fn cancel_says_whether_a_transfer_never_will_be_executed_or_was() {
     for (is_approved, expected) in [(false, (0, "refused")), (true, (1, "approved"))] {
         let mut bank = Bank::new().await;
         let home = home(&mut bank, move |call| match (&call.ask, is_approved) {
-            (Ask::Cancel { id, .. }, false) if id.to_string() == ID => vec![refused(Cause::Cancelled)],
-            (Ask::Cancel { .. }, true) => {
-                vec![Act::Send(Told::Outcomes(vec![WireOutcome::new(0, approved("A", 3, None))]))]
+            (CallBody::Cancel { id, .. }, false) if id.to_string() == ID => vec![refused(Cause::Cancelled)],
+            (CallBody::Cancel { .. }, true) => {
+                vec![Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(0, approved("A", 3, None))]))]
             }
             // The client also asks what the id was used for.
-            (Ask::Trace { .. }, _) => vec![Act::Send(Told::Traces { height: Height(0), traces: vec![] })],
+            (CallBody::Trace { .. }, _) => vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: vec![] })],
             other => panic!("{other:?}"),
         });
         bank.close("B");
@@ -159,8 +159,8 @@ async fn cancel_says_whether_a_transfer_never_will_be_executed_or_was() {
 fn cancelling(answer: impl Fn() -> WireOutcome + Send + 'static) -> impl FnMut(&Call) -> Vec<Act> + Send + 'static {
     move |call| {
         vec![Act::Send(match call.ask {
-            Ask::Cancel { .. } => Told::Outcomes(vec![answer()]),
-            Ask::Trace { .. } => Told::Traces { height: Height(0), traces: vec![] },
+            CallBody::Cancel { .. } => ReplyBody::Outcomes(vec![answer()]),
+            CallBody::Trace { .. } => ReplyBody::Traces { height: Height(0), traces: vec![] },
             _ => panic!("{call:?}"),
         })]
     }
@@ -188,7 +188,8 @@ async fn a_payment_is_cancelled_at_every_site_and_one_approval_is_the_answer() {
         assert!(status == expected.0 && text.contains(wanted), "{text}");
         for (site, part) in others.iter().zip(["A..A@B", "A..A@C"]) {
             let calls = site.calls.lock().unwrap();
-            let is_asked = |ask: &Ask| matches!(ask, Ask::Cancel { account, .. } if account.to_string() == part);
+            let is_asked =
+                |ask: &CallBody| matches!(ask, CallBody::Cancel { account, .. } if account.to_string() == part);
             assert!(calls.iter().any(is_asked), "{calls:?}");
         }
     }

@@ -9,7 +9,9 @@ use paxos_banking::ledger::{
     AccountState, Action, Approval, Bank as Ledger, Block, Operation, Reason, Run, Trace, Verdict,
 };
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Ask, Call, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, Told, Welcome};
+use paxos_banking::wire::client::{
+    Call, CallBody, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, ReplyBody, Welcome,
+};
 use tokio::time::Instant;
 
 use crate::node::{Act, Bank, client, failed, genesis, node};
@@ -42,15 +44,15 @@ pub fn chain_from(first_id: u64, blocks: u64) -> Vec<Arc<Block>> {
 
 /// Answers a request for the chain with a page of at most two blocks.
 pub fn page(chain: &[Arc<Block>], call: &Call) -> Act {
-    let Ask::Chain { from, to } = call.ask else { panic!("the chain is expected, not {call:?}") };
+    let CallBody::Chain { from, to } = call.ask else { panic!("the chain is expected, not {call:?}") };
     let blocks = chain.iter().filter(|block| block.height() >= from && block.height() <= to).take(2).cloned();
-    Act::Send(Told::Chain { height: Height(chain.len() as u64), blocks: blocks.collect() })
+    Act::Send(ReplyBody::Chain { height: Height(chain.len() as u64), blocks: blocks.collect() })
 }
 
 fn balance(call: &Call, height: u64) -> Act {
-    let Ask::Balance { account, .. } = call.ask else { panic!("a balance is expected, not {call:?}") };
+    let CallBody::Balance { account, .. } = call.ask else { panic!("a balance is expected, not {call:?}") };
     let (settled, height) = (Amount::new(80), Height(height));
-    Act::Send(Told::Balance(Balance {
+    Act::Send(ReplyBody::Balance(Balance {
         account,
         spendable: None,
         settled,
@@ -78,7 +80,7 @@ async fn a_settled_read_fails_over_to_other_nodes_and_never_goes_back_in_height(
     let heard = client.balance(account, ReadLevel::Settled, LONG).await.unwrap();
     assert_eq!((heard.node, heard.told.height, client.seen()), (node("C"), Height(9), Height(9)));
     let carried = c.calls.lock().unwrap().iter().all(|ask| match ask {
-        Ask::Balance { seen, .. } => *seen == Height(8),
+        CallBody::Balance { seen, .. } => *seen == Height(8),
         _ => true,
     });
     assert!(carried, "each question carries the greatest height seen");
@@ -96,7 +98,7 @@ async fn a_whole_balance_comes_from_a_new_node_if_the_home_is_down_and_the_next_
     let whole = WholeBalance::new(account, Height(8), AccountState::Open, vec![part]);
     let welcome = Welcome { newest: 6, ..bank.welcome("C") };
     let c = bank.start_as("C", welcome, move |_| {
-        vec![Act::Send(Told::WholeBalance { balance: whole.clone(), peers_up: [].into() })]
+        vec![Act::Send(ReplyBody::WholeBalance { balance: whole.clone(), peers_up: [].into() })]
     });
     let heard = client([&b.address, &c.address]).whole_balance(account, ReadLevel::Local, LONG).await.unwrap();
     assert_eq!((heard.node, heard.told.total), (node("C"), Amount::new(70)));
@@ -108,7 +110,7 @@ async fn the_chain_is_read_from_a_node_with_the_greatest_height_seen_if_possible
     let (short, long) = (chain(1), chain(3));
     let behind = bank.start("A", move |call| vec![page(&short, call)]);
     let ahead = bank.start("B", move |call| {
-        let asks_for_balance = matches!(call.ask, Ask::Balance { .. });
+        let asks_for_balance = matches!(call.ask, CallBody::Balance { .. });
         vec![if asks_for_balance { balance(call, 3) } else { page(&long, call) }]
     });
     bank.close("C");
@@ -159,7 +161,8 @@ async fn a_chain_comes_page_by_page_from_one_node() {
 async fn blocks_out_of_order_are_no_chain() {
     let mut bank = Bank::new().await;
     let blocks = vec![chain(3)[2].clone()];
-    let home = bank.start("A", move |_| vec![Act::Send(Told::Chain { height: Height(3), blocks: blocks.clone() })]);
+    let home =
+        bank.start("A", move |_| vec![Act::Send(ReplyBody::Chain { height: Height(3), blocks: blocks.clone() })]);
     let client = client([&home.address]);
     let error = client.chain(None, Height(0), None, SHORT).next().await.unwrap_err();
     assert_eq!(error.code(), "garbled");
@@ -169,9 +172,9 @@ async fn blocks_out_of_order_are_no_chain() {
 async fn a_log_comes_page_by_page_and_may_lose_what_is_settled_meanwhile() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", |call| {
-        let Ask::Log { from } = call.ask else { panic!("the log is expected, not {call:?}") };
+        let CallBody::Log { from } = call.ask else { panic!("the log is expected, not {call:?}") };
         let seqs = [3, 4, 7, 8].into_iter().map(Seq).filter(|seq| *seq >= from).take(2);
-        vec![Act::Send(Told::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
+        vec![Act::Send(ReplyBody::Log(seqs.map(|seq| LogEntry(seq, operation(seq.0))).collect()))]
     });
     let client = client([&home.address]);
     let mut pages = client.log(node("A"), LONG);
@@ -187,11 +190,11 @@ async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named()
     let mut bank = Bank::new().await;
     let respond = |height: Option<u64>| {
         move |call: &Call| {
-            let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
+            let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let approval = Approval { origin: node("A"), seq: Seq(2), height: height.map(Height) };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
             let trace = Trace { id, from, to, amount, verdict: Verdict::Approved(approval) };
-            vec![Act::Send(Told::Traces { height: Height(4), traces: vec![trace.into()] })]
+            vec![Act::Send(ReplyBody::Traces { height: Height(4), traces: vec![trace.into()] })]
         }
     };
     let (a, _b) = (bank.start("A", respond(None)), bank.start("B", respond(Some(4))));
@@ -208,10 +211,10 @@ async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named()
 async fn a_trace_waits_for_no_node_that_cannot_change_it() {
     let respond = |verdict: Option<Verdict>| {
         move |call: &Call| {
-            let Ask::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
+            let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
             let traces = verdict.iter().map(|verdict| Trace { id, from, to, amount, verdict: verdict.clone() }.into());
-            vec![Act::Send(Told::Traces { height: Height(4), traces: traces.collect() })]
+            vec![Act::Send(ReplyBody::Traces { height: Height(4), traces: traces.collect() })]
         }
     };
     let approval = |height| Verdict::Approved(Approval { origin: node("A"), seq: Seq(2), height });
@@ -264,7 +267,7 @@ async fn a_genesis_that_is_not_that_of_the_bank_is_no_answer() {
     let mut own = Some(bank.genesis.clone());
     let home = bank.start("A", move |_| {
         let reply = own.take().unwrap_or(other.clone());
-        vec![Act::Send(Told::Genesis(GenesisPage::of(&reply, None)))]
+        vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&reply, None)))]
     });
     let client = client([&home.address]);
     assert_eq!(client.genesis(None, LONG).await.unwrap().told, genesis());
@@ -281,8 +284,8 @@ async fn a_large_genesis_is_assembled_from_pages_and_an_endless_one_is_rejected(
     let asked = pages.clone();
     let whole = bank.start("A", move |call| {
         asked.fetch_add(1, Ordering::Relaxed);
-        let Ask::Genesis { after } = call.ask else { panic!("{call:?}") };
-        vec![Act::Send(Told::Genesis(GenesisPage::of(&reply, after)))]
+        let CallBody::Genesis { after } = call.ask else { panic!("{call:?}") };
+        vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&reply, after)))]
     });
     let client_a = client([&whole.address]);
     assert_eq!(client_a.genesis(None, LONG).await.unwrap().told, genesis);
@@ -295,7 +298,7 @@ async fn a_large_genesis_is_assembled_from_pages_and_an_endless_one_is_rejected(
     // This node claims more accounts than it sends, and begins again and again.
     let endless = bank.start("B", move |_| {
         let page = GenesisPage { accounts: u64::MAX, ..GenesisPage::of(&genesis, None) };
-        vec![Act::Send(Told::Genesis(page))]
+        vec![Act::Send(ReplyBody::Genesis(page))]
     });
     assert_eq!(client([&endless.address]).genesis(None, LONG).await.unwrap_err().code(), "garbled");
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use paxos_banking::codec;
 use paxos_banking::ledger::{Answer, Approval, Details, Trace, Verdict};
 use paxos_banking::types::{AccountId, Amount, Height, Seq, TransferId};
-use paxos_banking::wire::client::{Ask, CLIENT_PROTOCOL_NEWEST, Call, Levels, Outcome, Referred, Told, Welcome};
+use paxos_banking::wire::client::{
+    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Levels, Outcome, Referred, ReplyBody, Welcome,
+};
 use serde_json::{Value, json};
 
 use crate::commands::json_of;
@@ -19,8 +21,8 @@ fn home(bank: &mut Bank, level: u8, mut script: impl FnMut(&Call) -> Vec<Act> + 
     let mut status = status(node("A"), &welcome);
     status.levels = Some(Levels::new(level, BTreeMap::new()));
     bank.start_bare("A", move |call| match &call.ask {
-        Ask::Hello { .. } => vec![Act::Send(Told::Welcome(welcome.clone()))],
-        Ask::Status => vec![Act::Send(Told::Status(status.clone()))],
+        CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
+        CallBody::Status => vec![Act::Send(ReplyBody::Status(status.clone()))],
         _ => script(call),
     })
 }
@@ -56,18 +58,18 @@ async fn corrected(first: &str, refunded: Option<u64>) -> (i32, Value) {
     let home = home(&mut bank, 2, move |call| {
         let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
         vec![Act::Send(match &call.ask {
-            Ask::Pay { transfers, details, .. } => {
+            CallBody::Pay { transfers, details, .. } => {
                 let is_first =
                     |index| details.iter().any(|(at, said)| *at == index && said.reference.as_deref() == Some("w-1"));
                 let answer = |index| if is_first(index) { Answer::Conflict } else { approved("A", 2, None) };
-                Told::Outcomes((0..).zip(transfers).map(|(index, _)| Outcome::new(index, answer(index))).collect())
+                ReplyBody::Outcomes((0..).zip(transfers).map(|(index, _)| Outcome::new(index, answer(index))).collect())
             }
-            Ask::Settle { .. } => Told::Settled { height: Height(1), not_heard: [].into() },
-            Ask::Refer { .. } => Told::Referred(vec![referred(1_000, refunded)]),
-            Ask::Trace { id } => {
+            CallBody::Settle { .. } => ReplyBody::Settled { height: Height(1), not_heard: [].into() },
+            CallBody::Refer { .. } => ReplyBody::Referred(vec![referred(1_000, refunded)]),
+            CallBody::Trace { id } => {
                 let (from, to, amount) = (account("A"), account("B"), Amount::new(1_000));
                 let trace = Trace { id: *id, from, to, amount, verdict: Verdict::Approved(approval) };
-                Told::Traces { height: Height(1), traces: vec![trace.into()] }
+                ReplyBody::Traces { height: Height(1), traces: vec![trace.into()] }
             }
             _ => panic!("{call:?}"),
         })]

@@ -6,7 +6,9 @@ use std::process::Stdio;
 
 use paxos_banking::ledger::{Action, Answer, Operation, Reason};
 use paxos_banking::types::{Height, Seq, TransferId};
-use paxos_banking::wire::client::{Ask, CLIENT_PROTOCOL_NEWEST, Call, LogEntry, Outcome, Told, Transfer, Welcome};
+use paxos_banking::wire::client::{
+    CLIENT_PROTOCOL_NEWEST, Call, CallBody, LogEntry, Outcome, ReplyBody, Transfer, Welcome,
+};
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 
@@ -18,9 +20,9 @@ const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 /// Answers like a home without unsettled entries and without blocks.
 fn nothing_paid(call: &Call) -> Act {
     Act::Send(match call.ask {
-        Ask::Settle { .. } => Told::Settled { height: Height(0), not_heard: [].into() },
-        Ask::Log { .. } => Told::Log(Vec::new()),
-        Ask::Chain { .. } => Told::Chain { height: Height(0), blocks: Vec::new() },
+        CallBody::Settle { .. } => ReplyBody::Settled { height: Height(0), not_heard: [].into() },
+        CallBody::Log { .. } => ReplyBody::Log(Vec::new()),
+        CallBody::Chain { .. } => ReplyBody::Chain { height: Height(0), blocks: Vec::new() },
         _ => panic!("{call:?}"),
     })
 }
@@ -29,7 +31,7 @@ fn nothing_paid(call: &Call) -> Act {
 async fn r10_a_line_whose_id_has_expired_is_sent_under_its_next_one_once_nothing_of_it_is_found() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
         let expired = transfers[0].3.units() == 1 && transfers[0].0.to_string().starts_with(&ID[..10]);
         vec![all(call, &if expired { Answer::Expired } else { approved("A", 1, None) })]
     });
@@ -39,12 +41,13 @@ async fn r10_a_line_whose_id_has_expired_is_sent_under_its_next_one_once_nothing
     let (status, text) = text_of(&["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID]).await;
     assert!(status == 0 && text.contains("2 approved, 0 refused, 0 unknown in "), "{text}");
     let calls = home.calls.lock().unwrap();
-    let position = |wanted: fn(&Ask) -> bool| calls.iter().position(wanted).unwrap();
-    let settled = position(|ask| matches!(ask, Ask::Settle { .. }));
-    let read = [position(|ask| matches!(ask, Ask::Log { .. })), position(|ask| matches!(ask, Ask::Chain { .. }))];
-    let transfers = |ask: &Ask| matches!(ask, Ask::Transfers { .. });
+    let position = |wanted: fn(&CallBody) -> bool| calls.iter().position(wanted).unwrap();
+    let settled = position(|ask| matches!(ask, CallBody::Settle { .. }));
+    let read =
+        [position(|ask| matches!(ask, CallBody::Log { .. })), position(|ask| matches!(ask, CallBody::Chain { .. }))];
+    let transfers = |ask: &CallBody| matches!(ask, CallBody::Transfers { .. });
     let next = calls[settled..].iter().position(transfers).unwrap() + settled;
-    assert!(position(|ask| matches!(ask, Ask::Transfers { .. })) < settled && settled < read[0]);
+    assert!(position(|ask| matches!(ask, CallBody::Transfers { .. })) < settled && settled < read[0]);
     assert!(read[0] < read[1] && read[1] < next, "first the log, then the chain, then the next id");
 }
 
@@ -55,10 +58,10 @@ async fn homes_are_searched_once_for_all_lines_that_are_under_way() {
     let horizon = TransferId::from_parts(run_ms, 1 << 79);
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
         let answer = |id| if id <= horizon { Answer::Expired } else { approved("A", 1, None) };
         let outcomes = (0..).zip(transfers).map(|(index, transfer)| Outcome::new(index, answer(transfer.0)));
-        vec![Act::Send(Told::Outcomes(outcomes.collect()))]
+        vec![Act::Send(ReplyBody::Outcomes(outcomes.collect()))]
     });
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
@@ -67,7 +70,7 @@ async fn homes_are_searched_once_for_all_lines_that_are_under_way() {
     let (status, text) = text_of(&run).await;
     assert!(status == 0 && text.contains("50000 approved, "), "{}", &text[text.len().saturating_sub(200)..]);
     let calls = home.calls.lock().unwrap();
-    let read = calls.iter().filter(|ask| matches!(ask, Ask::Log { .. })).count();
+    let read = calls.iter().filter(|ask| matches!(ask, CallBody::Log { .. })).count();
     assert!((1..=4).contains(&read), "the log of the home was read {read} times");
 }
 
@@ -77,7 +80,7 @@ async fn an_unfinished_run_must_be_resumed_and_cannot_be_started_again() {
     let silent = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
     let is_silent = silent.clone();
     let home = bank.start("A", move |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
         let is_lost = transfers[0].3.units() == 2 && is_silent.load(std::sync::atomic::Ordering::Relaxed);
         if is_lost { vec![] } else { vec![all(call, &approved("A", 1, None))] }
     });
@@ -108,13 +111,15 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
         let (mut bank, mut first) = (Bank::new().await, Vec::new());
         let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
         let home = bank.start_as("A", welcome, move |call| {
-            let Ask::Pay { transfers, .. } = &call.ask else {
+            let CallBody::Pay { transfers, .. } = &call.ask else {
                 let logged = first.iter().filter(|_| was_paid).zip(1..).map(|(Transfer(id, from, to, amount), seq)| {
                     let action = Action::Transfer { from: *from, to: *to, amount: *amount };
                     LogEntry(Seq(seq), Operation { id: *id, action })
                 });
                 return match call.ask {
-                    Ask::Log { from } => vec![Act::Send(Told::Log(logged.filter(|entry| entry.0 >= from).collect()))],
+                    CallBody::Log { from } => {
+                        vec![Act::Send(ReplyBody::Log(logged.filter(|entry| entry.0 >= from).collect()))]
+                    }
                     _ => vec![nothing_paid(call)],
                 };
             };
@@ -133,7 +138,7 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
         assert_eq!((status, &reply["approved"]), (0, &json!(2)), "{reply}");
         let calls = home.calls.lock().unwrap();
         let sent = calls.iter().filter_map(|ask| match ask {
-            Ask::Pay { transfers, .. } => {
+            CallBody::Pay { transfers, .. } => {
                 Some(transfers.iter().map(|transfer| transfer.0.unix_ms()).collect::<Vec<_>>())
             }
             _ => None,
@@ -158,7 +163,7 @@ async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expire
     let horizon = TransferId::from_parts(run_ms + 5 * 86_400_000, REST / 2);
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
         let Transfer(id, _, to, _) = transfers[0];
         let unknown = Reason::UnknownAccount { height: Height(0), account: to };
         vec![match (id <= horizon, to.home().as_str()) {
@@ -210,7 +215,7 @@ async fn a_line_that_may_have_arrived_stays_unknown_if_its_home_is_not_ready_lat
         match count {
             1 => vec![all(call, &approved("A", 1, None))],
             // The home decides one of three transfers in time. Then it answers like a process that has just started.
-            2 => vec![Act::Send(Told::Outcomes(vec![Outcome::new(0, approved("A", 2, None))]))],
+            2 => vec![Act::Send(ReplyBody::Outcomes(vec![Outcome::new(0, approved("A", 2, None))]))],
             _ => vec![all(call, &Answer::NotReady)],
         }
     });

@@ -5,7 +5,7 @@ use std::process::{Output, Stdio};
 
 use paxos_banking::ledger::{AccountState, Answer, Reason};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Ask, Balance, FailureCode, GenesisPage, LogEntry, Told};
+use paxos_banking::wire::client::{Balance, CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody};
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 
@@ -16,13 +16,13 @@ use crate::reads::{chain, operation, page};
 fn start_node(bank: &mut Bank) -> Node {
     let (blocks, genesis) = (chain(2), genesis());
     bank.start("A", move |call| match &call.ask {
-        Ask::Transfers { transfers, .. } => match transfers[0].3.units() {
+        CallBody::Transfers { transfers, .. } => match transfers[0].3.units() {
             5 => vec![],
             90 => vec![all(call, &Answer::Refused(refusal()))],
             units => vec![all(call, &approved("A", units, None))],
         },
-        Ask::Open { .. } => vec![all(call, &approved("A", 7, Some(2)))],
-        Ask::Balance { account, .. } if account.name() == "A" => {
+        CallBody::Open { .. } => vec![all(call, &approved("A", 7, Some(2)))],
+        CallBody::Balance { account, .. } if account.name() == "A" => {
             let (account, settled) = (*account, Amount::new(80));
             let reply = Balance {
                 account,
@@ -32,13 +32,15 @@ fn start_node(bank: &mut Bank) -> Node {
                 not_heard: [].into(),
                 state: AccountState::Open,
             };
-            vec![Act::Send(Told::Balance(reply))]
+            vec![Act::Send(ReplyBody::Balance(reply))]
         }
-        Ask::Balance { .. } => vec![failed(FailureCode::UnknownAccount)],
-        Ask::Log { from } if *from <= Seq(1) => vec![Act::Send(Told::Log(vec![LogEntry(Seq(1), operation(1))]))],
-        Ask::Log { .. } => vec![Act::Send(Told::Log(vec![]))],
-        Ask::Genesis { after } => vec![Act::Send(Told::Genesis(GenesisPage::of(&genesis, *after)))],
-        Ask::Settle { .. } => vec![Act::Send(Told::Settled { height: Height(2), not_heard: [].into() })],
+        CallBody::Balance { .. } => vec![failed(FailureCode::UnknownAccount)],
+        CallBody::Log { from } if *from <= Seq(1) => {
+            vec![Act::Send(ReplyBody::Log(vec![LogEntry(Seq(1), operation(1))]))]
+        }
+        CallBody::Log { .. } => vec![Act::Send(ReplyBody::Log(vec![]))],
+        CallBody::Genesis { after } => vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&genesis, *after)))],
+        CallBody::Settle { .. } => vec![Act::Send(ReplyBody::Settled { height: Height(2), not_heard: [].into() })],
         _ => vec![page(&blocks, call)],
     })
 }

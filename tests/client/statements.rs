@@ -2,7 +2,7 @@
 
 use paxos_banking::types::{Amount, Height, TransferId};
 use paxos_banking::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, Call, Failure, FailureCode, StatementEntry, StatementPage, Told, Welcome,
+    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, ReplyBody, StatementEntry, StatementPage, Welcome,
 };
 use serde_json::json;
 
@@ -15,10 +15,10 @@ const NOON_MS: u64 = 1_732_968_000_000;
 /// Returns the entries of November on two pages. The account had 50, received 12 and paid 5. It also paid 7 at a home
 /// that was cut off. This payment is in a block of December, after 14 that were received then.
 fn november(call: &Call) -> Vec<Act> {
-    let Ask::Statement(query) = &call.ask else {
+    let CallBody::Statement(query) = &call.ask else {
         // The account has no holds.
         let (code, message) = (FailureCode::UnknownAccount, String::new());
-        return vec![Act::Send(Told::Failed(Failure { code, message }))];
+        return vec![Act::Send(ReplyBody::Failed(Failure { code, message }))];
     };
     let entry = |number, credit, debit, balance| {
         let mut entry = StatementEntry::new(number);
@@ -36,7 +36,7 @@ fn november(call: &Call) -> Vec<Act> {
         }
         Some(_) => page.entries = vec![entry(3, 0, 5, 57), entry(2, 12, 0, 62)],
     }
-    vec![Act::Send(Told::Statement(page))]
+    vec![Act::Send(ReplyBody::Statement(page))]
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use paxos_banking::client::{ClientError, Outcome, Why};
 use paxos_banking::ledger::{Answer, Reason, Wait};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Ask, FailureCode, Told, Transfer, Welcome};
+use paxos_banking::wire::client::{CallBody, FailureCode, ReplyBody, Transfer, Welcome};
 use tokio::time::Instant;
 
 use crate::node::{Act, Bank, all, approved, client, failed, hasty_client, node, nowhere, request};
@@ -52,7 +52,7 @@ async fn a_deadline_that_passes_leaves_the_outcome_unknown_with_the_id_to_ask_fo
     let Outcome::Unknown(unknown) = outcome else { panic!("{outcome:?}") };
     assert_eq!((unknown.id, unknown.why.code()), (request.id, "deadline"));
     assert!(home.transfers().len() > 1, "it was tried again meanwhile");
-    let Ask::Transfers { within_ms, .. } = home.calls.lock().unwrap()[1].clone() else { panic!("transfers") };
+    let CallBody::Transfers { within_ms, .. } = home.calls.lock().unwrap()[1].clone() else { panic!("transfers") };
     assert!(within_ms < 1_000, "the node is told to answer before the client stops listening: {within_ms}");
 }
 
@@ -147,7 +147,7 @@ async fn settled_means_that_the_height_is_known_and_the_deadline_ends_the_wait()
     let mut bank = Bank::new().await;
     let mut count = 0;
     let a = bank.start("A", move |call| {
-        assert!(matches!(call.ask, Ask::Transfers { wait: Wait::Settled, .. }));
+        assert!(matches!(call.ask, CallBody::Transfers { wait: Wait::Settled, .. }));
         count += 1;
         vec![all(call, &approved("A", 1, (count > 2).then_some(7)))]
     });
@@ -193,7 +193,7 @@ async fn a_batch_goes_to_each_home_and_only_what_is_undecided_goes_again() {
     let script = |origin: &'static str| {
         let mut first = true;
         move |call: &paxos_banking::wire::client::Call| {
-            let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+            let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
             let answer = |(index, transfer): (u32, &Transfer)| {
                 let units = transfer.3.units();
                 let answer = match units % 3 {
@@ -208,7 +208,7 @@ async fn a_batch_goes_to_each_home_and_only_what_is_undecided_goes_again() {
             // Outcomes may arrive in any order, and in several replies.
             outcomes.reverse();
             let rest = outcomes.split_off(outcomes.len() / 2);
-            vec![Act::Send(Told::Outcomes(rest)), Act::Send(Told::Outcomes(outcomes))]
+            vec![Act::Send(ReplyBody::Outcomes(rest)), Act::Send(ReplyBody::Outcomes(outcomes))]
         }
     };
     let (a, b) = (bank.start("A", script("A")), bank.start("B", script("B")));
@@ -239,11 +239,11 @@ async fn a_batch_goes_to_each_home_and_only_what_is_undecided_goes_again() {
 async fn ten_thousand_transfers_go_in_few_calls_and_each_gets_its_own_outcome() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", |call| {
-        let Ask::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+        let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
         let outcomes = (0..).zip(transfers).map(|(index, transfer)| {
             paxos_banking::wire::client::Outcome::new(index, approved("A", transfer.3.units(), None))
         });
-        vec![Act::Send(Told::Outcomes(outcomes.collect()))]
+        vec![Act::Send(ReplyBody::Outcomes(outcomes.collect()))]
     });
     let client = client([&home.address]);
     let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());

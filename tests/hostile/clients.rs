@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::net::TcpStream;
 
 use paxos_banking::text::printable;
-use paxos_banking::wire::client::{Ask, CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, Told};
+use paxos_banking::wire::client::{CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, CallBody, ReplyBody};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use serde_json::json;
 
@@ -23,7 +23,7 @@ const FILES_MAX: usize = 512 + 32 + 64;
 const QUIET_MEMORY_MAX: u64 = 128;
 
 fn hello() -> Vec<u8> {
-    frame_of(&Call { tag: 1, ask: Ask::Hello { version: CLIENT_PROTOCOL_VERSION } })
+    frame_of(&Call { tag: 1, ask: CallBody::Hello { version: CLIENT_PROTOCOL_VERSION } })
 }
 
 /// Opens enough connections to fill all connection slots of the node. Then checks that 20 further clients are
@@ -46,7 +46,10 @@ async fn silent_connections_neither_lock_out_new_clients_nor_evict_idle_ones() {
     let (memory, files) = (node.memory(), node.files());
     println!("silent strangers: {} came, {files} files, {memory} MiB", held.len());
     assert!(files <= FILES_MAX && memory <= QUIET_MEMORY_MAX, "{files} files, {memory} MiB");
-    assert!(matches!(quiet.ask(Ask::Status).await, Told::Status(_)), "it keeps its place before those who say nothing");
+    assert!(
+        matches!(quiet.ask(CallBody::Status).await, ReplyBody::Status(_)),
+        "it keeps its place before those who say nothing"
+    );
     let log = node.process.log();
     assert!(count_lines_without_blocks(&log) < 20, "{log}");
 }
@@ -159,5 +162,5 @@ async fn control_characters_in_a_name_are_escaped_in_the_reply_and_in_the_log() 
     assert_eq!(printable(error), error);
     let log = node.process.log();
     assert!(!log.contains("\\u001b") && !log.contains('\u{202e}') && !log.contains('\u{9b}'), "{log}");
-    assert!(matches!(rude.ask(Ask::Status).await, Told::Status(_)));
+    assert!(matches!(rude.ask(CallBody::Status).await, ReplyBody::Status(_)));
 }

@@ -8,7 +8,7 @@ use paxos_banking::codec;
 use paxos_banking::ledger::{Answer, Approval, Wait};
 use paxos_banking::paxos::Message;
 use paxos_banking::types::{AccountId, Amount, Height};
-use paxos_banking::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, FailureCode, ReadLevel, Reply, Told};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, ReadLevel, Reply, ReplyBody};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -30,7 +30,7 @@ async fn replay(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<(u
     while answers.len() < outcomes {
         let Reply { tag, told: answer } = client.reply().await.unwrap();
         match answer {
-            Told::Outcomes(some) => {
+            ReplyBody::Outcomes(some) => {
                 for outcome in some {
                     let index = outcome.index();
                     let answer = match outcome.answer(crate::bank::node("A")).unwrap() {
@@ -40,7 +40,7 @@ async fn replay(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<(u
                     assert_eq!(answers.insert((tag, index), answer), None, "told once");
                 }
             }
-            Told::Welcome(_) => {}
+            ReplyBody::Welcome(_) => {}
             other => panic!("{other:?}"),
         }
     }
@@ -49,8 +49,8 @@ async fn replay(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<(u
 
 async fn spendable(node: &Node, account: AccountId) -> Option<Amount> {
     let mut client = Client::greeted(node.client_address()).await;
-    let ask = Ask::Balance { account, read: ReadLevel::Local, seen: Height(0), within_ms: 5_000 };
-    let Told::Balance(balance) = client.ask(ask).await else { panic!() };
+    let ask = CallBody::Balance { account, read: ReadLevel::Local, seen: Height(0), within_ms: 5_000 };
+    let ReplyBody::Balance(balance) = client.ask(ask).await else { panic!() };
     balance.spendable
 }
 
@@ -59,10 +59,10 @@ async fn r10_a_clients_calls_sent_again_in_any_order_execute_nothing_twice() {
     let node = Node::start("info").await;
     Client::greeted(node.client_address()).await.until_ready().await;
     let [x, y] = ACCOUNTS;
-    let hello = frame_of(&Call { tag: 1, ask: Ask::Hello { version: CLIENT_PROTOCOL_VERSION } });
+    let hello = frame_of(&Call { tag: 1, ask: CallBody::Hello { version: CLIENT_PROTOCOL_VERSION } });
     let pay =
         |tag: u64, some: &[(u128, &str, &str, u64)]| frame_of(&Call { tag, ask: transfers(Wait::Local, 5_000, some) });
-    let open = Ask::Open { id: 9u128.into(), account: account("z@A"), wait: Wait::Local, within_ms: 5_000 };
+    let open = CallBody::Open { id: 9u128.into(), account: account("z@A"), wait: Wait::Local, within_ms: 5_000 };
     let calls = [
         pay(2, &[(1, x, y, 10), (2, y, x, 3)]),
         pay(3, &[(3, x, y, 5), (4, x, x, 1), (5, x, y, 9_000_000)]),
@@ -85,7 +85,7 @@ async fn r10_a_clients_calls_sent_again_in_any_order_execute_nothing_twice() {
     let mut late = Client::connect(node.client_address()).await;
     late.raw(&[&calls[..], &[hello]].concat().concat()).await;
     let replies = late.until_closed().await;
-    let Told::Failed(failure) = &replies[0].told else { panic!("{replies:?}") };
+    let ReplyBody::Failed(failure) = &replies[0].told else { panic!("{replies:?}") };
     assert_eq!((replies.len(), failure.code), (1, FailureCode::BadCall), "hello comes first");
     let after = [spendable(&node, account(x)).await, spendable(&node, account(y)).await];
     assert_eq!(after, balances);

@@ -4,7 +4,7 @@ use paxos_banking::actors::listener::CLIENTS_MAX;
 use paxos_banking::client::{State, Status};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::{Amount, TransferId};
-use paxos_banking::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, FailureCode, Reply, Told, Transfer};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, Reply, ReplyBody, Transfer};
 use paxos_banking::wire::frame::{FrameLimits, read_value, write_frame};
 use serde_json::json;
 use tokio::net::TcpStream;
@@ -195,24 +195,24 @@ async fn one_more_client_is_refused_as_busy_when_all_connections_wait_for_replie
     let mut clients = Vec::new();
     let refusal = loop {
         let mut client = TcpStream::connect(&address).await.unwrap();
-        let hello = Call { tag: 1, ask: Ask::Hello { version: CLIENT_PROTOCOL_VERSION } };
+        let hello = Call { tag: 1, ask: CallBody::Hello { version: CLIENT_PROTOCOL_VERSION } };
         drop(write_frame(&mut client, &hello).await);
         let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
         let reply: Reply = read_value(&mut client, &limits).await.unwrap();
         match reply.told {
-            Told::Welcome(_) => {
+            ReplyBody::Welcome(_) => {
                 // This call waits, because nothing can be settled now.
                 let id = TransferId::from(1 + clients.len() as u128);
                 let transfers = vec![Transfer(id, account("A"), account("B"), Amount::new(1))];
-                let ask = Ask::Transfers { wait: Wait::Settled, within_ms: 240_000, transfers };
+                let ask = CallBody::Transfers { wait: Wait::Settled, within_ms: 240_000, transfers };
                 write_frame(&mut client, &Call { tag: 2, ask }).await.unwrap();
                 // Calls are processed in order. So after this response, the previous call is in progress.
-                write_frame(&mut client, &Call { tag: 3, ask: Ask::Status }).await.unwrap();
+                write_frame(&mut client, &Call { tag: 3, ask: CallBody::Status }).await.unwrap();
                 let reply: Reply = read_value(&mut client, &limits).await.unwrap();
                 assert_eq!(reply.tag, 3);
                 clients.push(client);
             }
-            Told::Failed(failure) => break failure,
+            ReplyBody::Failed(failure) => break failure,
             other => panic!("{other:?}"),
         }
     };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use paxos_banking::client::{Client, Heard, StatementEntry};
+use paxos_banking::client::{Client, FromNode, StatementEntry};
 use paxos_banking::ledger::{Action, Block, Entry, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, TransferId};
 use serde_json::{Value, json};
@@ -41,7 +41,7 @@ async fn statement_from(client: &Client, name: &str, account: AccountId) -> (Vec
         assert!(began.elapsed() < PATIENCE, "{name} tells no statement");
         let mut pages = client.statement(account, 0..u64::MAX, PATIENCE);
         let mut lines = Vec::new();
-        while let Some(Heard { node: responder, told: page }) = pages.next().await.unwrap() {
+        while let Some(FromNode { node: responder, told: page }) = pages.next().await.unwrap() {
             if responder != node(name) {
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 continue 'again;

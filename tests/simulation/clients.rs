@@ -15,7 +15,7 @@ use paxos_banking::ledger::{
     Answer, Answers, Approval, Deadline, Found, Opening, Order, Request, Trace, Verdict, Wait,
 };
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
-use paxos_banking::wire::client::{Ask, Balance, ReadLevel, Told};
+use paxos_banking::wire::client::{Balance, CallBody, ReadLevel, ReplyBody};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::answers::is_opening;
@@ -298,7 +298,7 @@ impl Client {
     }
 
     /// Sends a query to any process of a node.
-    async fn query(&mut self, node: NodeId, ask: Ask) -> Option<Told> {
+    async fn query(&mut self, node: NodeId, ask: CallBody) -> Option<ReplyBody> {
         let access = self.context.access(node, &mut self.entropy)?;
         let time_limit = Duration::from_millis(200 + self.entropy.below(4_000));
         let response = timeout(time_limit, access.service.answer(ask)).await.ok()?;
@@ -322,8 +322,8 @@ impl Client {
             (record.answers.tick(), floor)
         };
         let seen = self.seen;
-        let ask = Ask::Balance { account, read, seen, within_ms: 3_000 };
-        let Some(Told::Balance(balance)) = self.query(node, ask).await else { return };
+        let ask = CallBody::Balance { account, read, seen, within_ms: 3_000 };
+        let Some(ReplyBody::Balance(balance)) = self.query(node, ask).await else { return };
         let Balance { height, .. } = balance;
         self.seen = self.seen.max(height);
         let mut record = self.context.record.borrow_mut();
@@ -352,20 +352,20 @@ impl Client {
         let homes = self.context.homes.len() as u64;
         let node = self.context.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
         let (from, seq) = (Height(1 + self.entropy.below(self.seen.0 + 1)), Seq(1 + self.entropy.below(40)));
-        let asks = [Ask::Status, Ask::Chain { from, to: Height(u64::MAX) }, Ask::Log { from: seq }];
+        let asks = [CallBody::Status, CallBody::Chain { from, to: Height(u64::MAX) }, CallBody::Log { from: seq }];
         for ask in asks {
             let Some(response) = self.query(node, ask).await else { continue };
             let mut record = self.context.record.borrow_mut();
             let result = match response {
-                Told::Status(status) => {
+                ReplyBody::Status(status) => {
                     record.counts.add("nodes asked how they are");
                     properties::r3_a_status_is_durable(&record, node, &status)
                 }
-                Told::Chain { blocks, .. } => {
+                ReplyBody::Chain { blocks, .. } => {
                     record.counts.add("chains read");
                     properties::r5_blocks_shown_are_the_chain(&record, node, from, &blocks)
                 }
-                Told::Log(entries) => {
+                ReplyBody::Log(entries) => {
                     record.counts.add("logs read");
                     properties::r7_entries_shown_are_the_log(&record, node, seq, &entries)
                 }
@@ -379,7 +379,8 @@ impl Client {
     async fn trace(&mut self) {
         let Some(request) = self.old_request().filter(|request| !is_opening(request)) else { return };
         let called = self.context.record.borrow_mut().answers.tick();
-        let Some(Told::Traces { traces, .. }) = self.query(request.from.home(), Ask::Trace { id: request.id }).await
+        let Some(ReplyBody::Traces { traces, .. }) =
+            self.query(request.from.home(), CallBody::Trace { id: request.id }).await
         else {
             return;
         };
@@ -412,7 +413,7 @@ impl Client {
     async fn settle(&mut self) {
         let homes = self.context.homes.len() as u64;
         let node = self.context.homes[usize::try_from(self.entropy.below(homes)).unwrap()];
-        if let Some(Told::Settled { .. }) = self.query(node, Ask::Settle { within_ms: 3_000 }).await {
+        if let Some(ReplyBody::Settled { .. }) = self.query(node, CallBody::Settle { within_ms: 3_000 }).await {
             self.context.record.borrow_mut().counts.add("settlements asked for, and over");
         }
     }

@@ -17,7 +17,7 @@ use paxos_banking::client::{Decision, decision, parts_at};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{AccountState, Answer, Cause, Described, Details, Opening, Reason, Verdict, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
-use paxos_banking::wire::client::{Ask, State, Told};
+use paxos_banking::wire::client::{CallBody, ReplyBody, State};
 use tokio::time::{sleep, timeout};
 
 use crate::orders::{TIMEOUT, order, set_state, submit};
@@ -283,8 +283,8 @@ impl Customers {
         let (receipts, record, nodes) = (self.receipts.clone(), world.record.clone(), nodes.collect::<Vec<_>>());
         tokio::task::spawn_local(async move {
             for access in nodes {
-                let asked = timeout(TIMEOUT, access.service.answer(Ask::Trace { id })).await;
-                let Ok(Ok(Told::Traces { traces, .. })) = asked else { continue };
+                let asked = timeout(TIMEOUT, access.service.answer(CallBody::Trace { id })).await;
+                let Ok(Ok(ReplyBody::Traces { traces, .. })) = asked else { continue };
                 for found in traces.into_iter().filter(|found| found.from == part) {
                     let is_home = home_of(&record.borrow(), part) == access.node.id();
                     let answer = match &found.verdict {
@@ -373,8 +373,8 @@ fn access(world: &World, node: NodeId) -> Option<Access> {
 }
 
 async fn is_catching_up(access: &Access) -> bool {
-    let status = timeout(TIMEOUT, access.service.answer(Ask::Status)).await;
-    matches!(status, Ok(Ok(Told::Status(status))) if matches!(status.state, State::Baby | State::Zombie))
+    let status = timeout(TIMEOUT, access.service.answer(CallBody::Status)).await;
+    matches!(status, Ok(Ok(ReplyBody::Status(status))) if matches!(status.state, State::Baby | State::Zombie))
 }
 
 fn add_note(record: &SharedRecord, what: impl FnOnce() -> String) {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use paxos_banking::actors::message::Wish;
+use paxos_banking::actors::message::AdminCommand;
 use paxos_banking::ledger::LEVEL_NEWEST;
 use paxos_banking::store::memory::Image;
 use paxos_banking::types::{Height, NodeId};
@@ -411,7 +411,7 @@ impl<'a> Nemesis<'a> {
                 let store = |node: &NodeId| Some((*node, properties::incarnation(&record, *node)?));
                 let others = record.genesis.nodes().iter().filter(|other| !record.emptied.contains(*other));
                 let Some((_, incarnation)) = store(&node).filter(|_| record.is_out(node)) else { continue };
-                Wish::Store { node, incarnation, known: others.filter_map(store).collect() }
+                AdminCommand::Store { node, incarnation, known: others.filter_map(store).collect() }
             };
             let agents: Vec<_> = self.world.alive().into_iter().filter(|agent| *agent != node).collect();
             // Two operators may send the command at the same time.
@@ -451,8 +451,8 @@ impl<'a> Nemesis<'a> {
         let stores = others.iter().copied().filter(sound).filter_map(|node| Some((node, known(self.world, node)?)));
         let is_newest_level = self.world.record.borrow().chain.tip().level() == LEVEL_NEWEST;
         let command = match is_newest_level {
-            true => Wish::Node { node, incarnation, known: stores.collect() },
-            false => Wish::Level(LEVEL_NEWEST),
+            true => AdminCommand::Node { node, incarnation, known: stores.collect() },
+            false => AdminCommand::Level(LEVEL_NEWEST),
         };
         // Two operators may send the command at the same time.
         for agent in others.into_iter().filter_map(|agent| self.world.node(agent)).take(2) {
@@ -501,8 +501,8 @@ impl<'a> Nemesis<'a> {
         }
         let is_newest_level = self.world.record.borrow().chain.tip().level() == LEVEL_NEWEST;
         let command = match is_newest_level {
-            true => Wish::Leave { node: gone, heir, known: BTreeMap::new() },
-            false => Wish::Level(LEVEL_NEWEST),
+            true => AdminCommand::Leave { node: gone, heir, known: BTreeMap::new() },
+            false => AdminCommand::Level(LEVEL_NEWEST),
         };
         let agents = self.world.alive().into_iter().filter(|agent| *agent != gone);
         for agent in agents.filter_map(|agent| self.world.node(agent)).take(2) {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{HomeLimits, LEVEL_NEWEST};
 use paxos_banking::types::{Incarnation, NodeId};
-use paxos_banking::wire::client::Ask;
+use paxos_banking::wire::client::CallBody;
 use tokio::time::{Instant, timeout};
 
 use crate::clients::ClientContext;
@@ -119,7 +119,7 @@ impl Scenario<'_> {
                 continue;
             };
             tokio::task::spawn_local(async move {
-                let ask = Ask::Remove { node, heir, within_ms: 4_000 };
+                let ask = CallBody::Remove { node, heir, within_ms: 4_000 };
                 drop(timeout(TIMEOUT * 3, access.service.answer(ask)).await);
             });
             // The node leaves within a few messages once its log is settled. Orders must arrive during that time.

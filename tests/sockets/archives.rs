@@ -7,7 +7,7 @@ use paxos_banking::ledger::{HomeLimits, Wait};
 use paxos_banking::node::server::Server;
 use paxos_banking::store::{ArchivedRedis, StoreAddress, audit};
 use paxos_banking::types::{Amount, Height};
-use paxos_banking::wire::client::{Ask, Told};
+use paxos_banking::wire::client::{CallBody, ReplyBody};
 
 use crate::bank::{Client, PATIENCE, Plan, Sockets, id, node, transfers};
 use crate::redis::RedisServer;
@@ -72,7 +72,7 @@ async fn a_returning_peer_gets_archived_blocks_and_all_chains_are_complete() {
     for block in 0..40 {
         let ids = [3 * block + 1, 3 * block + 2, 3 * block + 3];
         match b.ask(transfers(Wait::Settled, 20_000, &ids.map(|id| (id, "B", "C", 1)))).await {
-            Told::Outcomes(outcomes) => assert!(!outcomes.is_empty()),
+            ReplyBody::Outcomes(outcomes) => assert!(!outcomes.is_empty()),
             other => panic!("{other:?}"),
         }
         b.until(|status| status.log == Some(0)).await;
@@ -82,16 +82,20 @@ async fn a_returning_peer_gets_archived_blocks_and_all_chains_are_complete() {
         stores.wait_until_archived(name, 10).await;
     }
     // Requests for moved blocks, and for ids in them, still work.
-    let Told::Chain { blocks, .. } = b.ask(Ask::Chain { from: Height(1), to: height }).await else { panic!() };
+    let ReplyBody::Chain { blocks, .. } = b.ask(CallBody::Chain { from: Height(1), to: height }).await else {
+        panic!()
+    };
     assert_eq!(blocks.len() as u64, height.0);
-    let Told::Traces { traces, .. } = b.ask(Ask::Trace { id: id(1) }).await else { panic!() };
+    let ReplyBody::Traces { traces, .. } = b.ask(CallBody::Trace { id: id(1) }).await else { panic!() };
     assert_eq!(traces.len(), 1);
 
     servers.insert("A", stores.start("A", Sockets::new().await, &addresses).await);
     let mut a = Client::greeted(servers["A"].client_address()).await;
     a.until(|status| status.height >= height).await;
     a.until_ready().await;
-    let Told::Chain { blocks: of_a, .. } = a.ask(Ask::Chain { from: Height(1), to: height }).await else { panic!() };
+    let ReplyBody::Chain { blocks: of_a, .. } = a.ask(CallBody::Chain { from: Height(1), to: height }).await else {
+        panic!()
+    };
     assert_eq!(of_a, blocks);
     stores.wait_until_archived("A", 10).await;
     for (_, server) in servers {

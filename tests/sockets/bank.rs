@@ -13,7 +13,7 @@ use paxos_banking::node::server::{MoreListeners, Server, ServerConfig};
 use paxos_banking::store::{Disk, StoreAddress};
 use paxos_banking::types::{AccountId, Amount, NodeId, TransferId};
 use paxos_banking::wire::FrameError;
-use paxos_banking::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, Reply, State, Status, Told, Transfer};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, Reply, ReplyBody, State, Status, Transfer};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, ToSocketAddrs};
@@ -147,19 +147,19 @@ impl Client {
     /// Connects, and sends a greeting.
     pub async fn greeted(to: impl ToSocketAddrs) -> Self {
         let mut client = Self::connect(to).await;
-        let told = client.ask(Ask::Hello { version: CLIENT_PROTOCOL_VERSION }).await;
-        let Told::Welcome(welcome) = told else { panic!("{told:?}") };
+        let told = client.ask(CallBody::Hello { version: CLIENT_PROTOCOL_VERSION }).await;
+        let ReplyBody::Welcome(welcome) = told else { panic!("{told:?}") };
         client.home = Some(welcome.node);
         client
     }
 
-    pub async fn send(&mut self, ask: Ask) -> u64 {
+    pub async fn send(&mut self, ask: CallBody) -> u64 {
         self.tag += 1;
         self.stream.write_all(&frame_of(&Call { tag: self.tag, ask })).await.unwrap();
         self.tag
     }
 
-    pub async fn ask(&mut self, ask: Ask) -> Told {
+    pub async fn ask(&mut self, ask: CallBody) -> ReplyBody {
         let tag = self.send(ask).await;
         let reply = self.reply().await.unwrap();
         assert_eq!(reply.tag, tag);
@@ -171,7 +171,7 @@ impl Client {
         let mut outcomes = BTreeMap::new();
         while outcomes.len() < count {
             let Reply { tag: reply_tag, told } = self.reply().await.unwrap();
-            let Told::Outcomes(batch) = told else { panic!("{told:?}") };
+            let ReplyBody::Outcomes(batch) = told else { panic!("{told:?}") };
             assert_eq!(reply_tag, tag);
             for outcome in batch {
                 let (index, home) = (outcome.index(), self.home.expect("after a hello"));
@@ -204,8 +204,8 @@ impl Client {
     }
 
     pub async fn status(&mut self) -> Status {
-        match self.ask(Ask::Status).await {
-            Told::Status(status) => status,
+        match self.ask(CallBody::Status).await {
+            ReplyBody::Status(status) => status,
             other => panic!("{other:?}"),
         }
     }
@@ -234,11 +234,11 @@ pub fn id(number: u128) -> TransferId {
 }
 
 /// Creates a call of transfers. Each has the number of its id, its debit and credit accounts, and its amount.
-pub fn transfers(wait: Wait, within_ms: u64, transfers: &[(u128, &str, &str, u64)]) -> Ask {
+pub fn transfers(wait: Wait, within_ms: u64, transfers: &[(u128, &str, &str, u64)]) -> CallBody {
     let transfer = |(number, from, to, amount): &(u128, &str, &str, u64)| {
         Transfer(id(*number), account(from), account(to), Amount::new(*amount))
     };
-    Ask::Transfers { wait, within_ms, transfers: transfers.iter().map(transfer).collect() }
+    CallBody::Transfers { wait, within_ms, transfers: transfers.iter().map(transfer).collect() }
 }
 
 /// Starts a proxy to `target` with a limited bandwidth in each direction. Returns its address.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use paxos_banking::codec;
 use paxos_banking::ledger::{Answer, Approval, Reason, Verdict, Wait};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Ask, Call, FailureCode, ReadLevel, Reply, State, TRANSFERS_MAX, Told};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, ReadLevel, Reply, ReplyBody, State, TRANSFERS_MAX};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::AsyncWriteExt;
 use tokio::task::LocalSet;
@@ -16,13 +16,13 @@ fn approved(seq: u64, height: Option<u64>) -> Answer {
     Answer::Approved(Approval { origin: node("A"), seq: Seq(seq), height: height.map(Height) })
 }
 
-fn code_of(response: &Told) -> FailureCode {
-    let Told::Failed(failure) = response else { panic!("{response:?}") };
+fn code_of(response: &ReplyBody) -> FailureCode {
+    let ReplyBody::Failed(failure) = response else { panic!("{response:?}") };
     failure.code
 }
 
-fn balance(name: &str, read: ReadLevel, seen: u64) -> Ask {
-    Ask::Balance { account: account(name), read, seen: Height(seen), within_ms: 5_000 }
+fn balance(name: &str, read: ReadLevel, seen: u64) -> CallBody {
+    CallBody::Balance { account: account(name), read, seen: Height(seen), within_ms: 5_000 }
 }
 
 #[actix_rt::test]
@@ -47,7 +47,7 @@ async fn calls_are_pipelined_and_a_slow_one_does_not_hold_up_the_next() {
     let quick = client.send(transfers(Wait::Local, 5_000, &[(2, "A", "B", 5)])).await;
     let mut answers = BTreeMap::new();
     while answers.len() < 2 {
-        let Reply { tag, told: Told::Outcomes(mut outcomes) } = client.reply().await.unwrap() else { panic!() };
+        let Reply { tag, told: ReplyBody::Outcomes(mut outcomes) } = client.reply().await.unwrap() else { panic!() };
         answers.insert(tag, outcomes.remove(0).answer(node("A")).unwrap());
     }
     assert_eq!((answers[&slow].clone(), answers[&quick].clone()), (approved(1, Some(1)), approved(2, None)));
@@ -78,7 +78,7 @@ async fn a_call_that_times_out_without_a_majority_reports_the_outcomes_so_far() 
     let outcomes = client.outcomes(tag, 2).await;
     assert_eq!(outcomes[&0], approved(1, None), "approved, not yet settled");
     assert_eq!(outcomes[&1], Answer::Pending, "no majority says what could be spent");
-    let Told::Traces { traces, .. } = client.ask(Ask::Trace { id: id(2) }).await else { panic!() };
+    let ReplyBody::Traces { traces, .. } = client.ask(CallBody::Trace { id: id(2) }).await else { panic!() };
     assert_eq!(traces[0].verdict, Verdict::Pending);
     // Each call has its own time limit, whichever was sent first.
     let patient = client.send(transfers(Wait::Settled, 3_000, &[(3, "A", "B", 500)])).await;
@@ -87,10 +87,10 @@ async fn a_call_that_times_out_without_a_majority_reports_the_outcomes_so_far() 
         assert_eq!(client.outcomes(tag, 1).await[&0], Answer::Pending);
     }
     assert_eq!(code_of(&client.ask(balance("A", ReadLevel::Fresh, 0)).await), FailureCode::TimedOut);
-    let Told::Failed(failure) = client.ask(Ask::Settle { within_ms: 100 }).await else { panic!() };
+    let ReplyBody::Failed(failure) = client.ask(CallBody::Settle { within_ms: 100 }).await else { panic!() };
     assert_eq!(failure.code, FailureCode::TimedOut);
     assert!(failure.message.contains("2 of 3 nodes must take part, and this node cannot reach B, C"), "{failure}");
-    let Told::Balance(local) = client.ask(balance("A", ReadLevel::Local, 0)).await else { panic!() };
+    let ReplyBody::Balance(local) = client.ask(balance("A", ReadLevel::Local, 0)).await else { panic!() };
     assert_eq!(local.spendable, Some(Amount::new(95)), "R7: what is cut off goes on approving");
 }
 
@@ -101,7 +101,7 @@ async fn an_account_is_opened_once_and_known_to_all_once_it_is_settled() {
     let mut b = Client::greeted(servers["B"].client_address()).await;
     let open = |number: u128, name: &str| {
         let (id, account, wait) = (number.into(), account(name), Wait::Settled);
-        Ask::Open { id, account, wait, within_ms: 10_000 }
+        CallBody::Open { id, account, wait, within_ms: 10_000 }
     };
     for _ in 0..2 {
         let tag = a.send(open(1, "new@A")).await;
@@ -116,7 +116,7 @@ async fn an_account_is_opened_once_and_known_to_all_once_it_is_settled() {
     let tag = b.send(transfers(Wait::Settled, 10_000, &[(4, "B", "new@A", 7)])).await;
     assert!(matches!(b.outcomes(tag, 1).await[&0], Answer::Approved(_)));
     a.until(|status| status.height == Height(2)).await;
-    let Told::Balance(at_a) = a.ask(balance("new@A", ReadLevel::Local, 2)).await else { panic!() };
+    let ReplyBody::Balance(at_a) = a.ask(balance("new@A", ReadLevel::Local, 2)).await else { panic!() };
     assert_eq!((at_a.spendable, at_a.settled), (Some(Amount::new(7)), Amount::new(7)));
 }
 
@@ -127,25 +127,29 @@ async fn balances_logs_chains_and_ids_can_be_queried() {
     let mut b = Client::greeted(servers["B"].client_address()).await;
     let tag = a.send(transfers(Wait::Local, 5_000, &[(1, "A", "B", 60)])).await;
     assert_eq!(a.outcomes(tag, 1).await[&0], approved(1, None));
-    let Told::Log(log) = a.ask(Ask::Log { from: Seq(0) }).await else { panic!() };
+    let ReplyBody::Log(log) = a.ask(CallBody::Log { from: Seq(0) }).await else { panic!() };
     assert_eq!(log[0].0, Seq(1));
-    let Told::Settled { height, not_heard } = a.ask(Ask::Settle { within_ms: 10_000 }).await else { panic!() };
+    let ReplyBody::Settled { height, not_heard } = a.ask(CallBody::Settle { within_ms: 10_000 }).await else {
+        panic!()
+    };
     assert_eq!((height, not_heard.len()), (Height(1), 0));
     b.until(|status| status.height == Height(1)).await;
-    let Told::Balance(at_b) = b.ask(balance("B", ReadLevel::Local, 1)).await else { panic!() };
+    let ReplyBody::Balance(at_b) = b.ask(balance("B", ReadLevel::Local, 1)).await else { panic!() };
     assert_eq!((at_b.spendable, at_b.settled), (Some(Amount::new(160)), Amount::new(160)));
-    let Told::Balance(of_a) = b.ask(balance("A", ReadLevel::Settled, 1)).await else { panic!() };
+    let ReplyBody::Balance(of_a) = b.ask(balance("A", ReadLevel::Settled, 1)).await else { panic!() };
     assert_eq!((of_a.spendable, of_a.settled), (None, Amount::new(40)), "only its home knows what it can spend");
     assert_eq!(code_of(&b.ask(balance("A", ReadLevel::Local, 1)).await), FailureCode::NotHome);
     assert_eq!(code_of(&b.ask(balance("x@B", ReadLevel::Settled, 1)).await), FailureCode::UnknownAccount);
     assert_eq!(code_of(&b.ask(balance("B", ReadLevel::Settled, 2)).await), FailureCode::NotReady, "seen more already");
-    let Told::Chain { blocks, .. } = b.ask(Ask::Chain { from: Height(0), to: Height(9) }).await else { panic!() };
+    let ReplyBody::Chain { blocks, .. } = b.ask(CallBody::Chain { from: Height(0), to: Height(9) }).await else {
+        panic!()
+    };
     assert_eq!(blocks.len(), 1);
     // B has not decided this id, but finds it in the chain.
-    let Told::Traces { height, traces } = b.ask(Ask::Trace { id: id(1) }).await else { panic!() };
+    let ReplyBody::Traces { height, traces } = b.ask(CallBody::Trace { id: id(1) }).await else { panic!() };
     let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
     assert_eq!((height, &traces[0].verdict), (Height(1), &Verdict::Approved(approval)));
-    let Told::Traces { traces, .. } = b.ask(Ask::Trace { id: id(99) }).await else { panic!() };
+    let ReplyBody::Traces { traces, .. } = b.ask(CallBody::Trace { id: id(99) }).await else { panic!() };
     assert_eq!(traces, []);
 }
 
@@ -186,11 +190,11 @@ async fn a_stopping_node_reports_its_decisions_and_then_closes_the_connection() 
 async fn a_client_without_a_hello_or_with_another_version_gets_an_error_and_is_closed() {
     let server = alone().await;
     let mut ungreeted = Client::connect(server.client_address()).await;
-    ungreeted.send(Ask::Status).await;
+    ungreeted.send(CallBody::Status).await;
     let replies = ungreeted.until_closed().await;
     assert_eq!((replies.len(), replies[0].tag, code_of(&replies[0].told)), (1, 1, FailureCode::BadCall));
     let mut newer = Client::connect(server.client_address()).await;
-    newer.send(Ask::Hello { version: 99 }).await;
+    newer.send(CallBody::Hello { version: 99 }).await;
     let replies = newer.until_closed().await;
     assert_eq!((replies.len(), code_of(&replies[0].told)), (1, FailureCode::Version));
 }
@@ -222,7 +226,7 @@ async fn invalid_input_does_not_crash_a_node_or_disturb_other_clients() {
     drop(stranger);
     let too_many = vec![(1u128, "A", "B", 1u64); TRANSFERS_MAX + 1];
     assert_eq!(code_of(&honest.ask(transfers(Wait::Local, 1, &too_many)).await), FailureCode::BadCall);
-    assert_eq!(honest.ask(transfers(Wait::Local, 1, &[])).await, Told::Outcomes(Vec::new()));
+    assert_eq!(honest.ask(transfers(Wait::Local, 1, &[])).await, ReplyBody::Outcomes(Vec::new()));
     assert_eq!(honest.status().await.state, State::Ready);
 }
 
@@ -259,7 +263,7 @@ async fn a_client_that_does_not_read_gets_backpressure_blocks_nobody_and_loses_n
     // Some replies bypassed the writer, some were split, and some waited in their call.
     let mut answered = BTreeMap::new();
     while answered.values().map(BTreeSet::len).sum::<usize>() < sent * batch.len() {
-        let Reply { tag, told: Told::Outcomes(outcomes) } = not_reading.reply().await.unwrap() else { panic!() };
+        let Reply { tag, told: ReplyBody::Outcomes(outcomes) } = not_reading.reply().await.unwrap() else { panic!() };
         for outcome in outcomes {
             assert!(answered.entry(tag).or_insert_with(BTreeSet::new).insert(outcome.index()), "told once");
         }

@@ -6,25 +6,25 @@ use paxos_banking::ledger::{Answer, Wait};
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileAck};
 use paxos_banking::types::{Height, Seq};
 use paxos_banking::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Failure, FailureCode, ReadLevel, Told,
+    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReadLevel, ReplyBody,
 };
 
 use crate::bank::{Client, Plan, Sockets, account, node, three, transfers};
 use crate::peers::{Stranger, cluster, hello};
 
-const UPGRADE: Ask = Ask::Upgrade { without: BTreeSet::new(), within_ms: 20_000 };
+const UPGRADE: CallBody = CallBody::Upgrade { without: BTreeSet::new(), within_ms: 20_000 };
 
 /// Connects a client with the newest protocol version.
 async fn greeted(address: std::net::SocketAddr) -> Client {
     let mut client = Client::connect(address).await;
-    let hello = Ask::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token: None };
-    assert!(matches!(client.ask(hello).await, Told::Welcome(_)));
+    let hello = CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token: None };
+    assert!(matches!(client.ask(hello).await, ReplyBody::Welcome(_)));
     client
 }
 
-fn failure(response: Told) -> Failure {
+fn failure(response: ReplyBody) -> Failure {
     match response {
-        Told::Failed(failure) => failure,
+        ReplyBody::Failed(failure) => failure,
         response => panic!("{response:?}"),
     }
 }
@@ -34,20 +34,23 @@ async fn an_older_client_can_still_pay_and_learns_which_version_reads_the_chain(
     let servers = three().await;
     let address = servers["A"].client_address();
     let mut old = Client::greeted(address).await;
-    assert!(matches!(old.ask(Ask::Chain { from: Height(1), to: Height(9) }).await, Told::Chain { .. }));
+    assert!(matches!(old.ask(CallBody::Chain { from: Height(1), to: Height(9) }).await, ReplyBody::Chain { .. }));
     let mut new = greeted(address).await;
-    assert_eq!(new.ask(UPGRADE).await, Told::Upgraded { level: 4, height: Height(1) });
-    for unreadable in [Ask::Chain { from: Height(1), to: Height(9) }, Ask::Log { from: Seq(1) }] {
+    assert_eq!(new.ask(UPGRADE).await, ReplyBody::Upgraded { level: 4, height: Height(1) });
+    for unreadable in [CallBody::Chain { from: Height(1), to: Height(9) }, CallBody::Log { from: Seq(1) }] {
         let Failure { code, message } = failure(old.ask(unreadable).await);
         assert_eq!(code, FailureCode::Version);
         assert!(message.contains("use paxbank 0.4.0 or later"), "{message}");
     }
     let tag = old.send(transfers(Wait::Settled, 20_000, &[(1, "A", "B", 5)])).await;
     assert!(matches!(old.outcomes(tag, 1).await[&0], Answer::Approved(_)));
-    let balance = Ask::Balance { account: account("A"), read: ReadLevel::Local, seen: Height(2), within_ms: 5_000 };
-    let Told::Balance(balance) = old.ask(balance).await else { panic!() };
+    let balance =
+        CallBody::Balance { account: account("A"), read: ReadLevel::Local, seen: Height(2), within_ms: 5_000 };
+    let ReplyBody::Balance(balance) = old.ask(balance).await else { panic!() };
     assert_eq!(balance.settled.units(), 95);
-    let Told::Chain { blocks, .. } = new.ask(Ask::Chain { from: Height(1), to: Height(9) }).await else { panic!() };
+    let ReplyBody::Chain { blocks, .. } = new.ask(CallBody::Chain { from: Height(1), to: Height(9) }).await else {
+        panic!()
+    };
     let times: Vec<_> = blocks.iter().flat_map(|block| block.entries().map(|(_, time_ms, _)| time_ms)).collect();
     assert!(blocks[0].change().is_some() && times.len() == 1 && times[0].is_some(), "{blocks:?}");
 }

@@ -8,7 +8,7 @@ use paxos_banking::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileRequest};
 use paxos_banking::types::{Amount, Epoch, Hash, Height, Incarnation};
 use paxos_banking::wire::FrameError;
-use paxos_banking::wire::client::{Ask, State, Told};
+use paxos_banking::wire::client::{CallBody, ReplyBody, State};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
@@ -260,6 +260,6 @@ async fn a_long_message_on_a_slow_link_does_not_time_out() {
     let tag = client.send(transfers(Wait::Local, 5_000, &batch)).await;
     client.outcomes(tag, batch.len()).await;
     // Sending B's log takes longer than a peer may be silent.
-    let settled = client.ask(Ask::Settle { within_ms: 25_000 }).await;
-    assert!(matches!(settled, Told::Settled { .. }), "{settled:?}");
+    let settled = client.ask(CallBody::Settle { within_ms: 25_000 }).await;
+    assert!(matches!(settled, ReplyBody::Settled { .. }), "{settled:?}");
 }

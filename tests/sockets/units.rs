@@ -6,7 +6,7 @@ use std::time::Duration;
 use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
 use paxos_banking::ledger::{AccountState, Answer, Details, Opening, Wait};
 use paxos_banking::types::{Amount, FurtherUnit, Height, Seq};
-use paxos_banking::wire::client::{Ask, CallFrame, FailureCode, ReadLevel, StatementQuery, Told, Transfer};
+use paxos_banking::wire::client::{CallBody, CallFrame, FailureCode, ReadLevel, ReplyBody, StatementQuery, Transfer};
 use paxos_banking::wire::frame::frame_of;
 
 use crate::bank::{self, Plan, Sockets, account, three, transfers};
@@ -28,30 +28,30 @@ fn payment(client: &Client, from: &str, to: &str) -> Payment {
 
 async fn client_of_version(address: SocketAddr, newest: u32) -> bank::Client {
     let mut client = bank::Client::greeted(address).await;
-    assert!(matches!(client.ask(Ask::Greet { version: 2, newest, token: None }).await, Told::Welcome(_)));
+    assert!(matches!(client.ask(CallBody::Greet { version: 2, newest, token: None }).await, ReplyBody::Welcome(_)));
     client
 }
 
 /// Returns a call of each kind that names the payer of a payment, and the calls that follow chain and log.
-fn calls_about(payment: &Payment) -> Vec<Ask> {
+fn calls_about(payment: &Payment) -> Vec<CallBody> {
     let (account, read, seen, within_ms) = (payment.from, ReadLevel::Local, Height(0), 5_000);
     let (id, wait, until_ms) = (bank::id(1), Wait::Local, u64::MAX);
     let transfer = Transfer(id, account, payment.to, Amount::new(5));
     let hold = vec![(0, Details::default().held_until(1))];
     vec![
-        Ask::Transfers { wait, within_ms, transfers: vec![transfer] },
-        Ask::Pay { wait, within_ms, until_ms, transfers: vec![transfer], details: hold },
-        Ask::PayUpTo { within_ms, until_ms, transfer, details: Details::default() },
-        Ask::Supply { to: account, total: Amount::new(9_000), within_ms },
-        Ask::Cancel { id, account },
-        Ask::Set { id, account, state: AccountState::Frozen, wait, within_ms },
-        Ask::Balance { account, read, seen, within_ms },
-        Ask::WholeBalance { account, read, seen, within_ms },
-        Ask::Holds { account },
-        Ask::HoldPage { account, after: None, count: 1, seen },
-        Ask::Statement(StatementQuery::new(account)),
-        Ask::Chain { from: Height(1), to: Height(99) },
-        Ask::Log { from: Seq(1) },
+        CallBody::Transfers { wait, within_ms, transfers: vec![transfer] },
+        CallBody::Pay { wait, within_ms, until_ms, transfers: vec![transfer], details: hold },
+        CallBody::PayUpTo { within_ms, until_ms, transfer, details: Details::default() },
+        CallBody::Supply { to: account, total: Amount::new(9_000), within_ms },
+        CallBody::Cancel { id, account },
+        CallBody::Set { id, account, state: AccountState::Frozen, wait, within_ms },
+        CallBody::Balance { account, read, seen, within_ms },
+        CallBody::WholeBalance { account, read, seen, within_ms },
+        CallBody::Holds { account },
+        CallBody::HoldPage { account, after: None, count: 1, seen },
+        CallBody::Statement(StatementQuery::new(account)),
+        CallBody::Chain { from: Height(1), to: Height(99) },
+        CallBody::Log { from: Seq(1) },
     ]
 }
 
@@ -59,11 +59,11 @@ fn calls_about(payment: &Payment) -> Vec<Ask> {
 async fn assert_old_client_keeps_to_money(address: SocketAddr, [points, mixed, money]: [&Payment; 3]) {
     let mut old = client_of_version(address, 5).await;
     for ask in calls_about(points) {
-        let Told::Failed(failure) = old.ask(ask.clone()).await else { panic!("an old client has used {ask:?}") };
+        let ReplyBody::Failed(failure) = old.ask(ask.clone()).await else { panic!("an old client has used {ask:?}") };
         assert!(failure.code == FailureCode::Version && failure.message.contains("0.4.0"), "{ask:?}: {failure}");
     }
     for (payment, shown) in [(points, 0), (mixed, 0), (money, 1)] {
-        let Told::Traces { traces, .. } = old.ask(Ask::Trace { id: payment.id }).await else { panic!() };
+        let ReplyBody::Traces { traces, .. } = old.ask(CallBody::Trace { id: payment.id }).await else { panic!() };
         assert_eq!(traces.len(), shown, "{payment:?}");
     }
     let tag = old.send(transfers(Wait::Local, 5_000, &[(2, "A", "B", 5)])).await;
@@ -112,24 +112,31 @@ async fn u5_u7_a_question_that_waits_while_its_unit_arrives_is_checked_again() {
     let server = plan.start(Sockets::new().await, &[]).await;
     let (mut operator, within_ms) = (client_of_version(server.client_address(), 6).await, 30_000);
     operator.until_ready().await;
-    assert!(matches!(operator.ask(Ask::Upgrade { without: [].into(), within_ms }).await, Told::Upgraded { .. }));
+    assert!(matches!(
+        operator.ask(CallBody::Upgrade { without: [].into(), within_ms }).await,
+        ReplyBody::Upgraded { .. }
+    ));
     for (known, version, word, code) in [(0, 6, "pts", FailureCode::BadCall), (1, 5, "seat", FailureCode::Version)] {
         let account = account(&format!("{word}-shop@A"));
-        let open = Ask::Open { id: bank::id(version.into()), account, wait: Wait::Local, within_ms };
-        assert!(matches!(operator.ask(open).await, Told::Outcomes(_)));
+        let open = CallBody::Open { id: bank::id(version.into()), account, wait: Wait::Local, within_ms };
+        assert!(matches!(operator.ask(open).await, ReplyBody::Outcomes(_)));
         // The node admits all calls at once, and answers one after the other.
         let calls = [
-            Ask::FurtherUnit { further: further(word, &format!("{word}:0")), within_ms },
-            Ask::Settle { within_ms },
-            Ask::Supply { to: account, total: Amount::new(100_000), within_ms },
-            Ask::Balance { account, read: ReadLevel::Local, seen: Height(0), within_ms },
+            CallBody::FurtherUnit { further: further(word, &format!("{word}:0")), within_ms },
+            CallBody::Settle { within_ms },
+            CallBody::Supply { to: account, total: Amount::new(100_000), within_ms },
+            CallBody::Balance { account, read: ReadLevel::Local, seen: Height(0), within_ms },
         ];
         let frames = calls.into_iter().flat_map(|ask| frame_of(&CallFrame::new(9, ask, Some(known))));
         let mut client = client_of_version(server.client_address(), version).await;
         client.raw(&frames.collect::<Vec<_>>()).await;
         for expected in [None, None, Some(code), Some(code)] {
             let told = client.reply().await.unwrap().told;
-            assert_eq!(if let Told::Failed(failure) = &told { Some(failure.code) } else { None }, expected, "{told:?}");
+            assert_eq!(
+                if let ReplyBody::Failed(failure) = &told { Some(failure.code) } else { None },
+                expected,
+                "{told:?}"
+            );
         }
         assert_eq!(operator.status().await.levels.unwrap().total_for(account), Some(Amount::ZERO));
     }

@@ -1,4 +1,4 @@
-//! Examples of messages between clients and nodes. `Ask` is the type of requests, and `Told` the type of responses.
+//! Examples of messages between clients and nodes. `CallBody` is the type of requests, and `ReplyBody` the type of responses.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use paxos_banking::ledger::{
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
-    AccountsPage, AccountsQuery, Ask, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallFrame,
+    AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallFrame,
     Failure, FailureCode, GenesisPage, HoldPage, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Outcome,
-    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyFrame, SentMessage, State,
-    StatementEntry, StatementPage, StatementQuery, Status, Told, Transfer, Welcome, newest_in,
+    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyBody, ReplyFrame, SentMessage, State,
+    StatementEntry, StatementPage, StatementQuery, Status, Transfer, Welcome, newest_in,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -29,10 +29,12 @@ pub fn examples() -> Vec<Example> {
 
 fn asks() -> Vec<Example> {
     let call = |name, ask| match ask {
-        Ask::Greet { version, newest, .. } => Example::read_by(name, frame_of(&Call { tag: 7, ask }), move |bytes| {
-            assert_eq!(codec::decode::<Call>(&bytes[4..]).unwrap().ask, Ask::Hello { version });
-            assert_eq!(newest_in(&bytes[4..]), Some(newest));
-        }),
+        CallBody::Greet { version, newest, .. } => {
+            Example::read_by(name, frame_of(&Call { tag: 7, ask }), move |bytes| {
+                assert_eq!(codec::decode::<Call>(&bytes[4..]).unwrap().ask, CallBody::Hello { version });
+                assert_eq!(newest_in(&bytes[4..]), Some(newest));
+            })
+        }
         ask => Example::frame(name, Call { tag: 7, ask }),
     };
     let transfers = vec![
@@ -41,74 +43,74 @@ fn asks() -> Vec<Example> {
     ];
     let mut query = StatementQuery::new(account("bob@B"));
     (query.from_ms, query.to_ms, query.count, query.seen) = (0, 1_735_689_600_000, 100, Height(1));
-    every_variant!(call, Ask {
-        Greet: "call.hello" => Ask::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token: None },
-        Hello: "call.hello_2" => Ask::Hello { version: CLIENT_PROTOCOL_VERSION },
-        Transfers: "call.transfers" => Ask::Transfers { wait: Wait::Settled, within_ms: 5_000, transfers },
-        Pay: "call.pay" => Ask::Pay {
+    every_variant!(call, CallBody {
+        Greet: "call.hello" => CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token: None },
+        Hello: "call.hello_2" => CallBody::Hello { version: CLIENT_PROTOCOL_VERSION },
+        Transfers: "call.transfers" => CallBody::Transfers { wait: Wait::Settled, within_ms: 5_000, transfers },
+        Pay: "call.pay" => CallBody::Pay {
             wait: Wait::Local,
             within_ms: 5_000,
             until_ms: 17_000,
             transfers: vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))],
             details: vec![(0, Details::new("R-1042", "thank you", None).unwrap())],
         },
-        PayUpTo: "call.pay_up_to" => Ask::PayUpTo {
+        PayUpTo: "call.pay_up_to" => CallBody::PayUpTo {
             within_ms: 5_000,
             until_ms: 17_000,
             transfer: Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
             details: Details::new("R-1042", "", None).unwrap(),
         },
-        Cancel: "call.cancel" => Ask::Cancel { id: id('V'), account: account("A") },
-        Open: "call.open" => Ask::Open {
+        Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
+        Open: "call.open" => CallBody::Open {
             id: id('V'), account: account("x@A"), wait: Wait::Settled, within_ms: 5_000,
         },
-        Trace: "call.trace" => Ask::Trace { id: id('V') },
-        Balance: "call.balance" => Ask::Balance {
+        Trace: "call.trace" => CallBody::Trace { id: id('V') },
+        Balance: "call.balance" => CallBody::Balance {
             account: account("alice@A"), read: ReadLevel::Fresh, seen: Height(2), within_ms: 5_000,
         },
-        WholeBalance: "call.whole_balance" => Ask::WholeBalance {
+        WholeBalance: "call.whole_balance" => CallBody::WholeBalance {
             account: account("alice@A"), read: ReadLevel::Local, seen: Height(2), within_ms: 5_000,
         },
-        HoldPage: "call.hold_page" => Ask::HoldPage {
+        HoldPage: "call.hold_page" => CallBody::HoldPage {
             account: account("A"), after: Some((account("A"), id('V'))), count: 100, seen: Height(2),
         },
-        Log: "call.log" => Ask::Log { from: Seq(1) },
-        Chain: "call.chain" => Ask::Chain { from: Height(1), to: Height(300) },
-        Genesis: "call.genesis" => Ask::Genesis { after: Some(account("A")) },
-        Settle: "call.settle" => Ask::Settle { within_ms: 10_000 },
-        Drain: "call.drain" => Ask::Drain { within_ms: 10_000 },
-        Status: "call.status" => Ask::Status,
-        Statement: "call.statement" => Ask::Statement(query),
-        Refer: "call.refer" => Ask::Refer { reference: "R-1042".into() },
-        Accounts: "call.accounts" => Ask::Accounts(AccountsQuery::with_prefix("card-").unwrap()),
-        Payments: "call.payments" => Ask::Payments(Box::new(payments_query())),
-        Upgrade: "call.upgrade" => Ask::Upgrade { without: [node("C")].into(), within_ms: 10_000 },
-        Unit: "call.unit" => Ask::Unit { unit: "EUR:2".parse().unwrap(), within_ms: 10_000 },
-        FurtherUnit: "call.further_unit" => Ask::FurtherUnit { further: points(), within_ms: 10_000 },
-        Set: "call.set" => Ask::Set {
+        Log: "call.log" => CallBody::Log { from: Seq(1) },
+        Chain: "call.chain" => CallBody::Chain { from: Height(1), to: Height(300) },
+        Genesis: "call.genesis" => CallBody::Genesis { after: Some(account("A")) },
+        Settle: "call.settle" => CallBody::Settle { within_ms: 10_000 },
+        Drain: "call.drain" => CallBody::Drain { within_ms: 10_000 },
+        Status: "call.status" => CallBody::Status,
+        Statement: "call.statement" => CallBody::Statement(query),
+        Refer: "call.refer" => CallBody::Refer { reference: "R-1042".into() },
+        Accounts: "call.accounts" => CallBody::Accounts(AccountsQuery::with_prefix("card-").unwrap()),
+        Payments: "call.payments" => CallBody::Payments(Box::new(payments_query())),
+        Upgrade: "call.upgrade" => CallBody::Upgrade { without: [node("C")].into(), within_ms: 10_000 },
+        Unit: "call.unit" => CallBody::Unit { unit: "EUR:2".parse().unwrap(), within_ms: 10_000 },
+        FurtherUnit: "call.further_unit" => CallBody::FurtherUnit { further: points(), within_ms: 10_000 },
+        Set: "call.set" => CallBody::Set {
             id: id('V'), account: account("x@A"), state: AccountState::Frozen, wait: Wait::Settled, within_ms: 5_000,
         },
-        Holds: "call.holds" => Ask::Holds { account: account("A") },
-        Supply: "call.supply" => Ask::Supply { to: account("A"), total: Amount::new(200_000), within_ms: 10_000 },
-        Members: "call.members" => Ask::Members,
-        Sent: "call.sent" => Ask::Sent { after: 300 },
-        Replace: "call.replace" => Ask::Replace {
+        Holds: "call.holds" => CallBody::Holds { account: account("A") },
+        Supply: "call.supply" => CallBody::Supply { to: account("A"), total: Amount::new(200_000), within_ms: 10_000 },
+        Members: "call.members" => CallBody::Members,
+        Sent: "call.sent" => CallBody::Sent { after: 300 },
+        Replace: "call.replace" => CallBody::Replace {
             node: node("C"), store: Incarnation(u64::MAX), within_ms: 10_000,
         },
-        Remove: "call.remove" => Ask::Remove { node: node("C"), heir: node("B"), within_ms: 10_000 },
-        Add: "call.add" => Ask::Add { node: node("D"), store: Incarnation(u64::MAX), within_ms: 10_000 },
+        Remove: "call.remove" => CallBody::Remove { node: node("C"), heir: node("B"), within_ms: 10_000 },
+        Add: "call.add" => CallBody::Add { node: node("D"), store: Incarnation(u64::MAX), within_ms: 10_000 },
     })
 }
 
 /// Returns a call and a reply with the fields about further units.
 fn envelopes() -> Vec<Example> {
     let transfers = vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))];
-    let call = CallFrame::new(7, Ask::Transfers { wait: Wait::Local, within_ms: 5_000, transfers }, Some(1));
+    let call = CallFrame::new(7, CallBody::Transfers { wait: Wait::Local, within_ms: 5_000, transfers }, Some(1));
     let typed = Example::read_by("call.typed", frame_of(&call), move |bytes| {
         assert_eq!(CallFrame::from_bytes(&bytes[4..]).unwrap(), call);
         assert_eq!(codec::decode::<CallFrame>(&bytes[4..]).unwrap(), call);
     });
-    let told = Told::Settled { height: Height(1), not_heard: [].into() };
+    let told = ReplyBody::Settled { height: Height(1), not_heard: [].into() };
     vec![typed, Example::frame("reply.further_units", ReplyFrame::new(7, told, vec![points()]))]
 }
 
@@ -188,8 +190,8 @@ fn whole_statement() -> Vec<Example> {
     let (mut query, mut page) = (StatementQuery::new(account("bob@B")), statement());
     (query.is_whole, page.entries[0].site) = (true, Some(node("C")));
     vec![
-        Example::frame("call.whole_statement", Call { tag: 7, ask: Ask::Statement(query) }),
-        Example::frame("reply.whole_statement", Reply { tag: 7, told: Told::Statement(page) }),
+        Example::frame("call.whole_statement", Call { tag: 7, ask: CallBody::Statement(query) }),
+        Example::frame("reply.whole_statement", Reply { tag: 7, told: ReplyBody::Statement(page) }),
     ]
 }
 
@@ -269,38 +271,38 @@ fn replies() -> Vec<Example> {
         state: AccountState::Open,
     };
     let not_ready = Failure { code: FailureCode::NotReady, message: "ask again".to_owned() };
-    every_variant!(reply, Told {
-        Welcome: "reply.welcome" => Told::Welcome(welcome),
-        Outcomes: "reply.outcomes" => Told::Outcomes(outcomes),
-        Traces: "reply.traces" => Told::Traces {
+    every_variant!(reply, ReplyBody {
+        Welcome: "reply.welcome" => ReplyBody::Welcome(welcome),
+        Outcomes: "reply.outcomes" => ReplyBody::Outcomes(outcomes),
+        Traces: "reply.traces" => ReplyBody::Traces {
             height: Height(1), traces: vec![trace(Verdict::Approved(approval(Some(1)))).into()],
         },
-        Balance: "reply.balance" => Told::Balance(balance),
-        WholeBalance: "reply.whole_balance" => Told::WholeBalance {
+        Balance: "reply.balance" => ReplyBody::Balance(balance),
+        WholeBalance: "reply.whole_balance" => ReplyBody::WholeBalance {
             balance: whole_balance(), peers_up: [node("B")].into(),
         },
-        HoldPage: "reply.hold_page" => Told::HoldPage { page: hold_page(), peers_up: [node("B")].into() },
-        Log: "reply.log" => Told::Log(vec![LogEntry(Seq(1), transfer('V', "A", "B", 60))]),
-        Entries: "reply.entries" => Told::Entries {
+        HoldPage: "reply.hold_page" => ReplyBody::HoldPage { page: hold_page(), peers_up: [node("B")].into() },
+        Log: "reply.log" => ReplyBody::Log(vec![LogEntry(Seq(1), transfer('V', "A", "B", 60))]),
+        Entries: "reply.entries" => ReplyBody::Entries {
             entries: vec![LogEntry(Seq(1), transfer('V', "A", "B", 60))],
             extras: extras(),
         },
-        Chain: "reply.chain" => Told::Chain { height: Height(1), blocks: vec![Arc::new(block_1())] },
-        Genesis: "reply.genesis" => Told::Genesis(GenesisPage::of(&genesis(), Some(account("A")))),
-        Settled: "reply.settled" => Told::Settled { height: Height(1), not_heard: [node("B"), node("C")].into() },
-        Status: "reply.status" => Told::Status(status()),
-        Upgraded: "reply.upgraded" => Told::Upgraded { level: 2, height: Height(300) },
-        Members: "reply.members" => Told::Members(vec![member()]),
-        Sent: "reply.sent" => Told::Sent(vec![sent()]),
-        Replaced: "reply.replaced" => Told::Replaced { height: Height(300) },
-        Removed: "reply.removed" => Told::Removed { height: Height(300) },
-        Added: "reply.added" => Told::Added { height: Height(300) },
-        Referred: "reply.referred" => Told::Referred(vec![referred()]),
-        Holds: "reply.holds" => Told::Holds(vec![held().into()]),
-        Accounts: "reply.accounts" => Told::Accounts(accounts()),
-        Payments: "reply.payments" => Told::Payments(payments()),
-        Statement: "reply.statement" => Told::Statement(statement()),
-        Failed: "reply.failed" => Told::Failed(not_ready),
+        Chain: "reply.chain" => ReplyBody::Chain { height: Height(1), blocks: vec![Arc::new(block_1())] },
+        Genesis: "reply.genesis" => ReplyBody::Genesis(GenesisPage::of(&genesis(), Some(account("A")))),
+        Settled: "reply.settled" => ReplyBody::Settled { height: Height(1), not_heard: [node("B"), node("C")].into() },
+        Status: "reply.status" => ReplyBody::Status(status()),
+        Upgraded: "reply.upgraded" => ReplyBody::Upgraded { level: 2, height: Height(300) },
+        Members: "reply.members" => ReplyBody::Members(vec![member()]),
+        Sent: "reply.sent" => ReplyBody::Sent(vec![sent()]),
+        Replaced: "reply.replaced" => ReplyBody::Replaced { height: Height(300) },
+        Removed: "reply.removed" => ReplyBody::Removed { height: Height(300) },
+        Added: "reply.added" => ReplyBody::Added { height: Height(300) },
+        Referred: "reply.referred" => ReplyBody::Referred(vec![referred()]),
+        Holds: "reply.holds" => ReplyBody::Holds(vec![held().into()]),
+        Accounts: "reply.accounts" => ReplyBody::Accounts(accounts()),
+        Payments: "reply.payments" => ReplyBody::Payments(payments()),
+        Statement: "reply.statement" => ReplyBody::Statement(statement()),
+        Failed: "reply.failed" => ReplyBody::Failed(not_ready),
     })
 }
 

@@ -11,7 +11,9 @@ use super::{Service, failure, stopped};
 use crate::actors::message::{AccountView, ReadHolds, ReadHoldsAfter, ReadWholeBalance};
 use crate::ledger::HoldId;
 use crate::types::{AccountId, Height, NodeId};
-use crate::wire::client::{Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, Status, Told};
+use crate::wire::client::{
+    Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, ReplyBody, Status,
+};
 
 impl Service {
     /// Returns the balance of an account at all sites (S12).
@@ -21,7 +23,7 @@ impl Service {
         read: ReadLevel,
         seen: Height,
         within: Duration,
-    ) -> Result<Told, Failure> {
+    ) -> Result<ReplyBody, Failure> {
         if read != ReadLevel::Settled {
             self.check_ready().await?;
         }
@@ -34,7 +36,7 @@ impl Service {
             return Err(self.unknown_account(account, balance.height).await);
         }
         balance.not_heard = not_heard;
-        Ok(Told::WholeBalance { balance, peers_up: self.board_status().await?.peers_up })
+        Ok(ReplyBody::WholeBalance { balance, peers_up: self.board_status().await?.peers_up })
     }
 
     /// Returns the balance of an account at its home, or of a share at its site.
@@ -64,7 +66,7 @@ impl Service {
         Ok(Balance { account, spendable, settled, height, not_heard, state })
     }
 
-    pub(super) async fn holds(&self, account: AccountId) -> Result<Told, Failure> {
+    pub(super) async fn holds(&self, account: AccountId) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         let (reply_to, holds) = oneshot::channel();
         self.ports.holds.send(ReadHolds { account, reply_to }).await.map_err(|_| stopped())?;
@@ -73,7 +75,7 @@ impl Service {
             // Fails if the account does not exist.
             self.balance(account, ReadLevel::Settled, Height(0), PATIENCE).await?;
         }
-        Ok(Told::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
+        Ok(ReplyBody::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
     }
 
     /// Returns a page of the holds that the client may read. The cursor `next` never names a hidden hold.
@@ -84,7 +86,7 @@ impl Service {
         count: u64,
         seen: Height,
         reads: &Reads,
-    ) -> Result<Told, Failure> {
+    ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         let height = self.balance(account, ReadLevel::Settled, seen, PATIENCE).await?.height;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
@@ -104,7 +106,7 @@ impl Service {
         }
         let Status { homes, heirs, peers_up, .. } = self.board_status().await?;
         let not_heard = homes.into_keys().filter(|node| *node != self.node && !heirs.contains_key(node)).collect();
-        Ok(Told::HoldPage { page: HoldPage { not_heard, ..HoldPage::new(height, holds, count) }, peers_up })
+        Ok(ReplyBody::HoldPage { page: HoldPage { not_heard, ..HoldPage::new(height, holds, count) }, peers_up })
     }
 
     /// Fails unless the client may read an account at every site. The result does not reveal which shares exist.

@@ -13,7 +13,7 @@ use crate::ledger::{Answer, Cause};
 use crate::types::TransferId;
 use crate::types::text::printable;
 use crate::wire::calls::{Audit, CallRow};
-use crate::wire::client::{Ask, Failure};
+use crate::wire::client::{CallBody, Failure};
 
 /// Log target of the audit lines. A node writes them at every log level.
 pub(crate) const TARGET: &str = "audit";
@@ -53,7 +53,7 @@ pub(super) struct CallAudit {
 
 impl CallAudit {
     /// Returns the audit record of a call, or `None` for a call that gets no line.
-    pub(super) fn of(identity: Rc<IntroducedClient>, ask: &Ask) -> Option<Self> {
+    pub(super) fn of(identity: Rc<IntroducedClient>, ask: &CallBody) -> Option<Self> {
         let CallRow { name: call, audit, route, .. } = ask.row();
         let about = match audit {
             Audit::Never => return None,

@@ -10,7 +10,9 @@ use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
-use crate::wire::client::{Ask, Failure, FailureCode, Hold, KNOWS_FURTHER_UNITS, Status, Told, client_protocol_for};
+use crate::wire::client::{
+    CallBody, Failure, FailureCode, Hold, KNOWS_FURTHER_UNITS, ReplyBody, Status, client_protocol_for,
+};
 
 /// The client of a connection.
 #[derive(Clone)]
@@ -92,28 +94,28 @@ impl Reads {
     }
 
     /// Removes from an answer what the client must not see, and what its program cannot read.
-    pub(super) fn filter_response(&self, response: &mut Told, client_version: u32) {
+    pub(super) fn filter_response(&self, response: &mut ReplyBody, client_version: u32) {
         // Older programs do not know the *terms* of a payment: the details of holds and groups.
         let knows_terms = client_version >= client_protocol_for(LEVEL_WITH_UNIT);
         let strip_terms = |details: Option<&mut Details>| {
             details.into_iter().filter(|_| !knows_terms).for_each(Details::leave_out_terms);
         };
         match response {
-            Told::Holds(holds) => holds.retain(|hold| self.may_read_hold(hold)),
+            ReplyBody::Holds(holds) => holds.retain(|hold| self.may_read_hold(hold)),
             // The right to read a share does not cover the other sites.
-            Told::WholeBalance { balance, .. } => {
+            ReplyBody::WholeBalance { balance, .. } => {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());
             }
-            Told::Status(Status { levels: Some(levels), .. })
+            ReplyBody::Status(Status { levels: Some(levels), .. })
                 if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) =>
             {
                 levels.total = None;
                 levels.further_units.iter_mut().for_each(|(_, total)| *total = None);
             }
-            Told::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
-            Told::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),
-            Told::Referred(found) => found.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
+            ReplyBody::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
+            ReplyBody::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),
+            ReplyBody::Referred(found) => found.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
             _ => {}
         }
     }
@@ -128,7 +130,7 @@ impl Caller {
     }
 
     /// Checks that the client may send this call. The check uses names only, and reads no state of the bank.
-    pub(super) fn admit(&self, ask: &Ask) -> Result<(), Failure> {
+    pub(super) fn admit(&self, ask: &CallBody) -> Result<(), Failure> {
         let Self::Known(access, authentication) = self else { return Ok(()) };
         let credentials = access.now();
         let (rights, name) = identify(&credentials, authentication)?;
@@ -222,9 +224,9 @@ mod tests {
         let part = PartBalance::new("A".parse().unwrap(), "A".parse().unwrap(), Amount::new(5), Amount::new(1), Seq(0));
         let balance = WholeBalance::new(part.account, Default::default(), Default::default(), vec![part]);
         for (reads, parts, total) in [(Reads::All, 1, 5), (Reads::Nothing, 0, 0)] {
-            let mut response = Told::WholeBalance { balance: balance.clone(), peers_up: [].into() };
+            let mut response = ReplyBody::WholeBalance { balance: balance.clone(), peers_up: [].into() };
             reads.filter_response(&mut response, 6);
-            let Told::WholeBalance { balance, .. } = response else { unreachable!() };
+            let ReplyBody::WholeBalance { balance, .. } = response else { unreachable!() };
             assert_eq!((balance.parts.len(), balance.total.units()), (parts, total));
         }
     }
@@ -252,16 +254,16 @@ mod tests {
         let page =
             || StatementPage { entries: vec![entry()], ..StatementPage::new("A".parse().unwrap(), Default::default()) };
         for (client_version, hold) in [(4, None), (5, Some(7.into()))] {
-            let mut response = Told::Statement(page());
+            let mut response = ReplyBody::Statement(page());
             Reads::All.filter_response(&mut response, client_version);
-            let Told::Statement(StatementPage { entries, .. }) = response else { unreachable!() };
+            let ReplyBody::Statement(StatementPage { entries, .. }) = response else { unreachable!() };
             let details = entries[0].details.as_ref().unwrap();
             assert_eq!((details.reference.as_deref(), details.from_hold), (Some("INV-9"), hold));
         }
         let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());
         let hold = Hold { id: 7.into(), from, to, amount: Amount::new(1), until_ms: 1, note: None };
-        let mut response = Told::Holds(vec![hold]);
+        let mut response = ReplyBody::Holds(vec![hold]);
         Reads::Nothing.filter_response(&mut response, 5);
-        assert_eq!(response, Told::Holds(Vec::new()));
+        assert_eq!(response, ReplyBody::Holds(Vec::new()));
     }
 }

@@ -18,7 +18,7 @@ use crate::actors::counts::Counted;
 use crate::ledger::Wait;
 use crate::wire::FrameError;
 use crate::wire::client::{
-    Ask, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
+    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
     common_version,
 };
 
@@ -78,8 +78,8 @@ impl ClientConnection {
             }
             Some(count) => {
                 let payments_wait = match ask {
-                    Ask::Transfers { wait, .. } | Ask::Pay { wait, .. } => Some(wait),
-                    Ask::PayUpTo { .. } => Some(Wait::Local),
+                    CallBody::Transfers { wait, .. } | CallBody::Pay { wait, .. } => Some(wait),
+                    CallBody::PayUpTo { .. } => Some(Wait::Local),
                     _ => None,
                 };
                 let (order, within) = read_order(ask);
@@ -94,21 +94,21 @@ impl ClientConnection {
     }
 
     /// Checks that the client knows the units of the call's accounts, and that it has the right to the call.
-    fn admit(&self, ask: &Ask, known_units: KnownUnits) -> Result<(), Failure> {
+    fn admit(&self, ask: &CallBody, known_units: KnownUnits) -> Result<(), Failure> {
         known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
         self.caller.admit(ask)
     }
 
     /// Returns why this call ends the connection: the client is unknown, or does not begin with a fitting `Hello`.
-    fn reason_to_close(&self, ask: &Ask) -> Option<Failure> {
+    fn reason_to_close(&self, ask: &CallBody) -> Option<Failure> {
         match ask {
-            Ask::Hello { version } if common_version(*version, self.pulse.newest_version()).is_none() => {
+            CallBody::Hello { version } if common_version(*version, self.pulse.newest_version()).is_none() => {
                 let message = format!(
                     "this node speaks versions {CLIENT_PROTOCOL_VERSION} to {CLIENT_PROTOCOL_NEWEST} of the client protocol"
                 );
                 Some(failure(FailureCode::Version, message))
             }
-            Ask::Hello { .. } => self.caller.admit(ask).err(),
+            CallBody::Hello { .. } => self.caller.admit(ask).err(),
             _ if !self.pulse.greeted() => {
                 Some(failure(FailureCode::BadCall, "the first call on a connection must be hello"))
             }
@@ -117,7 +117,7 @@ impl ClientConnection {
     }
 
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
-    fn queue(&mut self, tag: u64, ask: Ask, known_units: KnownUnits, room: OwnedSemaphorePermit) -> bool {
+    fn queue(&mut self, tag: u64, ask: CallBody, known_units: KnownUnits, room: OwnedSemaphorePermit) -> bool {
         self.pulse.set_greeted();
         if let Some(audit) = self.audit.take() {
             audit.write_line(None);

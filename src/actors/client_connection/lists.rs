@@ -9,10 +9,10 @@ use super::stopped;
 use crate::actors::message::ReadListed;
 use crate::store::index::{Names, Question, ReadAccess};
 use crate::types::AccountId;
-use crate::wire::client::{AccountsPage, AccountsQuery, Failure, PaymentsQuery, Told};
+use crate::wire::client::{AccountsPage, AccountsQuery, Failure, PaymentsQuery, ReplyBody};
 
 impl Answerer {
-    pub(super) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<Told, Failure> {
+    pub(super) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<ReplyBody, Failure> {
         let (reply_to, names) = oneshot::channel();
         self.ask_index(Question::Accounts(query, Box::new(reads.clone()), reply_to)).await?;
         let Names { accounts, has_more } = await_reply(names, SEARCH).await??;
@@ -20,13 +20,13 @@ impl Answerer {
         let (reply_to, page) = oneshot::channel();
         let may_read = Box::new(move |share| reads.may_read(share));
         self.service.ports.listed.send(ReadListed { accounts, may_read, reply_to }).await.map_err(|_| stopped())?;
-        Ok(Told::Accounts(AccountsPage { next, ..await_reply(page, PATIENCE).await? }))
+        Ok(ReplyBody::Accounts(AccountsPage { next, ..await_reply(page, PATIENCE).await? }))
     }
 
-    pub(super) async fn payments(&self, query: Box<PaymentsQuery>, reads: Reads) -> Result<Told, Failure> {
+    pub(super) async fn payments(&self, query: Box<PaymentsQuery>, reads: Reads) -> Result<ReplyBody, Failure> {
         let (reply_to, page) = oneshot::channel();
         self.ask_index(Question::Payments(query, Box::new(reads), reply_to)).await?;
-        await_reply(page, SEARCH).await?.map(Told::Payments)
+        await_reply(page, SEARCH).await?.map(ReplyBody::Payments)
     }
 }
 

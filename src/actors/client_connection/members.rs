@@ -9,12 +9,12 @@ use tokio::time::{Instant, sleep};
 
 use super::questions::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
-use crate::actors::message::{ChangeBank, Collected, ReadMembers, Wish};
+use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
 use crate::ledger::block::NODES_MAX;
 use crate::ledger::members::{Objection, View};
 use crate::ledger::{LEVEL_WITH_EXTRAS, Members};
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
-use crate::wire::client::{Failure, FailureCode, MemberStatus, Status, Told};
+use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
 use crate::wire::members::{NO_ROOM, name_is_used_up};
 
 /// Pause between two checks whether a change has been made.
@@ -34,7 +34,7 @@ impl Service {
     }
 
     /// Lists all nodes, as this node sees them.
-    pub(super) async fn members(&self) -> Result<Told, Failure> {
+    pub(super) async fn members(&self) -> Result<ReplyBody, Failure> {
         let (members, status) = (self.read_members().await?, self.status().await?);
         let member = |node: &NodeId| {
             let since = members.nodes().get(node).map_or(Height(0), |member| member.since);
@@ -60,17 +60,22 @@ impl Service {
             row.outside = true;
             row
         });
-        Ok(Told::Members(nodes.iter().map(member).chain(gone).chain(outside).collect()))
+        Ok(ReplyBody::Members(nodes.iter().map(member).chain(gone).chain(outside).collect()))
     }
 
     /// Adds a node to the bank, if that is possible.
-    pub(super) async fn add(&self, node: NodeId, store: Incarnation, within: Duration) -> Result<Told, Failure> {
-        Ok(Told::Added { height: self.admit_store(node, store, within, false).await? })
+    pub(super) async fn add(&self, node: NodeId, store: Incarnation, within: Duration) -> Result<ReplyBody, Failure> {
+        Ok(ReplyBody::Added { height: self.admit_store(node, store, within, false).await? })
     }
 
     /// Gives a node this new store in place of its lost one, if that is possible.
-    pub(super) async fn replace(&self, node: NodeId, store: Incarnation, within: Duration) -> Result<Told, Failure> {
-        Ok(Told::Replaced { height: self.admit_store(node, store, within, true).await? })
+    pub(super) async fn replace(
+        &self,
+        node: NodeId,
+        store: Incarnation,
+        within: Duration,
+    ) -> Result<ReplyBody, Failure> {
+        Ok(ReplyBody::Replaced { height: self.admit_store(node, store, within, true).await? })
     }
 
     async fn admit_store(
@@ -87,8 +92,8 @@ impl Service {
         }
         let (view, known) = (self.view(&members, &status), self.known_stores(&status));
         let (allowed, wish) = match replaces {
-            true => (view.may_replace(node, incarnation), Wish::Store { node, incarnation, known }),
-            false => (view.may_add(node, incarnation), Wish::Node { node, incarnation, known }),
+            true => (view.may_replace(node, incarnation), AdminCommand::Store { node, incarnation, known }),
+            false => (view.may_add(node, incarnation), AdminCommand::Node { node, incarnation, known }),
         };
         allowed.map_err(|objection| refusal(&view, node, objection))?;
         let height = self.change(wish, within).await?;
@@ -101,7 +106,7 @@ impl Service {
     /// Removes a node, and makes `heir` the home of its accounts, if that is possible.
     ///
     /// The node is this one, or is off for good.
-    pub(super) async fn remove(&self, node: NodeId, heir: NodeId, within: Duration) -> Result<Told, Failure> {
+    pub(super) async fn remove(&self, node: NodeId, heir: NodeId, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         let (members, status) = (self.read_members().await?, self.status().await?);
         if members.heirs().contains_key(&node) {
@@ -112,7 +117,7 @@ impl Service {
         let (until, known) = (Instant::now() + within, self.known_stores(&status));
         loop {
             let left = until.saturating_duration_since(Instant::now());
-            let height = self.change(Wish::Leave { node, heir, known: known.clone() }, left).await?;
+            let height = self.change(AdminCommand::Leave { node, heir, known: known.clone() }, left).await?;
             let members = self.read_members().await?;
             // The log of this node is settled first, which may take some blocks.
             if node != self.node || members.heirs().contains_key(&node) || left <= POLL_INTERVAL {
@@ -137,11 +142,11 @@ impl Service {
     }
 
     /// Requests a change of the bank itself. At the returned height, the change has been made, or was given up.
-    pub(super) async fn change(&self, wish: Wish, within: Duration) -> Result<Height, Failure> {
+    pub(super) async fn change(&self, wish: AdminCommand, within: Duration) -> Result<Height, Failure> {
         Ok(self.change_or_drain(wish, within).await?.height)
     }
 
-    pub(super) async fn change_or_drain(&self, wish: Wish, within: Duration) -> Result<Collected, Failure> {
+    pub(super) async fn change_or_drain(&self, wish: AdminCommand, within: Duration) -> Result<Collected, Failure> {
         let (reply_to, changed) = oneshot::channel();
         self.ports.change.send(ChangeBank { wish, within, reply_to }).await.map_err(|_| stopped())?;
         self.explain_timeout(await_reply(changed, within).await).await
@@ -193,9 +198,9 @@ fn refusal(View { me, nodes, .. }: &View<'_>, node: NodeId, objection: Objection
 }
 
 /// Returns the answer to a removal, according to the chain.
-fn removal_response(node: NodeId, heir: NodeId, members: &Members, height: Height) -> Result<Told, Failure> {
+fn removal_response(node: NodeId, heir: NodeId, members: &Members, height: Height) -> Result<ReplyBody, Failure> {
     match members.home_of(node) {
-        now if now == heir => Ok(Told::Removed { height }),
+        now if now == heir => Ok(ReplyBody::Removed { height }),
         now if now == node => Err(changed_by_another(node)),
         now => {
             Err(failure(FailureCode::BadCall, format!("{node} has left, and {now} serves its customers, not {heir}")))

@@ -24,7 +24,7 @@ use crate::ledger::{
 };
 use crate::store::index::{PastQuery, Question};
 use crate::types::Height;
-use crate::wire::client::{Ask, DESCRIBED_MAX, Failure, FailureCode, STANDS_IN, Transfer};
+use crate::wire::client::{CallBody, DESCRIBED_MAX, Failure, FailureCode, STANDS_IN, Transfer};
 use crate::wire::wall_clock_ms;
 
 /// Time limit for an answer of the index.
@@ -39,25 +39,25 @@ const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
 const RESERVED_ID_MESSAGE: &str = "the id 0 is reserved for expired holds; use another id";
 
 /// Returns the order in a call, or the failure of a malformed one, and how long the client waits for the answers.
-pub(super) fn read_order(ask: Ask) -> (Result<Order, Failure>, Duration) {
+pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
     match ask {
-        Ask::Transfers { wait, within_ms, transfers } => {
+        CallBody::Transfers { wait, within_ms, transfers } => {
             (read_payments(transfers, Vec::new(), wait, Deadline::NEVER), within(within_ms))
         }
-        Ask::Pay { wait, within_ms, until_ms, transfers, details } => {
+        CallBody::Pay { wait, within_ms, until_ms, transfers, details } => {
             (read_payments(transfers, details, wait, Deadline(until_ms)), within(within_ms))
         }
-        Ask::PayUpTo { within_ms, until_ms, transfer, details } => {
+        CallBody::PayUpTo { within_ms, until_ms, transfer, details } => {
             (read_up_to(transfer, details, Deadline(until_ms)), within(within_ms))
         }
-        Ask::Open { id, account, wait, within_ms } => {
+        CallBody::Open { id, account, wait, within_ms } => {
             (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
         }
-        Ask::Set { id, .. } if id == EXPIRY_ID.into() => (Err(bad_call(RESERVED_ID_MESSAGE)), WITHIN_MAX),
-        Ask::Set { id, account, state, wait, within_ms } => {
+        CallBody::Set { id, .. } if id == EXPIRY_ID.into() => (Err(bad_call(RESERVED_ID_MESSAGE)), WITHIN_MAX),
+        CallBody::Set { id, account, state, wait, within_ms } => {
             (Ok(Order::Set { id, account, state, wait }), within(within_ms))
         }
-        Ask::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
+        CallBody::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
         _ => (Err(bad_call("a query is not an order")), WITHIN_MAX),
     }
 }
@@ -229,7 +229,7 @@ impl Service {
 
     /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
     async fn prepare_to_stand_in(&self, payments: &[Described]) -> Result<(), Failure> {
-        let orders = payments.iter().filter(|payment| payment.details.is_order() && payment.request.from.is_share());
+        let orders = payments.iter().filter(|payment| payment.details.is_invoice() && payment.request.from.is_share());
         for Described { request, .. } in orders.filter(|_| payments[0].details.together == 0) {
             // Otherwise the payer is an ordinary account with the name of a share (S1).
             if self.account(request.from.purse()).await?.settled.is_some() {
@@ -314,7 +314,7 @@ mod tests {
     fn plain_transfers_become_an_order_in_the_memory_of_their_call() {
         let transfers = transfers(100);
         let address = transfers.as_ptr().addr();
-        let (order, within) = read_order(Ask::Transfers { wait: Wait::Local, within_ms: 7, transfers });
+        let (order, within) = read_order(CallBody::Transfers { wait: Wait::Local, within_ms: 7, transfers });
         let Ok(Order::Transfers(requests, Deadline::NEVER)) = order else { panic!("{order:?}") };
         assert_eq!((requests.len(), requests.as_ptr().addr(), within), (100, address, Duration::from_millis(7)));
     }

@@ -17,8 +17,8 @@ use crate::actors::advice::store_error_text;
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
-    AccountView, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks, ReadClock, ReadHead, ReadLog,
-    ReadTrace, StoreView, Wish,
+    AccountView, AdminCommand, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks, ReadClock,
+    ReadHead, ReadLog, ReadTrace, StoreView,
 };
 use crate::actors::network::ReadSent;
 use crate::ledger::{
@@ -30,8 +30,8 @@ use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Height, Seq, TransferId};
 use crate::wire::calls::Route;
 use crate::wire::client::{
-    Ask, CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Failure, FailureCode, GenesisPage,
-    LOG_PAGE_MAX, Levels, LogEntry, State, StatementQuery, Status, TELLS_WALL_CLOCK, Told, Welcome,
+    CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, GenesisPage,
+    LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
     client_protocol_for,
 };
 use crate::wire::wall_clock_ms;
@@ -39,7 +39,7 @@ use crate::wire::wall_clock_ms;
 /// A question of a client.
 pub(super) struct ClientQuestion {
     pub(super) tag: u64,
-    pub(super) ask: Ask,
+    pub(super) ask: CallBody,
     /// Newest version of the protocol that the client speaks.
     pub(super) client_version: u32,
     pub(super) known_units: KnownUnits,
@@ -80,33 +80,33 @@ impl Answerer {
                 _ if self.service.is_lookup_before_admission(&ask).await => {
                     Err(self.service.check_ready().await.err().unwrap_or_else(stopped))
                 }
-                Ask::Statement(query) => self.statement(query, &reads).await,
-                Ask::HoldPage { account, after, count, seen } => {
+                CallBody::Statement(query) => self.statement(query, &reads).await,
+                CallBody::HoldPage { account, after, count, seen } => {
                     self.service.hold_page(account, after, count, seen, &reads).await
                 }
-                Ask::Refer { reference } => self.referred(reference, reads.clone(), client_version).await,
-                Ask::Accounts(query) => self.accounts(query, reads.clone()).await,
-                Ask::Payments(query) => self.payments(query, reads.clone()).await,
-                Ask::Trace { id } => self.trace(id, &reads, client_version).await,
-                ask @ (Ask::Log { .. } | Ask::Chain { .. } | Ask::Genesis { .. }) => {
+                CallBody::Refer { reference } => self.referred(reference, reads.clone(), client_version).await,
+                CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
+                CallBody::Payments(query) => self.payments(query, reads.clone()).await,
+                CallBody::Trace { id } => self.trace(id, &reads, client_version).await,
+                ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
                     match self.service.check_client_reads(&ask, client_version).await {
                         Ok(()) => self.service.answer(ask).await,
                         Err(failure) => Err(failure),
                     }
                 }
-                Ask::Upgrade { without, within_ms } => {
+                CallBody::Upgrade { without, within_ms } => {
                     self.service.upgrade(&without, within(within_ms), client_version).await
                 }
-                Ask::Supply { to, total, within_ms } => {
+                CallBody::Supply { to, total, within_ms } => {
                     self.service.supply(to, total, known_units, within(within_ms)).await
                 }
                 ask => self.service.answer(ask).await,
             };
             // The unit and the account may have arrived since the call was admitted.
             let checked = subject.map(|account| known_units.check(&self.service.ports.ordinary.units(), account));
-            let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(Told::Failed);
+            let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(ReplyBody::Failed);
             reads.filter_response(&mut response, client_version);
-            if let Told::Status(status) = &mut response {
+            if let ReplyBody::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
             if self.replies.send(encoder.frame(tag, response, client_version)).await.is_err() {
@@ -116,9 +116,9 @@ impl Answerer {
     }
 
     /// Looks up an id, and the refunds of its payment.
-    async fn trace(&self, id: TransferId, reads: &Reads, client_version: u32) -> Result<Told, Failure> {
+    async fn trace(&self, id: TransferId, reads: &Reads, client_version: u32) -> Result<ReplyBody, Failure> {
         let mut response = self.service.trace_within(id, reads).await?;
-        let Told::Traces { traces, .. } = &mut response else { return Ok(response) };
+        let ReplyBody::Traces { traces, .. } = &mut response else { return Ok(response) };
         // An older program would take a hold for a payment.
         traces.retain(|found| found.action().is_plain() || client_version >= client_protocol_for(LEVEL_WITH_UNIT));
         let is_settled = |found: &&mut Found| {
@@ -142,7 +142,7 @@ impl Answerer {
         Ok(response)
     }
 
-    async fn statement(&self, query: StatementQuery, reads: &Reads) -> Result<Told, Failure> {
+    async fn statement(&self, query: StatementQuery, reads: &Reads) -> Result<ReplyBody, Failure> {
         if query.is_whole {
             self.service.check_reads_shares(query.account, reads).await?;
         }
@@ -154,7 +154,7 @@ impl Answerer {
                 self.service.check_ready().await?;
                 Err(failure)
             }
-            page => page.map(Told::Statement),
+            page => page.map(ReplyBody::Statement),
         }
     }
 
@@ -184,49 +184,52 @@ impl Service {
     /// # Errors
     /// The reason why there is no answer. Transfers and openings get [`FailureCode::BadCall`], because the Ledger
     /// decides them.
-    pub async fn answer(&self, ask: Ask) -> Result<Told, Failure> {
+    pub async fn answer(&self, ask: CallBody) -> Result<ReplyBody, Failure> {
         match ask {
-            Ask::Hello { .. } | Ask::Greet { .. } => self.welcome().await,
-            Ask::Status => self.status().await.map(Told::Status),
-            Ask::Genesis { after } => Ok(Told::Genesis(GenesisPage::of(&self.genesis, after))),
-            Ask::Log { from } => self.log(from).await,
-            Ask::Chain { from, to } => self.chain(from, to).await,
-            Ask::Trace { id } => self.trace_within(id, &Reads::All).await,
-            Ask::Balance { account, read, seen, within_ms } => {
-                self.balance(account, read, seen, within(within_ms)).await.map(Told::Balance)
+            CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
+            CallBody::Status => self.status().await.map(ReplyBody::Status),
+            CallBody::Genesis { after } => Ok(ReplyBody::Genesis(GenesisPage::of(&self.genesis, after))),
+            CallBody::Log { from } => self.log(from).await,
+            CallBody::Chain { from, to } => self.chain(from, to).await,
+            CallBody::Trace { id } => self.trace_within(id, &Reads::All).await,
+            CallBody::Balance { account, read, seen, within_ms } => {
+                self.balance(account, read, seen, within(within_ms)).await.map(ReplyBody::Balance)
             }
-            Ask::WholeBalance { account, read, seen, within_ms } => {
+            CallBody::WholeBalance { account, read, seen, within_ms } => {
                 self.whole_balance(account, read, seen, within(within_ms)).await
             }
-            Ask::Holds { account } => self.holds(account).await,
-            Ask::HoldPage { account, after, count, seen } => {
+            CallBody::Holds { account } => self.holds(account).await,
+            CallBody::HoldPage { account, after, count, seen } => {
                 self.hold_page(account, after, count, seen, &Reads::All).await
             }
-            Ask::Settle { within_ms } => {
+            CallBody::Settle { within_ms } => {
                 self.check_ready().await?;
                 let Collected { height, not_heard } = self.collect(within(within_ms)).await?;
-                Ok(Told::Settled { height, not_heard })
+                Ok(ReplyBody::Settled { height, not_heard })
             }
-            Ask::Drain { within_ms } => {
+            CallBody::Drain { within_ms } => {
                 self.check_ready().await?;
-                let Collected { height, not_heard } = self.change_or_drain(Wish::Drain, within(within_ms)).await?;
-                Ok(Told::Settled { height, not_heard })
+                let Collected { height, not_heard } =
+                    self.change_or_drain(AdminCommand::Drain, within(within_ms)).await?;
+                Ok(ReplyBody::Settled { height, not_heard })
             }
-            Ask::Upgrade { without, within_ms } => {
+            CallBody::Upgrade { without, within_ms } => {
                 self.upgrade(&without, within(within_ms), CLIENT_PROTOCOL_NEWEST).await
             }
-            Ask::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
-            Ask::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
-            Ask::Supply { to, total, within_ms } => self.supply(to, total, KnownUnits::All, within(within_ms)).await,
-            Ask::Members => self.members().await,
-            Ask::Sent { after } => match &self.ports.network {
-                Some(network) => network.send(ReadSent { after }).await.map(Told::Sent).map_err(|_| stopped()),
-                None => Ok(Told::Sent(Vec::new())),
+            CallBody::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
+            CallBody::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
+            CallBody::Supply { to, total, within_ms } => {
+                self.supply(to, total, KnownUnits::All, within(within_ms)).await
+            }
+            CallBody::Members => self.members().await,
+            CallBody::Sent { after } => match &self.ports.network {
+                Some(network) => network.send(ReadSent { after }).await.map(ReplyBody::Sent).map_err(|_| stopped()),
+                None => Ok(ReplyBody::Sent(Vec::new())),
             },
-            Ask::Replace { node, store, within_ms } => self.replace(node, store, within(within_ms)).await,
-            Ask::Add { node, store, within_ms } => self.add(node, store, within(within_ms)).await,
-            Ask::Remove { node, heir, within_ms } => self.remove(node, heir, within(within_ms)).await,
-            Ask::Statement(_) | Ask::Refer { .. } | Ask::Accounts(_) | Ask::Payments(_) => {
+            CallBody::Replace { node, store, within_ms } => self.replace(node, store, within(within_ms)).await,
+            CallBody::Add { node, store, within_ms } => self.add(node, store, within(within_ms)).await,
+            CallBody::Remove { node, heir, within_ms } => self.remove(node, heir, within(within_ms)).await,
+            CallBody::Statement(_) | CallBody::Refer { .. } | CallBody::Accounts(_) | CallBody::Payments(_) => {
                 Err(failure(FailureCode::Store, NO_INDEX))
             }
             // The other calls are orders, which the connection sends to the Ledger.
@@ -234,13 +237,13 @@ impl Service {
         }
     }
 
-    async fn welcome(&self) -> Result<Told, Failure> {
+    async fn welcome(&self) -> Result<ReplyBody, Failure> {
         let Status { state, homes, heirs, levels, .. } = self.board_status().await?;
         let unit = levels.map(|levels| levels.unit).filter(|unit| state == State::Ready || !unit.is_none());
         let (node, cluster) = (self.node, self.genesis.id());
         let (version, newest) = (CLIENT_PROTOCOL_VERSION, CLIENT_PROTOCOL_NEWEST);
         let steady_ms = self.ports.steady.now().0;
-        Ok(Told::Welcome(Welcome { version, newest, steady_ms, node, cluster, homes, heirs, unit }))
+        Ok(ReplyBody::Welcome(Welcome { version, newest, steady_ms, node, cluster, homes, heirs, unit }))
     }
 
     pub(super) async fn board_status(&self) -> Result<Status, Failure> {
@@ -268,7 +271,7 @@ impl Service {
     }
 
     /// Returns true if the question is about the bank, and the other nodes have not admitted this node's new store yet.
-    async fn is_lookup_before_admission(&self, ask: &Ask) -> bool {
+    async fn is_lookup_before_admission(&self, ask: &CallBody) -> bool {
         let is_lookup = matches!(ask.row().route, Route::Lookup);
         is_lookup && self.board_status().await.is_ok_and(|status| status.state == State::Baby)
     }
@@ -347,17 +350,17 @@ impl Service {
         await_reply(entries, PATIENCE).await
     }
 
-    async fn log(&self, from: Seq) -> Result<Told, Failure> {
+    async fn log(&self, from: Seq) -> Result<ReplyBody, Failure> {
         let (entries, extras) = self.log_page(from).await?;
         let entries = entries.into_iter().map(|entry| LogEntry(entry.seq, entry.operation)).collect();
-        Ok(if extras.is_blank() { Told::Log(entries) } else { Told::Entries { entries, extras } })
+        Ok(if extras.is_blank() { ReplyBody::Log(entries) } else { ReplyBody::Entries { entries, extras } })
     }
 
-    async fn chain(&self, from: Height, to: Height) -> Result<Told, Failure> {
+    async fn chain(&self, from: Height, to: Height) -> Result<ReplyBody, Failure> {
         let height = self.head().await?.height;
         let (from, to) = (from.max(Height(1)), to.min(height));
         let blocks = if from > to { Vec::new() } else { self.blocks(from, to).await? };
-        Ok(Told::Chain { height, blocks })
+        Ok(ReplyBody::Chain { height, blocks })
     }
 
     /// Reads about a page of blocks, beginning with `from`. The chain must have them.
@@ -375,14 +378,14 @@ impl Service {
         })
     }
 
-    async fn trace_within(&self, id: TransferId, reads: &Reads) -> Result<Told, Failure> {
+    async fn trace_within(&self, id: TransferId, reads: &Reads) -> Result<ReplyBody, Failure> {
         timeout(SEARCH, self.trace(id, reads)).await.unwrap_or_else(|_| Err(timed_out()))
     }
 
     /// Looks up an id in the memory of this home, and in the chain for all homes.
     ///
     /// Traces that the client must not see are removed first, so that not even the time of the answer reveals them.
-    async fn trace(&self, id: TransferId, reads: &Reads) -> Result<Told, Failure> {
+    async fn trace(&self, id: TransferId, reads: &Reads) -> Result<ReplyBody, Failure> {
         let (reply_to, traces) = oneshot::channel();
         self.ports.trace.send(ReadTrace { id, reply_to }).await.map_err(|_| stopped())?;
         let traces = await_reply(traces, PATIENCE).await?;
@@ -406,7 +409,7 @@ impl Service {
         if level >= LEVEL_WITH_EXTRAS {
             self.describe_settled(&mut traces).await?;
         }
-        Ok(Told::Traces { height, traces })
+        Ok(ReplyBody::Traces { height, traces })
     }
 
     /// Adds time and details to settled entries of this home, from their blocks.

@@ -11,7 +11,7 @@ use crate::ledger::details::canonical;
 use crate::ledger::{Action, Entry};
 use crate::store::index;
 use crate::types::{AccountId, Amount, Height, Seq, TransferId};
-use crate::wire::client::{Failure, FailureCode, REFERRED_MAX, REFERS_TO_LOGS, Referred, Told};
+use crate::wire::client::{Failure, FailureCode, REFERRED_MAX, REFERS_TO_LOGS, Referred, ReplyBody};
 
 impl Answerer {
     pub(super) async fn referred(
@@ -19,7 +19,7 @@ impl Answerer {
         reference: Box<str>,
         reads: Reads,
         client_version: u32,
-    ) -> Result<Told, Failure> {
+    ) -> Result<ReplyBody, Failure> {
         let (knows_logs, home) = (client_version >= REFERS_TO_LOGS, AccountId::of_node(self.service.node));
         let mut tries = 3;
         loop {
@@ -47,7 +47,7 @@ impl Answerer {
             found.retain(|one| settled.iter().all(|other| (other.id, other.from) != (one.id, one.from)));
             found.extend(settled);
             found.truncate(REFERRED_MAX);
-            return Ok(Told::Referred(found));
+            return Ok(ReplyBody::Referred(found));
         }
     }
 

@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
 use super::{Connection, OUTCOMES_MAX, Pulse, QUESTION, WriterEnded, Written};
-use crate::wire::client::{Ask, CALL_LIMITS, CallFrame, TRANSFERS_MAX, newest_in, token_in};
+use crate::wire::client::{CALL_LIMITS, CallBody, CallFrame, TRANSFERS_MAX, newest_in, token_in};
 use crate::wire::frame::{READ_BYTES, read_frame};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 use crate::wire::{FrameError, FrameLimits};
@@ -45,7 +45,7 @@ impl CallReader {
         let frame = read_frame(&mut self.from, &FrameLimits { idle, ..CALL_LIMITS }).await?;
         let call = CallFrame::from_bytes(&frame)?;
         self.pulse.record_activity();
-        if let Ask::Hello { version } = call.ask {
+        if let CallBody::Hello { version } = call.ask {
             self.pulse.set_newest_version(newest_in(&frame).unwrap_or(version));
             self.pulse.set_token(token_in(&frame).as_deref());
         }

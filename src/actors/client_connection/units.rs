@@ -3,7 +3,7 @@
 use super::failure;
 use crate::types::{AccountId, UnitTable};
 use crate::wire::access::OrdinaryAccounts;
-use crate::wire::client::{Ask, Failure, FailureCode, KNOWS_FURTHER_UNITS, ReplyFrame, Told};
+use crate::wire::client::{CallBody, Failure, FailureCode, KNOWS_FURTHER_UNITS, ReplyBody, ReplyFrame};
 use crate::wire::frame::frame_of;
 
 /// The further units that a client knew when it made a call.
@@ -36,7 +36,7 @@ impl KnownUnits {
     }
 
     /// Checks that the client knows the units of all accounts in a call.
-    pub(super) fn check_call(self, units: &UnitTable, ask: &Ask) -> Result<(), Failure> {
+    pub(super) fn check_call(self, units: &UnitTable, ask: &CallBody) -> Result<(), Failure> {
         // The fast path, which reads no account.
         if self.count() >= units.further().len() {
             return Ok(());
@@ -77,7 +77,7 @@ impl ReplyEncoder {
         Self { ordinary, units_told: 0 }
     }
 
-    pub(super) fn frame(&mut self, tag: u64, told: Told, client_version: u32) -> Vec<u8> {
+    pub(super) fn frame(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> Vec<u8> {
         let units = self.ordinary.units();
         let further = units.further();
         let is_news = client_version >= KNOWS_FURTHER_UNITS && further.len() > self.units_told;

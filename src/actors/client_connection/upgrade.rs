@@ -13,11 +13,11 @@ use super::questions::await_reply;
 use super::units::KnownUnits;
 use super::{Service, failure, stopped};
 use crate::actors::ledger::AddUnit;
-use crate::actors::message::{AccountView, Collected, Wish};
+use crate::actors::message::{AccountView, AdminCommand, Collected};
 use crate::ledger::level::program_for;
 use crate::ledger::{AccountState, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_UNIT};
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit, UnitTableError};
-use crate::wire::client::{Ask, Failure, FailureCode, Levels, Status, Told, client_protocol_for};
+use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, Status, client_protocol_for};
 
 /// Time limit for raising the format level at the first use of a feature.
 const RAISED_WITHIN: Duration = Duration::from_secs(5);
@@ -34,17 +34,17 @@ impl Service {
         without: &BTreeSet<NodeId>,
         within: Duration,
         client_version: u32,
-    ) -> Result<Told, Failure> {
+    ) -> Result<ReplyBody, Failure> {
         let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
         self.raise((LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST), without, within).await
     }
 
-    async fn raise(&self, level: u8, without: &BTreeSet<NodeId>, within: Duration) -> Result<Told, Failure> {
+    async fn raise(&self, level: u8, without: &BTreeSet<NodeId>, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         let status = self.status().await?;
         let levels = levels(&status)?;
         if levels.chain >= level {
-            return Ok(Told::Upgraded { level: levels.chain, height: status.height });
+            return Ok(ReplyBody::Upgraded { level: levels.chain, height: status.height });
         }
         let nodes = self.nodes(&self.read_members().await?);
         self.check_nodes_read(level, &nodes, levels, without).map_err(|(code, why)| {
@@ -54,7 +54,7 @@ impl Service {
         })?;
         let until = Instant::now() + within;
         loop {
-            let height = match self.change(Wish::Level(level), within).await {
+            let height = match self.change(AdminCommand::Level(level), within).await {
                 Ok(height) => height,
                 // The Ledger stops waiting at the same time.
                 Err(Failure { code: FailureCode::TimedOut | FailureCode::Busy, .. }) => {
@@ -64,7 +64,7 @@ impl Service {
             };
             // Another client may have requested another change, and only one is made at a time.
             if self.levels_at(height).await?.chain >= level {
-                return Ok(Told::Upgraded { level, height });
+                return Ok(ReplyBody::Upgraded { level, height });
             }
             if Instant::now() >= until {
                 return Err(self.settlement_timeout().await?);
@@ -123,13 +123,13 @@ impl Service {
     }
 
     /// Names the unit of the bank.
-    pub(super) async fn name_unit(&self, unit: Unit, within: Duration) -> Result<Told, Failure> {
+    pub(super) async fn name_unit(&self, unit: Unit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         self.ensure_level(LEVEL_WITH_UNIT, "a unit").await?;
-        let Collected { height, not_heard } = self.change_or_drain(Wish::Unit(unit), within).await?;
+        let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Unit(unit), within).await?;
         let units = self.levels_at(height).await?.units();
         match units.own() {
-            named if named == unit => Ok(Told::Settled { height, not_heard }),
+            named if named == unit => Ok(ReplyBody::Settled { height, not_heard }),
             Unit::NONE => {
                 units.with_own(unit).map_err(|error| impossible_unit(&error))?;
                 Err(self.settlement_timeout().await?)
@@ -142,7 +142,7 @@ impl Service {
     }
 
     /// Adds a unit besides the bank's own (U1). Repeating the call has no effect.
-    pub(super) async fn add_unit(&self, further: FurtherUnit, within: Duration) -> Result<Told, Failure> {
+    pub(super) async fn add_unit(&self, further: FurtherUnit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         self.ensure_level(LEVEL_FOURTH, "further units").await?;
         let until = Instant::now() + within;
@@ -154,7 +154,7 @@ impl Service {
             if units.further().contains(&further) {
                 // The block may be newer than `height`.
                 let height = self.board_status().await?.height;
-                return Ok(Told::Settled { height, not_heard });
+                return Ok(ReplyBody::Settled { height, not_heard });
             }
             units.with([further]).map_err(|error| impossible_unit(&error))?;
             let within = until.saturating_duration_since(Instant::now());
@@ -178,7 +178,7 @@ impl Service {
         total: Amount,
         known_units: KnownUnits,
         within: Duration,
-    ) -> Result<Told, Failure> {
+    ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         let AccountView { settled, state, .. } = self.account(to).await?;
         if state == AccountState::Closed {
@@ -193,10 +193,10 @@ impl Service {
         // The unit of an account is certain only when the account exists (U5).
         known_units.check(&self.ports.ordinary.units(), to)?;
         self.ensure_level(LEVEL_WITH_UNIT, "more money").await?;
-        let Collected { height, not_heard } = self.change_or_drain(Wish::Supply(to, total), within).await?;
+        let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Supply(to, total), within).await?;
         let levels = self.levels_at(height).await?;
         match levels.total_for(to) {
-            Some(actual) if actual == total => Ok(Told::Settled { height, not_heard }),
+            Some(actual) if actual == total => Ok(ReplyBody::Settled { height, not_heard }),
             Some(actual) if actual > total => {
                 let unit = levels.units().of(to);
                 let (actual, total) = (unit.show(actual), unit.show(total));
@@ -249,12 +249,12 @@ impl Service {
 
     /// Checks that the client can read the genesis, or all entries of the chain. An older program would take what it
     /// does not know for damage.
-    pub(super) async fn check_client_reads(&self, ask: &Ask, client_version: u32) -> Result<(), Failure> {
+    pub(super) async fn check_client_reads(&self, ask: &CallBody, client_version: u32) -> Result<(), Failure> {
         if client_version >= client_protocol_for(LEVEL_NEWEST) {
             return Ok(());
         }
         let chain = match ask {
-            Ask::Genesis { .. } if self.genesis.units().further().is_empty() => return Ok(()),
+            CallBody::Genesis { .. } if self.genesis.units().further().is_empty() => return Ok(()),
             _ => levels(&self.status().await?)?.chain,
         };
         if client_version >= client_protocol_for(chain) {

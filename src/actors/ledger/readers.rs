@@ -8,8 +8,8 @@ use tokio::sync::oneshot;
 
 use super::{HeldAction, LedgerActor};
 use crate::actors::message::{
-    AccountView, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
-    ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance, Wish,
+    AccountView, AdminCommand, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadHoldsAfter, ReadListed,
+    ReadLog, ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance,
 };
 use crate::actors::task::next_turn;
 use crate::ledger::effect::Effect;
@@ -192,13 +192,13 @@ impl Handler<ChangeBank> for LedgerActor {
 
     fn handle(&mut self, ChangeBank { wish, within, reply_to }: ChangeBank, ctx: &mut Context<Self>) {
         self.request_change(within, reply_to, ctx, |core, ticket| match wish {
-            Wish::Drain => core.drain(ticket),
-            Wish::Level(level) => core.change(ticket, Change::Level(level)),
-            Wish::Unit(unit) => core.change(ticket, Change::Unit(unit)),
-            Wish::Supply(to, total) => core.supply(ticket, to, total),
-            Wish::Store { node, incarnation, known } => core.replace(ticket, (node, incarnation), known),
-            Wish::Node { node, incarnation, known } => core.add(ticket, (node, incarnation), known),
-            Wish::Leave { node, heir, known } => core.remove(ticket, (node, heir), known),
+            AdminCommand::Drain => core.drain(ticket),
+            AdminCommand::Level(level) => core.change(ticket, Change::Level(level)),
+            AdminCommand::Unit(unit) => core.change(ticket, Change::Unit(unit)),
+            AdminCommand::Supply(to, total) => core.supply(ticket, to, total),
+            AdminCommand::Store { node, incarnation, known } => core.replace(ticket, (node, incarnation), known),
+            AdminCommand::Node { node, incarnation, known } => core.add(ticket, (node, incarnation), known),
+            AdminCommand::Leave { node, heir, known } => core.remove(ticket, (node, heir), known),
         });
     }
 }

@@ -166,7 +166,7 @@ pub struct Collect(pub oneshot::Sender<Collected>);
 
 /// A change of the bank itself that an operator asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum AdminCommand {
     /// Moves the money that this site has of shared accounts to the other sites.
     Drain,
     /// Raises the format level of the chain. All nodes must be able to read the level.
@@ -211,7 +211,7 @@ pub enum Wish {
 #[rtype(result = "()")]
 pub struct ChangeBank {
     /// The change.
-    pub wish: Wish,
+    pub wish: AdminCommand,
     /// Time after which the node gives up.
     pub within: Duration,
     /// Receives the answer.

@@ -9,7 +9,7 @@ use crate::types::codec;
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount, TransferId};
 use crate::wire::access::Identity;
-use crate::wire::client::{Ask, Call, TRANSFERS_MAX, Transfer};
+use crate::wire::client::{Call, CallBody, TRANSFERS_MAX, Transfer};
 
 /// Time limit of a call. Afterwards the node returns the outcomes that it has.
 const WITHIN: Duration = Duration::from_secs(60);
@@ -119,7 +119,7 @@ impl Frames {
         out.extend([0; 4]);
         codec::encode_into(
             out,
-            &Call { tag, ask: Ask::Transfers { wait: self.wait, within_ms, transfers: Vec::new() } },
+            &Call { tag, ask: CallBody::Transfers { wait: self.wait, within_ms, transfers: Vec::new() } },
         );
         // The call ends with an empty array of transfers. Replace it by a longer one.
         let empty = out.pop();
@@ -178,7 +178,7 @@ mod tests {
         let mut bytes = Vec::new();
         assert_eq!(frames.append(3, &mut bytes), 7 << 80);
         let call: Call = codec::decode(&bytes[4..]).unwrap();
-        let Ask::Transfers { wait: Wait::Settled, within_ms: 60_000, transfers } = call.ask else { panic!() };
+        let CallBody::Transfers { wait: Wait::Settled, within_ms: 60_000, transfers } = call.ask else { panic!() };
         assert_eq!(transfers.len(), 20);
         for (index, Transfer(id, from, to, amount)) in transfers.into_iter().enumerate() {
             assert_eq!((id, amount), (((7 << 80) + index as u128).into(), Amount::new(1)));

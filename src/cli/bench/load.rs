@@ -18,7 +18,7 @@ use crate::types::NodeId;
 use crate::types::codec;
 use crate::types::entropy::Entropy;
 use crate::wire::access::{Identity, tls};
-use crate::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, Call, REPLY_BYTES_MAX, Reply, Told};
+use crate::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, REPLY_BYTES_MAX, Reply, ReplyBody};
 use crate::wire::frame::frame_of;
 
 /// Pause before a call is repeated after the answer `busy`.
@@ -121,8 +121,8 @@ async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(S
     };
     let (version, token) = (CLIENT_PROTOCOL_VERSION, identity.and_then(Identity::token).map(str::to_owned));
     let hello = match token {
-        None => Ask::Hello { version },
-        token => Ask::Greet { version, newest: version, token },
+        None => CallBody::Hello { version },
+        token => CallBody::Greet { version, newest: version, token },
     };
     stream.write_all(&frame_of(&Call { tag: 0, ask: hello })).await?;
     stream.flush().await?;
@@ -130,7 +130,7 @@ async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(S
     loop {
         replies.fill(&mut stream).await?;
         match replies.next()? {
-            Some(Reply { told: Told::Welcome(welcome), .. }) => return Ok((stream, welcome.node)),
+            Some(Reply { told: ReplyBody::Welcome(welcome), .. }) => return Ok((stream, welcome.node)),
             Some(other) => return Err(std::io::Error::other(format!("unexpected reply to the greeting: {other:?}"))),
             None => {}
         }
@@ -226,9 +226,9 @@ impl CallerSocket {
         true
     }
 
-    fn take(&mut self, tag: usize, told: Told) -> std::io::Result<CallProgress<'_>> {
+    fn take(&mut self, tag: usize, told: ReplyBody) -> std::io::Result<CallProgress<'_>> {
         let outcomes = match told {
-            Told::Outcomes(outcomes) => outcomes,
+            ReplyBody::Outcomes(outcomes) => outcomes,
             other => return Err(std::io::Error::other(format!("not outcomes: {other:?}"))),
         };
         let Some(pending) = self.calls.get_mut(tag).and_then(Option::as_mut) else {

@@ -6,7 +6,7 @@ use super::listing::{Limit, ListPage, PagedList};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Output};
 use crate::client::json;
-use crate::client::{AccountsQuery, Heard, ListedAccount};
+use crate::client::{AccountsQuery, FromNode, ListedAccount};
 use crate::types::{AccountId, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
@@ -46,7 +46,7 @@ impl ListAccounts {
         let client = self.nodes.client()?;
         let fetch = async |next: Option<AccountId>, count| {
             let query = AccountsQuery { after: next.or(self.after), count, ..all.clone() };
-            let Heard { node, told: page } = client.list_accounts(&query, self.deadline.deadline).await?;
+            let FromNode { node, told: page } = client.list_accounts(&query, self.deadline.deadline).await?;
             Ok(ListPage { node, height: page.height, rows: page.accounts, next: page.next })
         };
         let list = PagedList {

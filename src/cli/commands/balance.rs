@@ -10,7 +10,7 @@ use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{Failure, Finished, Report, remark};
 use crate::client::json;
 use crate::client::render::balance_text;
-use crate::client::{Client, ClientError, Heard, PastBalance, ReadLevel, WholeBalance};
+use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, WholeBalance};
 use crate::types::{AccountId, Amount, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -102,7 +102,7 @@ pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Ite
 }
 
 /// Returns the beginning of the answer: `A  can spend 70; settled 80 at height 2 (from node A)`.
-fn text(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> String {
+fn text(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> String {
     let (account, settled, height) =
         (told.parts.first().map_or(told.account, |part| part.account), told.settled(), told.height);
     let can_spend = (told.state.is_open() && told.current_parts().next().is_some()).then(|| told.can_spend());
@@ -145,8 +145,8 @@ fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson)
     text
 }
 
-fn past_report(heard: &Heard<PastBalance>, at: &Moment) -> Report {
-    let Heard { node, told } = heard;
+fn past_report(heard: &FromNode<PastBalance>, at: &Moment) -> Report {
+    let FromNode { node, told } = heard;
     let PastBalance { account, settled, uncovered, height, .. } = told;
     let mut human = format!(
         "{account}  settled {} at the end of {}, by the chain up to height {height} (from node {node})",

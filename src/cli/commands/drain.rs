@@ -6,7 +6,7 @@ use clap::Args;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
-use crate::client::Heard;
+use crate::client::FromNode;
 use crate::client::render::settled_json;
 use crate::types::{NodeId, nodes_text};
 
@@ -36,7 +36,7 @@ pub(in crate::cli) struct Drain {
 
 impl Drain {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let Heard { node, told: (height, not_heard) } =
+        let FromNode { node, told: (height, not_heard) } =
             self.nodes.client()?.drain(self.node, self.deadline.deadline).await?;
         let human = format!(
             "what {node} could spend of accounts of all sites is at the others, by block {height}; it takes none until it is started again"

@@ -15,7 +15,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::json;
 use crate::client::render::{account_text, action_text_of, details_text};
-use crate::client::{Client, Heard, Hold, Payment};
+use crate::client::{Client, FromNode, Hold, Payment};
 use crate::ledger::{Action, Details, Wait};
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit, nodes_text};
@@ -200,7 +200,7 @@ impl ShowHolds {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
         let page_after = |after| client.hold_page(self.account, after, PAGE, self.deadline.deadline);
-        let Heard { node, told: mut page } = page_after(None).await?;
+        let FromNode { node, told: mut page } = page_after(None).await?;
         let (height, mut not_heard) = (page.height, BTreeSet::new());
         let head = [("account", json!(self.account)), ("node", json!(node))];
         let mut listing = Listing::begin(output.into(), &head, "holds");

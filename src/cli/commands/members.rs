@@ -13,7 +13,7 @@ use crate::cli::check::audits;
 use crate::cli::csv::{Dialect, to_read_back};
 use crate::cli::{Failure, Finished, RedisLogin, Report};
 use crate::client::json;
-use crate::client::{Client, ClientError, Heard};
+use crate::client::{Client, ClientError, FromNode};
 use crate::ledger::{self, Action, Bank, Details, Entry, Held, Run};
 use crate::store::StoreAddress;
 use crate::types::{Amount, Height, Incarnation, NodeId, Seq, Unit};
@@ -99,7 +99,7 @@ impl Remove {
                 false => confirm(&loss_warning(gone), "Is it off for good?")?,
             }
         }
-        let Heard { node, told } = client.remove_as(gone, heir, is_running, self.deadline.deadline).await?;
+        let FromNode { node, told } = client.remove_as(gone, heir, is_running, self.deadline.deadline).await?;
         let rest = match is_running {
             true => format!("All that it had approved is settled: stop it. {heir} serves its customers."),
             false => format!(
@@ -141,7 +141,7 @@ struct Add {
 impl Add {
     async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
-        let Heard { node, told } = client.add(self.node, self.deadline.deadline).await?;
+        let FromNode { node, told } = client.add(self.node, self.deadline.deadline).await?;
         let settings = settings(&client, self.deadline.deadline).await?;
         let human = format!(
             "{} takes part, and serves customers (from node {node} at height {told}). Add this to the settings of the others, or one that loses \
@@ -200,7 +200,7 @@ impl Members {
 }
 
 async fn list(client: &Client, within: Duration) -> Result<Finished, Failure> {
-    let Heard { node, told } = client.members(within).await?;
+    let FromNode { node, told } = client.members(within).await?;
     let human = told.iter().map(|member| line(member, node)).collect::<Vec<_>>().join("\n");
     let members = told.iter().map(|member| (member.node.to_string(), json::value(&json::MemberJson::from(member))));
     let members = members.collect::<serde_json::Map<_, _>>();
@@ -245,7 +245,7 @@ impl Replace {
         if !self.yes {
             confirm(&loss_warning(lost), "Is its old store gone for good?")?;
         }
-        let Heard { node, told } = client.replace(lost, self.deadline.deadline).await?;
+        let FromNode { node, told } = client.replace(lost, self.deadline.deadline).await?;
         let mut human =
             format!("{lost} is back with a new store, and serves its customers (from node {node} at height {told}).");
         let members = client.members(self.deadline.deadline).await?.told;

@@ -13,7 +13,7 @@ use crate::cli::moment::{PeriodArgs, Zone};
 use crate::cli::{Failure, Finished, Output};
 use crate::client::json;
 use crate::client::render::{details_text, transfer_text};
-use crate::client::{Client, Heard, ListedPayment, PaymentCursor, PaymentsQuery};
+use crate::client::{Client, FromNode, ListedPayment, PaymentCursor, PaymentsQuery};
 use crate::types::{AccountId, Amount};
 
 const EXAMPLES: &str = "Examples:
@@ -78,7 +78,7 @@ impl ListPayments {
         let conditions = self.query(&client).await?;
         let fetch = async |next: Option<PaymentCursor>, count| {
             let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
-            let Heard { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
+            let FromNode { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
             if page.payments.is_empty() && next.is_none() {
                 let named = [self.account, self.payer, self.payee].into_iter().flatten();
                 warn_of_unknown(&client, named).await;

@@ -7,7 +7,7 @@ use clap::Args;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::render::{settled_json, settled_text};
-use crate::client::{Client, Heard};
+use crate::client::{Client, FromNode};
 use crate::types::NodeId;
 
 const EXAMPLES: &str = "Examples:
@@ -38,7 +38,7 @@ impl Settle {
 
 /// Asks a node for a settlement, or the first that answers.
 pub(super) async fn ask(client: &Client, node: Option<NodeId>, within: Duration) -> Result<Finished, Failure> {
-    let Heard { node, told: (height, not_heard) } = client.settle(node, within).await?;
+    let FromNode { node, told: (height, not_heard) } = client.settle(node, within).await?;
     let human = settled_text(height, &not_heard, node);
     Ok(Report { human, json: settled_json(height, &not_heard, node) }.into())
 }

@@ -12,7 +12,7 @@ use crate::cli::moment::{Moment, PeriodArgs, Zone};
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::json;
 use crate::client::render::details_text;
-use crate::client::{Heard, Hold, StatementEntry, StatementPage};
+use crate::client::{FromNode, Hold, StatementEntry, StatementPage};
 use crate::ledger::Details;
 use crate::types::{AccountId, Amount, Unit};
 use crate::wire::client::HOLDS_TOLD_MAX;
@@ -105,7 +105,7 @@ impl ShowStatement {
 
     /// Prints the head of the statement: its account, the height of the chain that it includes, the holds, and the
     /// columns.
-    fn begin(&self, Heard { node, told }: &Heard<StatementPage>, holds: &[Hold], layout: Layout) -> Listing {
+    fn begin(&self, FromNode { node, told }: &FromNode<StatementPage>, holds: &[Hold], layout: Layout) -> Listing {
         let (height, settled) = (told.height, told.settled.unwrap_or_default());
         let day = |moment: &Option<Moment>| json!(moment.as_ref().map(|moment| &moment.text));
         let mut head = vec![

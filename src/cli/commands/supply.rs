@@ -7,7 +7,7 @@ use super::sending::{TypedAmount, parse_amount};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
-use crate::client::Heard;
+use crate::client::FromNode;
 use crate::client::render::set_unit;
 use crate::types::{AccountId, Unit};
 
@@ -45,7 +45,7 @@ impl MakeMoney {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let total = self.total.read(&client, self.at, within, Signals::new()?.next()).await?;
-        let Heard { node, told: height } = client.supply(self.at, total, within).await?;
+        let FromNode { node, told: height } = client.supply(self.at, total, within).await?;
         let human =
             format!("There are {} in all (from node {node} at height {height}).", Unit::of(self.at).show(total));
         let mut json = json!({ "total": total, "total_text": total.to_string(), "account": self.at, "height": height, "node": node });

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::confirm::confirm;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
-use crate::client::Heard;
+use crate::client::FromNode;
 use crate::client::json::FurtherUnitJson;
 use crate::types::{Amount, FurtherUnit, Unit, UnitTable, UnitWord};
 
@@ -53,7 +53,7 @@ impl NameUnit {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let known = client.units(within).await?;
-        let (what, Heard { node, told: height }) = match (self.unit, self.accounts) {
+        let (what, FromNode { node, told: height }) = match (self.unit, self.accounts) {
             (Some(unit), Some(word)) => {
                 let further = FurtherUnit::new(word, unit);
                 if !known.further().contains(&further) {

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
-use crate::client::Heard;
+use crate::client::FromNode;
 use crate::types::NodeId;
 
 const EXAMPLES: &str = "Examples:
@@ -39,7 +39,7 @@ pub(in crate::cli) struct Upgrade {
 impl Upgrade {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let without: BTreeSet<NodeId> = self.without.into_iter().collect();
-        let Heard { node, told } = self.nodes.client()?.upgrade(&without, self.deadline.deadline).await?;
+        let FromNode { node, told } = self.nodes.client()?.upgrade(&without, self.deadline.deadline).await?;
         let (level, height) = told;
         let human = format!("The chain has the format level {level} (from node {node} at height {height}).");
         Ok(Report { human, json: json!({ "level": level, "height": height, "node": node }) }.into())

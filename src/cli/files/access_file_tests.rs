@@ -1,6 +1,6 @@
 use super::*;
 use crate::ledger::{AccountState, Wait};
-use crate::wire::client::Ask;
+use crate::wire::client::CallBody;
 
 const EXAMPLE: &str = r#"
 withdrawn = ["shop sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"]
@@ -37,8 +37,8 @@ fn the_right_to_freeze_can_be_limited_to_some_accounts_and_opens_none() {
     let desk = &rights.clients[&"desk".parse().unwrap()];
     let allowed = |account: &str| {
         let (id, account, wait, within_ms) = (1.into(), account.parse().unwrap(), Wait::Local, 1);
-        let freeze = Ask::Set { id, account, state: AccountState::Frozen, wait, within_ms };
-        [freeze, Ask::Open { id, account, wait, within_ms }].map(|ask| desk.allow(&ask).is_ok())
+        let freeze = CallBody::Set { id, account, state: AccountState::Frozen, wait, within_ms };
+        [freeze, CallBody::Open { id, account, wait, within_ms }].map(|ask| desk.allow(&ask).is_ok())
     };
     assert_eq!(["card-7@A", "card-7..A@B"].map(allowed), [[true, false]; 2]);
     assert_eq!(["treasury@A", "treasury..A@B", "card-0@A", "card-0..A@B"].map(allowed), [[false, false]; 4]);

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::fields::DetailsJson;
 use super::{Digits, UnitJson, time};
-use crate::client::{self, Findings, Heard, PastBalance, ReadLevel, Referred, WholeBalance};
+use crate::client::{self, Findings, FromNode, PastBalance, ReadLevel, Referred, WholeBalance};
 use crate::ledger::AccountState;
 use crate::ledger::home::sum;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
@@ -151,7 +151,7 @@ impl BalanceJson {
     }
 
     /// Returns the balance of an account at all sites.
-    pub(crate) fn whole(Heard { node, told }: &Heard<WholeBalance>, read: ReadLevel) -> Self {
+    pub(crate) fn whole(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> Self {
         let own = told.parts.iter().find(|part| part.account == told.account);
         let (spendable, settled) = own.map(|own| (own.spendable, own.settled)).unwrap_or_default();
         let elsewhere = told.elsewhere();
@@ -173,7 +173,7 @@ impl BalanceJson {
     }
 
     /// Returns the balance at an earlier time.
-    pub(crate) fn past(Heard { node, told }: &Heard<PastBalance>, at: &str) -> Self {
+    pub(crate) fn past(FromNode { node, told }: &FromNode<PastBalance>, at: &str) -> Self {
         let PastBalance { account, settled, uncovered, height, .. } = told;
         Self {
             at: Some(at.to_owned()),
@@ -380,7 +380,7 @@ mod tests {
         let parts = [part("alice@A", 50, 10), part("alice..A@B", 38, 4)];
         for (named, settled, elsewhere) in [(parts[0], 50, 34), (parts[1], 38, 40)] {
             let balance = WholeBalance::new(named.account, Height(7), AccountState::Open, parts.to_vec());
-            let form = BalanceJson::whole(&Heard { node: named.site, told: balance }, ReadLevel::Local);
+            let form = BalanceJson::whole(&FromNode { node: named.site, told: balance }, ReadLevel::Local);
             assert_eq!((form.settled, form.total), (Amount::new(settled), Some(Amount::new(88))));
             assert_eq!(form.elsewhere.into_values().collect::<Vec<_>>(), [Amount::new(elsewhere)]);
         }

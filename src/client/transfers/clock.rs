@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::{ClientOrder, RequestQueue};
 use crate::client::{ClientError, millis};
-use crate::wire::client::{Ask, State, Told};
+use crate::wire::client::{CallBody, ReplyBody, State};
 
 /// Time limit for reading the clock of a home.
 const CLOCK_WITHIN: Duration = Duration::from_secs(1);
@@ -21,8 +21,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             return;
         }
         let (clocks, within) = (&self.client.directory.clocks, self.until.min(Instant::now() + CLOCK_WITHIN));
-        match self.client.try_once(self.home, within, Ask::Status).await {
-            Ok(Told::Status(status)) if status.state == State::Ready => clocks.learn_for_ids(&status),
+        match self.client.try_once(self.home, within, CallBody::Status).await {
+            Ok(ReplyBody::Status(status)) if status.state == State::Ready => clocks.learn_for_ids(&status),
             _ => return,
         }
         let was_ready = std::mem::replace(&mut self.was_ready, true);

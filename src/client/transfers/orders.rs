@@ -3,7 +3,7 @@
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{AccountState, Details, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{Ask, CLIENT_PROTOCOL_VERSION, DESCRIBED_MAX, TRANSFERS_MAX, Transfer};
+use crate::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, DESCRIBED_MAX, TRANSFERS_MAX, Transfer};
 
 /// Settings for all requests of a call.
 #[derive(Clone, Copy)]
@@ -39,7 +39,7 @@ pub(in crate::client) trait ClientOrder: Copy {
     }
 
     /// Returns the call for these requests. There must be at least one.
-    fn ask(orders: &[Self], terms: Terms) -> Ask;
+    fn ask(orders: &[Self], terms: Terms) -> CallBody;
 }
 
 impl ClientOrder for Transfer {
@@ -53,11 +53,11 @@ impl ClientOrder for Transfer {
         self.1.home()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> Ask {
+    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
         let transfers = orders.to_vec();
         match until_ms {
-            Some(until_ms) => Ask::Pay { wait, within_ms, until_ms, transfers, details: Vec::new() },
-            None => Ask::Transfers { wait, within_ms, transfers },
+            Some(until_ms) => CallBody::Pay { wait, within_ms, until_ms, transfers, details: Vec::new() },
+            None => CallBody::Transfers { wait, within_ms, transfers },
         }
     }
 }
@@ -87,11 +87,11 @@ impl ClientOrder for DescribedTransfer<'_> {
         self.0.home()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> Ask {
+    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
         let transfers = orders.iter().map(|Self(transfer, _)| *transfer).collect();
         let details = (0..).zip(orders).filter(|(_, Self(_, details))| !details.is_empty());
         let details = details.map(|(index, Self(_, details))| (index, Details::clone(details))).collect();
-        Ask::Pay { wait, within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfers, details }
+        CallBody::Pay { wait, within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfers, details }
     }
 }
 
@@ -113,11 +113,11 @@ impl ClientOrder for Together<'_> {
         self.0.home()
     }
 
-    fn ask(orders: &[Self], terms: Terms) -> Ask {
+    fn ask(orders: &[Self], terms: Terms) -> CallBody {
         let described: Vec<_> = orders.iter().map(|Self(described)| *described).collect();
         let mut ask = DescribedTransfer::ask(&described, terms);
         // A single payment is not a group. It may be left over from a group whose other payments have been answered.
-        if let Ask::Pay { details, transfers, .. } = &mut ask
+        if let CallBody::Pay { details, transfers, .. } = &mut ask
             && transfers.len() > 1
         {
             let together = u32::try_from(transfers.len()).unwrap_or(u32::MAX);
@@ -147,9 +147,9 @@ impl ClientOrder for UpToPrice<'_> {
         self.0.home()
     }
 
-    fn ask(orders: &[Self], Terms { within_ms, until_ms, .. }: Terms) -> Ask {
+    fn ask(orders: &[Self], Terms { within_ms, until_ms, .. }: Terms) -> CallBody {
         let Self(DescribedTransfer(transfer, details)) = orders[0];
-        Ask::PayUpTo { within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfer, details: details.clone() }
+        CallBody::PayUpTo { within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfer, details: details.clone() }
     }
 }
 
@@ -174,9 +174,9 @@ impl ClientOrder for NewState {
         self.1.home()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> Ask {
+    fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> CallBody {
         let Self(id, account, state) = orders[0];
-        Ask::Set { id, account, state, wait, within_ms }
+        CallBody::Set { id, account, state, wait, within_ms }
     }
 }
 
@@ -195,9 +195,9 @@ impl ClientOrder for NewAccount {
         self.1.home()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> Ask {
+    fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> CallBody {
         let Self(id, account) = orders[0];
-        Ask::Open { id, account, wait, within_ms }
+        CallBody::Open { id, account, wait, within_ms }
     }
 }
 
@@ -218,8 +218,8 @@ impl ClientOrder for Cancelling {
         self.1.home()
     }
 
-    fn ask(orders: &[Self], _: Terms) -> Ask {
+    fn ask(orders: &[Self], _: Terms) -> CallBody {
         let Self(id, account) = orders[0];
-        Ask::Cancel { id, account }
+        CallBody::Cancel { id, account }
     }
 }

@@ -6,7 +6,7 @@ use super::purse::sum;
 use super::{Home, TransferAccounts};
 use crate::ledger::accounts::Place;
 use crate::ledger::cause::{Cause, Grounds};
-use crate::ledger::marks::HoldId;
+use crate::ledger::encumbrances::HoldId;
 use crate::ledger::{Answer, Details, Reason, Request};
 use crate::types::{AccountId, Amount, TransferId};
 

@@ -11,7 +11,7 @@ use crate::types::{AccountId, Amount, ClientName};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::ordinary::OrdinaryAccounts;
 use crate::wire::calls::Right;
-use crate::wire::client::{Ask, Transfer};
+use crate::wire::client::{CallBody, Transfer};
 
 /// The content of an access file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -121,7 +121,7 @@ impl Grants {
     ///
     /// # Errors
     /// The missing right, in words that follow the name of the client.
-    pub fn allow(&self, ask: &Ask) -> Result<(), String> {
+    pub fn allow(&self, ask: &CallBody) -> Result<(), String> {
         self.allow_in(&OrdinaryAccounts::default(), ask)
     }
 
@@ -132,7 +132,7 @@ impl Grants {
     ///
     /// # Errors
     /// The missing right, in words that follow the name of the client.
-    pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &Ask) -> Result<(), String> {
+    pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &CallBody) -> Result<(), String> {
         let unless = |is_allowed: bool, what: &dyn Fn() -> String| if is_allowed { Ok(()) } else { Err(what()) };
         match ask.row().right {
             Right::Known => Ok(()),

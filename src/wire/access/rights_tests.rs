@@ -8,9 +8,9 @@ fn accounts(texts: &[&str]) -> Vec<Accounts> {
     texts.iter().map(|text| text.parse().unwrap()).collect()
 }
 
-fn pay(from: &str, amount: u64) -> Ask {
+fn pay(from: &str, amount: u64) -> CallBody {
     let transfer = Transfer(7u128.into(), from.parse().unwrap(), "B".parse().unwrap(), Amount::new(amount));
-    Ask::Transfers { wait: Wait::Local, within_ms: 1, transfers: vec![transfer] }
+    CallBody::Transfers { wait: Wait::Local, within_ms: 1, transfers: vec![transfer] }
 }
 
 #[test]
@@ -83,8 +83,8 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
     assert!(allow(&till, "card@A", 1).unwrap_err().starts_with("may transfer no EUR"));
     till.limit_in_units(&["500 PTS".into(), "40 CHF".into()].into());
     assert!(allow(&till, "card@A", 1).unwrap_err().contains("its limit \"40 CHF\" in the access file is no amount"));
-    let Ask::Transfers { transfers, .. } = pay("pts-shop@A", 501) else { unreachable!() };
-    let up_to = Ask::PayUpTo { within_ms: 1, until_ms: 1, transfer: transfers[0], details: Default::default() };
+    let CallBody::Transfers { transfers, .. } = pay("pts-shop@A", 501) else { unreachable!() };
+    let up_to = CallBody::PayUpTo { within_ms: 1, until_ms: 1, transfer: transfers[0], details: Default::default() };
     assert!(till.allow_in(&ordinary, &up_to).unwrap_err().contains("at most 500 PTS"));
 }
 
@@ -122,34 +122,40 @@ fn a_call_is_allowed_as_a_whole_or_not_at_all() {
     assert_eq!(shop.allow(&pay("A", 1)).unwrap_err(), "may not debit A; nothing was executed");
     assert!(shop.allow(&pay("sales@A", 101)).unwrap_err().contains("at most 100"));
     let both = match (pay("sales@A", 1), pay("A", 1)) {
-        (Ask::Transfers { mut transfers, wait, within_ms }, Ask::Transfers { transfers: other, .. }) => {
+        (CallBody::Transfers { mut transfers, wait, within_ms }, CallBody::Transfers { transfers: other, .. }) => {
             transfers.extend(other);
-            Ask::Transfers { transfers, wait, within_ms }
+            CallBody::Transfers { transfers, wait, within_ms }
         }
         _ => unreachable!(),
     };
     assert!(shop.allow(&both).is_err());
     assert!(shop.may_read("sales@B".parse().unwrap()) && !shop.may_read_all());
-    for denied in [Ask::Settle { within_ms: 1 }, Ask::Genesis { after: None }, Ask::Log { from: crate::types::Seq(1) }]
-    {
+    for denied in [
+        CallBody::Settle { within_ms: 1 },
+        CallBody::Genesis { after: None },
+        CallBody::Log { from: crate::types::Seq(1) },
+    ] {
         assert!(shop.allow(&denied).is_err(), "{denied:?}");
     }
     let (node, heir, store, within_ms) = ("A".parse().unwrap(), "B".parse().unwrap(), Incarnation(7), 1);
     for change in [
-        Ask::Add { node, store, within_ms },
-        Ask::Replace { node, store, within_ms },
-        Ask::Remove { node, heir, within_ms },
-        Ask::Upgrade { without: [].into(), within_ms },
-        Ask::Unit { unit: "EUR:2".parse().unwrap(), within_ms },
-        Ask::FurtherUnit { further: FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap()), within_ms },
-        Ask::Drain { within_ms },
+        CallBody::Add { node, store, within_ms },
+        CallBody::Replace { node, store, within_ms },
+        CallBody::Remove { node, heir, within_ms },
+        CallBody::Upgrade { without: [].into(), within_ms },
+        CallBody::Unit { unit: "EUR:2".parse().unwrap(), within_ms },
+        CallBody::FurtherUnit {
+            further: FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap()),
+            within_ms,
+        },
+        CallBody::Drain { within_ms },
     ] {
         assert!(Grants { members: false, ..Grants::all() }.allow(&change).is_err(), "{change:?}");
         assert!(Grants { members: true, ..Grants::default() }.allow(&change).is_ok(), "{change:?}");
     }
     let clerk = Grants { open: accounts(&["*@*"]), ..Grants::default() };
-    let cancel = Ask::Cancel { id: 7u128.into(), account: "A".parse().unwrap() };
+    let cancel = CallBody::Cancel { id: 7u128.into(), account: "A".parse().unwrap() };
     assert!(clerk.allow(&cancel).is_err(), "its refusal would tell the balance");
     let nobody = Grants::default();
-    assert!(nobody.allow(&pay("sales@A", 1)).is_err() && nobody.allow(&Ask::Status).is_ok());
+    assert!(nobody.allow(&pay("sales@A", 1)).is_err() && nobody.allow(&CallBody::Status).is_ok());
 }

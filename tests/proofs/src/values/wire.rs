@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use paxos_banking::ledger::{AccountState, Answer, Approval, Details, Found, Trace, Verdict, Wait};
 use paxos_banking::types::{Amount, NodeId, Unit};
 use paxos_banking::wire::client::{
-    Ask, Balance, Call, Failure, FailureCode, GenesisPage, Levels, LogEntry, Outcome, PeerStatuses, ReadLevel, Reply,
-    State, Status, Told, Transfer, Welcome,
+    Balance, Call, CallBody, Failure, FailureCode, GenesisPage, Levels, LogEntry, Outcome, PeerStatuses, ReadLevel,
+    Reply, ReplyBody, State, Status, Transfer, Welcome,
 };
 use proptest::collection::{btree_map, vec};
 use proptest::option;
@@ -23,8 +23,8 @@ pub fn call() -> impl Strategy<Value = Call> {
     let transfer =
         || (id(), account(), account(), amount()).prop_map(|(id, from, to, amount)| Transfer(id, from, to, amount));
     let ask = prop_oneof![
-        any::<u32>().prop_map(|version| Ask::Hello { version }),
-        (wait(), number(), vec(transfer(), 0..4)).prop_map(|(wait, within_ms, transfers)| Ask::Transfers {
+        any::<u32>().prop_map(|version| CallBody::Hello { version }),
+        (wait(), number(), vec(transfer(), 0..4)).prop_map(|(wait, within_ms, transfers)| CallBody::Transfers {
             wait,
             within_ms,
             transfers
@@ -32,49 +32,53 @@ pub fn call() -> impl Strategy<Value = Call> {
         (wait(), number(), number(), vec(transfer(), 0..4)).prop_map(|(wait, within_ms, until_ms, transfers)| {
             let details = Details::new("R-1", "", transfers.first().map(|transfer| transfer.0)).unwrap();
             let details = transfers.iter().map(|_| (7, details.clone())).collect();
-            Ask::Pay { wait, within_ms, until_ms, transfers, details }
+            CallBody::Pay { wait, within_ms, until_ms, transfers, details }
         }),
-        nodes().prop_map(|without| Ask::Upgrade { without, within_ms: 7 }),
-        (node(), incarnation()).prop_map(|(node, store)| Ask::Replace { node, store, within_ms: 7 }),
-        (node(), incarnation()).prop_map(|(node, store)| Ask::Add { node, store, within_ms: 7 }),
-        (node(), node()).prop_map(|(node, heir)| Ask::Remove { node, heir, within_ms: 7 }),
-        Just(Ask::Members),
-        number().prop_map(|after| Ask::Sent { after }),
-        (id(), account()).prop_map(|(id, account)| Ask::Cancel { id, account }),
-        (id(), account(), wait(), number()).prop_map(|(id, account, wait, within_ms)| Ask::Open {
+        nodes().prop_map(|without| CallBody::Upgrade { without, within_ms: 7 }),
+        (node(), incarnation()).prop_map(|(node, store)| CallBody::Replace { node, store, within_ms: 7 }),
+        (node(), incarnation()).prop_map(|(node, store)| CallBody::Add { node, store, within_ms: 7 }),
+        (node(), node()).prop_map(|(node, heir)| CallBody::Remove { node, heir, within_ms: 7 }),
+        Just(CallBody::Members),
+        number().prop_map(|after| CallBody::Sent { after }),
+        (id(), account()).prop_map(|(id, account)| CallBody::Cancel { id, account }),
+        (id(), account(), wait(), number()).prop_map(|(id, account, wait, within_ms)| CallBody::Open {
             id,
             account,
             wait,
             within_ms
         }),
-        id().prop_map(|id| Ask::Trace { id }),
-        (account(), level, height(), number()).prop_map(|(account, read, seen, within_ms)| Ask::Balance {
+        id().prop_map(|id| CallBody::Trace { id }),
+        (account(), level, height(), number()).prop_map(|(account, read, seen, within_ms)| CallBody::Balance {
             account,
             read,
             seen,
             within_ms
         }),
-        seq().prop_map(|from| Ask::Log { from }),
-        (height(), height()).prop_map(|(from, to)| Ask::Chain { from, to }),
-        option::of(account()).prop_map(|after| Ask::Genesis { after }),
-        number().prop_map(|within_ms| Ask::Settle { within_ms }),
-        number().prop_map(|within_ms| Ask::Drain { within_ms }),
-        number().prop_map(|within_ms| Ask::Unit { unit: "kWh:0".parse().unwrap(), within_ms }),
-        (account(), number()).prop_map(|(to, within_ms)| Ask::Supply { to, total: Amount::new(within_ms), within_ms }),
+        seq().prop_map(|from| CallBody::Log { from }),
+        (height(), height()).prop_map(|(from, to)| CallBody::Chain { from, to }),
+        option::of(account()).prop_map(|after| CallBody::Genesis { after }),
+        number().prop_map(|within_ms| CallBody::Settle { within_ms }),
+        number().prop_map(|within_ms| CallBody::Drain { within_ms }),
+        number().prop_map(|within_ms| CallBody::Unit { unit: "kWh:0".parse().unwrap(), within_ms }),
+        (account(), number()).prop_map(|(to, within_ms)| CallBody::Supply {
+            to,
+            total: Amount::new(within_ms),
+            within_ms
+        }),
         (id(), account()).prop_map(|(id, account)| {
             let (state, wait) = (AccountState::Frozen, Wait::Settled);
-            Ask::Set { id, account, state, wait, within_ms: 7 }
+            CallBody::Set { id, account, state, wait, within_ms: 7 }
         }),
-        account().prop_map(|account| Ask::Holds { account }),
+        account().prop_map(|account| CallBody::Holds { account }),
         (account(), option::of((account(), id())), number(), height())
-            .prop_map(|(account, after, count, seen)| Ask::HoldPage { account, after, count, seen }),
-        (account(), height()).prop_map(|(account, seen)| Ask::WholeBalance {
+            .prop_map(|(account, after, count, seen)| CallBody::HoldPage { account, after, count, seen }),
+        (account(), height()).prop_map(|(account, seen)| CallBody::WholeBalance {
             account,
             read: ReadLevel::Fresh,
             seen,
             within_ms: 7
         }),
-        Just(Ask::Status),
+        Just(CallBody::Status),
     ];
     (number(), ask).prop_map(|(tag, ask)| Call { tag, ask })
 }
@@ -85,16 +89,17 @@ pub fn reply() -> impl Strategy<Value = Reply> {
         .prop_map(|(index, answer, cause)| Outcome::with_cause(index, answer, cause.as_ref()));
     let entry = (seq(), operation()).prop_map(|(seq, operation)| LogEntry(seq, operation));
     let told = prop_oneof![
-        welcome().prop_map(Told::Welcome),
-        vec(outcome, 0..4).prop_map(Told::Outcomes),
-        (height(), vec(found(), 0..3)).prop_map(|(height, traces)| Told::Traces { height, traces }),
-        balance().prop_map(Told::Balance),
-        vec(entry, 0..4).prop_map(Told::Log),
-        (height(), vec(block(), 0..3)).prop_map(|(height, blocks)| Told::Chain { height, blocks }),
-        (genesis(), option::of(account())).prop_map(|(genesis, after)| Told::Genesis(GenesisPage::of(&genesis, after))),
-        (height(), nodes()).prop_map(|(height, not_heard)| Told::Settled { height, not_heard }),
-        status().prop_map(Told::Status),
-        failure().prop_map(Told::Failed),
+        welcome().prop_map(ReplyBody::Welcome),
+        vec(outcome, 0..4).prop_map(ReplyBody::Outcomes),
+        (height(), vec(found(), 0..3)).prop_map(|(height, traces)| ReplyBody::Traces { height, traces }),
+        balance().prop_map(ReplyBody::Balance),
+        vec(entry, 0..4).prop_map(ReplyBody::Log),
+        (height(), vec(block(), 0..3)).prop_map(|(height, blocks)| ReplyBody::Chain { height, blocks }),
+        (genesis(), option::of(account()))
+            .prop_map(|(genesis, after)| ReplyBody::Genesis(GenesisPage::of(&genesis, after))),
+        (height(), nodes()).prop_map(|(height, not_heard)| ReplyBody::Settled { height, not_heard }),
+        status().prop_map(ReplyBody::Status),
+        failure().prop_map(ReplyBody::Failed),
     ];
     (number(), told).prop_map(|(tag, told)| Reply { tag, told })
 }

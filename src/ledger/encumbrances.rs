@@ -71,7 +71,7 @@ impl AccountEvent {
 
 /// The open holds, and the accounts that are frozen or closed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Marks {
+pub struct Encumbrances {
     holds: BTreeMap<HoldId, Held>,
     /// The reserved amount of each account.
     held: BTreeMap<AccountId, u128>,
@@ -81,7 +81,7 @@ pub struct Marks {
     states: BTreeMap<AccountId, AccountState>,
 }
 
-impl Marks {
+impl Encumbrances {
     pub(super) fn apply(&mut self, event: AccountEvent) {
         match event {
             AccountEvent::Held(id, held) => self.set_hold(id, Some(held)),
@@ -117,7 +117,7 @@ impl Marks {
         self.holds_after(account, None)
     }
 
-    /// Like [`Marks::holds_about`], from the hold after `after` on. Holds are ordered by debit account and id.
+    /// Like [`Encumbrances::holds_about`], from the hold after `after` on. Holds are ordered by debit account and id.
     pub fn holds_after(&self, account: AccountId, after: Option<HoldId>) -> impl Iterator<Item = (HoldId, &Held)> {
         let first = Included((account, (AccountId::FIRST, TransferId::from(0))));
         let holds = self.by_account.range((after.map_or(first, |id| Excluded((account, id))), Unbounded));
@@ -164,7 +164,7 @@ impl Marks {
     }
 }
 
-impl FromIterator<AccountEvent> for Marks {
+impl FromIterator<AccountEvent> for Encumbrances {
     fn from_iter<I: IntoIterator<Item = AccountEvent>>(marks: I) -> Self {
         let mut all = Self::default();
         marks.into_iter().for_each(|mark| all.apply(mark));
