@@ -19,75 +19,77 @@ impl Deadline {
     pub const NEVER: Self = Self(u64::MAX);
 }
 
-/// The cause of a refusal that depends on more than the request.
-///
-/// Programs of version 0.1.0 read it as `insufficient_funds`, because they know no other reason for such refusals.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
-pub enum Cause {
-    /// The deadline passed before the decision.
-    TooLate,
-    /// A client cancelled the id. Every request with it is refused.
-    Cancelled,
-    /// The home has forgotten the id, and no block contains it.
-    Expired,
-    /// The payment to refund is not settled, or has another payer or payee.
-    UnknownPayment,
-    /// The refunds would be larger than the payment.
-    RefundTooLarge,
-    /// Only for approvals: the reference was used before, by the payment with this id.
-    PaidBefore(TransferId),
-    /// The hold has ended, or is for another payee.
-    NotHeld,
-    /// The amount is larger than the held amount.
-    MoreThanHeld,
-    /// The debit account is frozen. For the approval of a reopening: another site keeps the account frozen or closed.
-    Frozen,
-    /// The site was to reopen its share of an account, and has not frozen it.
-    NotFrozen,
-    /// The debit or the credit account is closed.
-    Closed,
-    /// The account cannot be closed, because it has money or holds.
-    NotEmpty,
-    /// Another payment of the group was refused.
-    Together,
-    /// The account that was to be opened has the name of a share, but the account that this would be a share of does
-    /// not exist.
-    NameOfShare,
-    /// Accounts exist that would become shares of the account that was to be opened.
-    NameTaken,
-    /// The debit and the credit account count in different units.
-    OtherUnit,
-    /// The client may not read the debit account, and does not get the cause.
-    Withheld,
-    /// A cause of a later version.
-    Other(Box<str>),
+/// Defines [`Cause`], its codes and their parser from one list.
+macro_rules! causes {
+    ($($(#[$doc:meta])* $name:ident = $code:literal,)*) => {
+        /// The cause of a refusal that depends on more than the request.
+        ///
+        /// Programs of version 0.1.0 read it as `insufficient_funds`, because they know no other reason for such
+        /// refusals.
+        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+        #[non_exhaustive]
+        pub enum Cause {
+            $($(#[$doc])* $name,)*
+            /// Only for approvals: the reference was used before, by the payment with this id.
+            PaidBefore(TransferId),
+            /// A cause of a later version.
+            Other(Box<str>),
+        }
+
+        impl Cause {
+            /// Returns the stable, machine-readable name of the cause.
+            pub fn code(&self) -> &str {
+                match self {
+                    $(Self::$name => $code,)*
+                    Self::PaidBefore(_) => "paid_before",
+                    Self::Other(code) => code,
+                }
+            }
+
+            fn from_code(code: &str) -> Self {
+                match code {
+                    $($code => Self::$name,)*
+                    _ => Self::Other(code.into()),
+                }
+            }
+        }
+    };
 }
 
-impl Cause {
-    /// Returns the stable, machine-readable name of the cause.
-    pub fn code(&self) -> &str {
-        match self {
-            Self::TooLate => "too_late",
-            Self::Cancelled => "cancelled",
-            Self::Expired => "expired",
-            Self::UnknownPayment => "unknown_payment",
-            Self::RefundTooLarge => "refund_too_large",
-            Self::PaidBefore(_) => "paid_before",
-            Self::NotHeld => "not_held",
-            Self::MoreThanHeld => "more_than_held",
-            Self::Frozen => "frozen",
-            Self::NotFrozen => "not_frozen",
-            Self::Closed => "closed",
-            Self::NotEmpty => "not_empty",
-            Self::Together => "together",
-            Self::NameOfShare => "name_of_share",
-            Self::NameTaken => "name_taken",
-            Self::OtherUnit => "other_unit",
-            Self::Withheld => "withheld",
-            Self::Other(code) => code,
-        }
-    }
+causes! {
+    /// The deadline passed before the decision.
+    TooLate = "too_late",
+    /// A client cancelled the id. Every request with it is refused.
+    Cancelled = "cancelled",
+    /// The home has forgotten the id, and no block contains it.
+    Expired = "expired",
+    /// The payment to refund is not settled, or has another payer or payee.
+    UnknownPayment = "unknown_payment",
+    /// The refunds would be larger than the payment.
+    RefundTooLarge = "refund_too_large",
+    /// The hold has ended, or is for another payee.
+    NotHeld = "not_held",
+    /// The amount is larger than the held amount.
+    MoreThanHeld = "more_than_held",
+    /// The debit account is frozen. For the approval of a reopening: another site keeps the account frozen or closed.
+    Frozen = "frozen",
+    /// The site was to reopen its share of an account, and has not frozen it.
+    NotFrozen = "not_frozen",
+    /// The debit or the credit account is closed.
+    Closed = "closed",
+    /// The account cannot be closed, because it has money or holds.
+    NotEmpty = "not_empty",
+    /// Another payment of the group was refused.
+    Together = "together",
+    /// The account that was to be opened has the name of a share, but the account that this would be a share of does
+    /// not exist.
+    NameOfShare = "name_of_share",
+    /// Accounts exist that would become shares of the account that was to be opened.
+    NameTaken = "name_taken",
+    /// The debit and the credit account count in different units.
+    OtherUnit = "other_unit",
+    /// The client may not read the debit account, and does not get the cause.
+    Withheld = "withheld",
 }
 
 impl Cause {
@@ -110,27 +112,7 @@ impl Serialize for Cause {
 
 impl<'de> Deserialize<'de> for Cause {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let code = text::deserialize(deserializer)?;
-        let all = [
-            Self::TooLate,
-            Self::Cancelled,
-            Self::Expired,
-            Self::UnknownPayment,
-            Self::RefundTooLarge,
-            Self::NotHeld,
-            Self::MoreThanHeld,
-            Self::Frozen,
-            Self::NotFrozen,
-            Self::Closed,
-            Self::NotEmpty,
-            Self::Together,
-            Self::NameOfShare,
-            Self::NameTaken,
-            Self::OtherUnit,
-            Self::Withheld,
-        ];
-        let known = all.into_iter().find(|cause| cause.code() == code);
-        Ok(known.unwrap_or_else(|| Self::Other(code.into())))
+        Ok(Self::from_code(&text::deserialize(deserializer)?))
     }
 }
 

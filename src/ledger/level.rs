@@ -25,7 +25,35 @@ pub const LEVEL_WITH_UNIT: u8 = 3;
 pub const LEVEL_FOURTH: u8 = 4;
 
 /// The highest level that this program can read.
-pub const LEVEL_NEWEST: u8 = LEVEL_FOURTH;
+pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;
+
+/// The versions that go with a format level.
+#[derive(Clone, Copy)]
+pub(crate) struct Versions {
+    /// The first release that can read the level.
+    pub(crate) program: &'static str,
+    /// The lowest version of the peer protocol, and of the client protocol, that can carry its logs and blocks.
+    pub(crate) protocol: u32,
+    /// The format of an export of a chain at the level.
+    pub(crate) export: u32,
+    /// The format of an export that grows with the chain, if the bank began at the level. Its first line lacks the
+    /// number of blocks. Older programs read the file up to the block that raises the level.
+    pub(crate) growing_export: u32,
+}
+
+/// The versions of each level, from the first on.
+pub(crate) const LEVELS: &[Versions] = &[
+    Versions { program: "0.1.0", protocol: 2, export: 1, growing_export: 3 },
+    Versions { program: "0.2.0", protocol: 4, export: 2, growing_export: 3 },
+    Versions { program: "0.3.0", protocol: 5, export: 4, growing_export: 5 },
+    Versions { program: "0.4.0", protocol: 6, export: 6, growing_export: 7 },
+];
+
+/// Returns the versions of a level, or those of the nearest one that this program knows.
+pub(crate) const fn versions_of(level: u8) -> Versions {
+    let level = if level > LEVEL_NEWEST { LEVEL_NEWEST } else { level };
+    LEVELS[level.saturating_sub(LEVEL_FIRST) as usize]
+}
 
 /// Returns the default for serde: a record without a level has the first one.
 pub(crate) const fn first() -> u8 {
@@ -40,12 +68,7 @@ pub(crate) const fn is_first(level: &u8) -> bool {
 
 /// Returns the first release that can read this level.
 pub const fn program_for(level: u8) -> &'static str {
-    match level {
-        0..=LEVEL_FIRST => "0.1.0",
-        LEVEL_WITH_EXTRAS => "0.2.0",
-        LEVEL_WITH_UNIT => "0.3.0",
-        _ => "0.4.0",
-    }
+    versions_of(level).program
 }
 
 /// A change of the bank itself. A block with one has no entries.

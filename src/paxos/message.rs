@@ -8,9 +8,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ledger::effect::Slot;
-use crate::ledger::{
-    Block, BlockBytesError, EntryFault, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Lack, LogOffer,
-};
+use crate::ledger::level::versions_of;
+use crate::ledger::{Block, BlockBytesError, EntryFault, LEVEL_FIRST, LEVEL_NEWEST, Lack, LogOffer};
 use crate::types::{Ballot, CollectionNumber, Epoch, Hash, Height, Incarnation, NodeId, Seq};
 
 /// The lowest version of the peer protocol that this program speaks. A node rejects peers with a lower one.
@@ -27,12 +26,7 @@ pub const PROTOCOL_NEWEST: u32 = 6;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.
 pub const fn protocol_for(level: u8) -> u32 {
-    match level {
-        0..=LEVEL_FIRST => PROTOCOL_VERSION,
-        LEVEL_WITH_EXTRAS => 4,
-        LEVEL_WITH_UNIT => 5,
-        _ => 6,
-    }
+    versions_of(level).protocol
 }
 
 /// Returns the newest known format level that a program with this protocol version can read.

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::ledger::{LEVEL_FIRST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use crate::ledger::level::versions_of;
 use crate::types::codec;
 
 /// Lowest version of the client protocol that this program speaks.
@@ -45,12 +45,7 @@ pub(crate) const KNOWS_FURTHER_UNITS: u32 = 6;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {
-    match level {
-        0..=LEVEL_FIRST => CLIENT_PROTOCOL_VERSION,
-        LEVEL_WITH_EXTRAS => 4,
-        LEVEL_WITH_UNIT => 5,
-        _ => 6,
-    }
+    versions_of(level).protocol
 }
 
 /// Returns the highest version that this program and the other side speak, or `None`. The other side speaks all

@@ -5,32 +5,17 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::fields::ActionFields;
+use crate::ledger::level::{LEVELS, versions_of};
 use crate::ledger::{
-    AccountState, Addition, Block, BlockError, Change, Details, Entry, Extras, Genesis, LEVEL_FIRST, LEVEL_WITH_EXTRAS,
-    LEVEL_WITH_UNIT, Operation, Removal, Replacement, Run, Supply,
+    AccountState, Addition, Block, BlockError, Change, Details, Entry, Extras, Genesis, LEVEL_NEWEST, Operation,
+    Removal, Replacement, Run, Supply,
 };
 use crate::types::{
     AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit, UnitTable,
 };
 
-/// File format for chains of format level 2, whose entries have times and details.
-///
-/// Chains of level 1 are written in file format 1, which every version reads.
-const WITH_EXTRAS: u32 = 2;
-/// File format of `paxbank export --follow` for a bank that began without a unit.
-///
-/// The first line does not have the number of blocks, because the file grows with the chain. Older versions can read
-/// the file up to the block that raises the format level.
-const GROWING: u32 = 3;
-/// File format for chains of format level 3, which have a unit, new money, holds, groups and account states.
-const WITH_UNIT: u32 = 4;
-/// File format of `paxbank export --follow` for a bank that began with a unit.
-const GROWING_WITH_UNIT: u32 = 5;
-/// File format for chains of format level 4, which have further units.
-const OF_FOURTH_LEVEL: u32 = 6;
-/// File format of `paxbank export --follow` for a bank that began with further units.
-const GROWING_WITH_FURTHER_UNITS: u32 = 7;
-pub(crate) const NEWEST: u32 = GROWING_WITH_FURTHER_UNITS;
+/// The newest format of an export. [`LEVELS`] lists all.
+pub(crate) const NEWEST: u32 = versions_of(LEVEL_NEWEST).growing_export;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -154,21 +139,11 @@ struct EntryLine {
 /// Returns the first line of a file with the chain up to `height`. `level` is the format level of the chain at that
 /// height.
 pub(crate) fn genesis_line(genesis: &Genesis, height: Height, level: u8) -> String {
-    let format = match level {
-        0..=LEVEL_FIRST => 1,
-        LEVEL_WITH_EXTRAS => WITH_EXTRAS,
-        LEVEL_WITH_UNIT => WITH_UNIT,
-        _ => OF_FOURTH_LEVEL,
-    };
-    text(&GenesisLine::new(genesis, format, Some(height)))
+    text(&GenesisLine::new(genesis, versions_of(level).export, Some(height)))
 }
 
 fn growing(genesis: &Genesis) -> u32 {
-    match genesis.level() {
-        LEVEL_FIRST => GROWING,
-        LEVEL_WITH_UNIT => GROWING_WITH_UNIT,
-        _ => GROWING_WITH_FURTHER_UNITS,
-    }
+    versions_of(genesis.level()).growing_export
 }
 
 /// Returns the first bytes of a file that grows with the chain.
@@ -207,7 +182,7 @@ impl GenesisLine {
 
     /// Converts the line to a genesis. Fails if its hash differs from the id in the line.
     pub(crate) fn genesis(self) -> Result<Genesis, String> {
-        if [GROWING, GROWING_WITH_UNIT, GROWING_WITH_FURTHER_UNITS].contains(&self.format) == self.height.is_some() {
+        if LEVELS.iter().any(|level| level.growing_export == self.format) == self.height.is_some() {
             return Err("the number of blocks is missing, or is given in a file that grows".to_owned());
         }
         let units = UnitTable::new(self.unit).with(self.further_units).map_err(|error| error.to_string())?;
