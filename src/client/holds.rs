@@ -276,7 +276,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`] if no site is known to have the hold, and one did not respond.
-    pub(crate) async fn site_of_hold(
+    pub(super) async fn site_of_hold(
         &self,
         (hold, charge): (TransferId, Option<TransferId>),
         (from, to): (AccountId, AccountId),

@@ -3,6 +3,7 @@
 //!
 //! - [`Client::new`], [`Client::with_identity`]: a client of one bank, with its [`ClientOptions`].
 //! - [`Client::transfer`], [`Client::pay`], [`Client::hold`], [`Client::open`], [`Client::cancel`]: requests to homes.
+//! - [`Client::prepare`]: the [`Payment`] for an account and a site.
 //! - [`Client::whole_balance`], [`Client::whole_statement`], [`Client::find`], [`Client::chain`]: reads.
 //! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
@@ -47,6 +48,7 @@ mod clocks;
 mod connection;
 mod deciding;
 mod directory;
+mod draft;
 mod error;
 mod findings;
 mod greeting;
@@ -91,6 +93,7 @@ use tokio::time::Instant;
 pub use cancelling::{Decision, decision};
 pub(crate) use connection::locked;
 use directory::Directory;
+pub use draft::{Draft, DraftError};
 pub use error::{ClientError, NodeError, Outcome, Unknown, Why};
 pub use findings::{Findings, Traced};
 use greeting::Greeter;

@@ -117,11 +117,9 @@ async fn check_all(
     within: Duration,
 ) -> Result<Vec<Checked>, Problem> {
     check_units(client, &transfers).await?;
-    let keys = |index| key.map(|key| id_at(key, index));
-    let at_holds =
-        transfers.into_iter().zip(0..).map(|(new, index)| new.with_site_of_hold(keys(index), client, within));
-    let found = join_all(at_holds).await;
-    found.into_iter().zip(0..).map(|(new, index)| Ok(new?.check(keys(index).map(Key::Id).as_ref(), client))).collect()
+    let key = |index| key.map(|key| Key::Id(id_at(key, index)));
+    let prepared = transfers.into_iter().zip(0..).map(|(new, index)| new.prepare((key(index), true), client, within));
+    Ok(join_all(prepared).await.into_iter().collect::<Result<_, _>>()?)
 }
 
 async fn pay_together(

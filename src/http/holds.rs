@@ -94,7 +94,7 @@ pub(super) async fn hold_money(
     let payment = NewPayment { from, at, to, amount, unit, id, reference, note, refund_of, from_hold, up_to };
     let hold = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment)).await?;
-        let (given, payment) = match payment.check(key.as_ref(), &client) {
+        let (given, payment) = match payment.prepare((key, false), &client, within_ms.0).await? {
             Ok(checked) => checked,
             Err(refused) => return Ok(*refused),
         };

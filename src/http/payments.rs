@@ -18,8 +18,8 @@ use super::key::{DAY_MS, Key, OneKey};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{TimeoutParams, WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{self, Client, ClientError, Details, Payment, Receipt};
-use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
+use crate::client::{self, Client, ClientError, Details, Draft, DraftError, Payment, Receipt};
+use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, SiteError, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -75,25 +75,34 @@ impl NewPayment {
         texts.into_iter().any(|(text, most)| text.as_ref().is_some_and(|text| text.chars().count() > most))
     }
 
-    /// Adds the site that keeps the hold. Payments with references and batches need it, because a single site decides
-    /// them. `key` is the id of the payment, if the header names one.
-    pub(super) async fn with_site_of_hold(
+    /// Checks the payment, and returns it with the id from the body or the header.
+    pub(super) async fn prepare(
         self,
-        key: Option<TransferId>,
+        (key, is_in_batch): (Option<Key>, bool),
         client: &Client,
         within: Duration,
-    ) -> Result<Self, ClientError> {
-        let at = match self.from_hold {
-            Some(hold) if self.at.is_none() => {
-                client.site_of_hold((hold, key.or(self.id)), (self.from, self.to), within).await?
-            }
-            _ => self.at,
+    ) -> Result<Checked, ClientError> {
+        let draft = match self.draft(key.as_ref(), client) {
+            Ok(draft) => Draft { is_in_batch, ..draft },
+            Err(outcome) => return Ok(Err(outcome)),
         };
-        Ok(Self { at, ..self })
+        let Draft { id, from, to, amount, .. } = draft;
+        let why = match client.prepare(draft, within).await {
+            Ok(payment) => return Ok(Ok((id, payment))),
+            Err(DraftError::Client(error)) => return Err(error),
+            Err(DraftError::Site(SiteError::ReferenceOutOfHold)) if matches!(key, Some(Key::Reference(_))) => {
+                "out of a hold at another site, the header Idempotency-Key must be a ULID or a UUID of version 7; any \
+                 other key counts only at the account's own node"
+                    .to_owned()
+            }
+            Err(DraftError::Site(error)) => error.to_string(),
+        };
+        let (id, reason) = (id.unwrap_or_else(|| client.new_id_for(from)), ReasonJson::new("at", Some(why)));
+        Ok(Err(Box::new(OutcomeJson::without_entry(id, OutcomeCode::Refused, reason).moving(from, to, amount))))
     }
 
-    /// Checks the payment, and returns it with the id from the body or the header.
-    pub(super) fn check(self, key: Option<&Key>, client: &Client) -> Checked {
+    /// Joins the body and the header Idempotency-Key.
+    fn draft(self, key: Option<&Key>, client: &Client) -> Result<Draft, Box<OutcomeJson>> {
         let Self { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to, .. } = self;
         let ended = |kind, id: Option<TransferId>, code, why| {
             let id = id.unwrap_or_else(|| client.new_id_for(from));
@@ -119,11 +128,6 @@ impl NewPayment {
                            both, generate a ULID or a UUID of version 7 for the header";
                 return Err(refused(id, "key", why.to_owned()));
             }
-            Some(Key::Reference(_)) if at.is_some() && from_hold.is_some() => {
-                let why = "out of a hold at another site, the header Idempotency-Key must be a ULID or a UUID of \
-                           version 7; any other key counts only at the account's own node";
-                return Err(refused(id, "at", why.to_owned()));
-            }
             Some(Key::Reference(key)) => reference = Some(key.clone()),
             None => {}
         }
@@ -134,9 +138,7 @@ impl NewPayment {
             return Err(refused(id, "details", why.to_owned()));
         }
         let details = Details { from_hold, ..details };
-        let payer = at.map_or(Ok(from), |site| details.payer_at(from, to, site));
-        let payer = payer.map_err(|error| refused(id, "at", error.to_string()))?;
-        Ok((id, Payment::new(id.unwrap_or_else(|| client.new_id_for(payer)), payer, to, amount.amount).with(details)))
+        Ok(Draft { id, site: at, details, ..Draft::new(from, to, amount.amount) })
     }
 }
 
@@ -167,13 +169,11 @@ pub(super) async fn make_transfer(
     let until = Instant::now() + within_ms.left(&request);
     check_unambiguous(&caller, std::iter::once(&payment.0.amount)).await?;
     let pay = move |client: Borrowed| async move {
-        let mut payment = payment.0;
-        check_units(&client, std::slice::from_ref(&payment)).await?;
-        if payment.reference.is_some() || matches!(key, Some(Key::Reference(_))) {
-            payment = payment.with_site_of_hold(None, &client, within_ms.0).await?;
-        }
-        let (up_to, left) = (payment.up_to, until.saturating_duration_since(Instant::now()));
-        match payment.check(key.as_ref(), &client) {
+        check_units(&client, std::slice::from_ref(&payment.0)).await?;
+        let up_to = payment.0.up_to;
+        let checked = payment.0.prepare((key, false), &client, within_ms.0).await?;
+        let left = until.saturating_duration_since(Instant::now());
+        match checked {
             Ok(payment) if up_to => {
                 let pay = async |payment: Payment, left| client.pay_up_to(&payment, wait.into(), left).await;
                 send_with(&client, payment, (wait.into(), left), pay).await

@@ -9,13 +9,12 @@ use super::listing::Listing;
 use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
 use super::transfer::{parse_text, paying_share};
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
-use crate::cli::files::triplets::Triplet;
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::json;
 use crate::client::render::{account_text, action_text_of, details_text};
-use crate::client::{Client, FromNode, Hold, Payment};
+use crate::client::{Client, Draft, FromNode, Hold, Payment};
 use crate::ledger::{Action, Details, Wait};
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit, nodes_text};
@@ -92,17 +91,15 @@ impl HoldMoney {
             return Err(Failure::usage("a hold keeps more than 0; to end one: paxbank release"));
         }
         let details = Details::new("", &self.note, None).map_err(|error| Failure::usage(error.to_string()))?;
-        let typed = Triplet { from: self.from, to: self.to, amount };
-        let payer = self.at.map_or(Ok(typed.from), |site| details.payer_at(typed.from, typed.to, site));
-        let triplet = Triplet { from: payer.map_err(|error| Failure::usage(error.to_string()))?, ..typed };
         if let Some(old) = self.instead_of {
-            return self.replace(&client, old, (triplet, Details { until_ms, ..details }), &mut signals).await;
+            return self.replace(&client, old, (amount, Details { until_ms, ..details }), &mut signals).await;
         }
         let until_ms = match until_ms {
             Some(until_ms) => until_ms,
             None => client.end_of_hold(self.id, self.from, self.deadline.deadline).await,
         };
-        let hold = (self.id, (triplet, details.held_until(until_ms)), self.wait.into());
+        let (id, site, details) = (self.id, self.at, details.held_until(until_ms));
+        let hold = (Draft { id, site, details, ..Draft::new(self.from, self.to, amount) }, self.wait.into());
         transfer::ask(&client, hold, self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 
@@ -111,9 +108,10 @@ impl HoldMoney {
         &self,
         client: &Client,
         old: TransferId,
-        (Triplet { from, to, amount }, details): (Triplet, Details),
+        (amount, details): (Amount, Details),
         signals: &mut Signals,
     ) -> Result<Finished, Failure> {
+        let Self { from, to, .. } = *self;
         let (within, wait, typed) = (self.deadline.deadline, self.wait.into(), Typed::CommandLine);
         let details = &client.details_instead_of(old, (from, to), details, within).await.map_err(nothing_sent)?;
         let action = |from| Action::Hold { from, to, amount };
@@ -162,9 +160,8 @@ impl Release {
             Failure { code: "not_held", status: 1, message }
         };
         let (from, to) = parties.ok_or_else(not_held)?;
-        let order = (Triplet { from, to, amount: Amount::ZERO }, Details::default().out_of(id));
-        let ended =
-            transfer::ask(&client, (release, order, Wait::Local), within, signals.next(), Typed::CommandLine).await?;
+        let draft = Draft { id: release, details: Details::default().out_of(id), ..Draft::new(from, to, Amount::ZERO) };
+        let ended = transfer::ask(&client, (draft, Wait::Local), within, signals.next(), Typed::CommandLine).await?;
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
     }

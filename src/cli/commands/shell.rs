@@ -15,8 +15,8 @@ use crate::cli::demo;
 use crate::cli::session::{Executor, KnownNames, Session, SessionArgs, interrupted};
 use crate::cli::shell::{Command, Grammar, Names};
 use crate::cli::{Failure, Finished, Output};
-use crate::client::{Client, Payer, ReadLevel};
-use crate::ledger::{Details, Wait};
+use crate::client::{Client, Draft, Payer, ReadLevel};
+use crate::ledger::Wait;
 use crate::node::demo::Orders;
 
 const EXAMPLES: &str = "Examples:
@@ -95,14 +95,8 @@ impl Executor for BankExecutor {
         match command {
             Command::Transfer { transfer: asked, settled } => {
                 let wait = if settled { Wait::Settled } else { Wait::Local };
-                transfer::ask(
-                    &self.client,
-                    (None, (asked, Details::default()), wait),
-                    self.within,
-                    stop.notified(),
-                    self.typed,
-                )
-                .await
+                let draft = Draft::new(asked.from, asked.to, asked.amount);
+                transfer::ask(&self.client, (draft, wait), self.within, stop.notified(), self.typed).await
             }
             Command::Open(account) => {
                 let opening = (None, account, Wait::Settled);

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
-use crate::cli::files::triplets::Triplet;
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
 use crate::client::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
-use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Unknown, Why};
-use crate::ledger::{Action, Details, Reason, Wait};
+use crate::client::{Client, ClientError, Draft, DraftError, Outcome, Payment, Receipt, Unknown, Why};
+use crate::ledger::{Action, Cause, Details, Reason, Wait};
 use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, TransferId};
 use clap::Args;
@@ -106,56 +105,49 @@ pub(super) fn parse_text(text: &str) -> Result<String, &'static str> {
 impl MakeTransfer {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
-        let Self { from, to, wait, mut at, .. } = self;
+        let Self { from, to, wait, id, at: site, .. } = self;
         let details = Details::new(&self.reference, &self.note, self.refund_of);
         let details = details.map_err(|error| Failure::usage(error.to_string()))?;
         let mut signals = Signals::new()?;
         let amount = self.amount.read(&client, from, self.deadline.deadline, signals.next()).await?;
-        let mut details = details;
-        if let Some(hold) = self.from_hold {
-            if details.reference.is_some() {
-                let site = client.site_of_hold((hold, self.id), (from, to), self.deadline.deadline);
-                at = site.await.map_err(nothing_sent)?;
-            }
-            details = details.out_of(hold);
-        }
-        let payer = at.map_or(Ok(from), |site| details.payer_at(from, to, site));
-        let triplet = Triplet { from: payer.map_err(|error| Failure::usage(error.to_string()))?, to, amount };
-        let transfer = (self.id, (triplet, details), wait.into());
-        pay(&client, (transfer, self.up_to), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        let details = Details { from_hold: self.from_hold, ..details };
+        let draft = Draft { id, site, details, ..Draft::new(from, to, amount) };
+        pay(&client, (draft, wait.into(), self.up_to), self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 }
 
-/// A transfer or a hold as the user gave it: its id if there is one, its content, and the event to wait for.
-type TypedTransfer = (Option<TransferId>, (Triplet, Details), Wait);
-
-/// Sends a transfer or a hold to its home, and stops waiting after `stop`. Generates an id if none is given.
+/// Sends a transfer or a hold to the site that decides it, and stops waiting after `stop`.
 pub(super) async fn ask<T>(
     client: &Client,
-    transfer: TypedTransfer,
+    (draft, wait): (Draft, Wait),
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
-    pay(client, (transfer, false), within, stop, typed).await
+    pay(client, (draft, wait, false), within, stop, typed).await
 }
 
 /// Like [`ask`]. With `is_up_to`, the amount is a price, of which the payer pays as much as it has.
 async fn pay<T>(
     client: &Client,
-    ((given, (transfer, details), wait), is_up_to): (TypedTransfer, bool),
+    (draft, wait, is_up_to): (Draft, Wait, bool),
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
-    let Triplet { from, to, amount } = transfer;
-    let payment = |id| Payment::new(id, from, to, amount).with(details.clone());
+    let given = draft.id;
+    let prepared = client.prepare(draft, within).await.map_err(|error| match error {
+        DraftError::Site(error) => Failure::usage(error.to_string()),
+        DraftError::Client(error) => nothing_sent(error),
+    })?;
+    let Payment { to, amount, ref details, .. } = prepared;
+    let payment = |id| Payment { id, ..prepared.clone() };
     // Any site may make a payment with a reference, so the messages name the account.
-    let (action, is_order) = (payment(0.into()).action(), payment(0.into()).is_order_at_site());
+    let (action, is_order) = (prepared.action(), prepared.is_order_at_site());
     let from = action.account();
     // The first blank comes before the amount.
     let describe =
-        |action| action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(&details));
+        |action| action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(details));
     let what = describe(action);
     let sending = Sending { client, what: &what, action, id: given, within, typed };
     let send = |id, within| async move {
@@ -167,9 +159,20 @@ async fn pay<T>(
     let (id, result) = sending.run(send, stop).await?;
     let other_site = paying_share(&result).filter(|_| is_order);
     let what = other_site.map_or(what, |from| describe(Action::Transfer { from, to, amount }));
-    let missing = match result.as_ref().map(|receipt| &receipt.outcome) {
-        Ok(Outcome::Refused(Reason::UnknownAccount { account, .. })) => Some(*account),
-        _ => None,
+    let advice = match &result {
+        Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { .. }, .. }), not_heard, .. })
+            if not_heard.is_empty() =>
+        {
+            advice_on_cancelling(id, from, is_order)
+        }
+        // Users cannot open a share: only its site can.
+        Ok(Receipt { outcome: Outcome::Refused(Reason::UnknownAccount { account, .. }), .. })
+            if !account.is_share() =>
+        {
+            advice_on_missing(client, *account, within, typed).await.unwrap_or_default()
+        }
+        Ok(Receipt { cause: Some(Cause::PaidBefore(_)), .. }) | Err(_) => String::new(),
+        Ok(_) => other_site.map(stand_in_warning).unwrap_or_default(),
     };
     let reference = details.reference.as_deref().map(printable);
     let mut finished = match (result, &reference) {
@@ -187,22 +190,15 @@ async fn pay<T>(
             finished(&what, (id, from, site), wait, result, typed)?
         }
     };
-    let Some(Report { human, json }) = &mut finished.report else { return Ok(finished) };
-    if json["reason"]["code"] == "deadline" {
-        let payer = account_arguments(from);
-        human.push_str(&format!("\nTo make certain that it never happens: paxbank cancel {id} {payer}"));
-        if is_order {
-            human.push_str("\nWhile that site does not respond, another one would pay the reference again.");
-        }
-    }
-    if let Some(share) = other_site.filter(|_| json["paid_before"].is_null()) {
-        human.push_str(&stand_in_warning(share));
-    }
-    // Users cannot open a share: only its site can.
-    if let Some(account) = missing.filter(|account| !account.is_share()) {
-        human.extend(advice_on_missing(client, account, within, typed).await);
-    }
+    finished.report.iter_mut().for_each(|report| report.human.push_str(&advice));
     Ok(finished)
+}
+
+/// Returns a line of advice for a request whose deadline passed without an answer.
+fn advice_on_cancelling(id: TransferId, from: AccountId, is_order: bool) -> String {
+    let risk =
+        if is_order { "\nWhile that site does not respond, another one would pay the reference again." } else { "" };
+    format!("\nTo make certain that it never happens: paxbank cancel {id} {}{risk}", account_arguments(from))
 }
 
 /// Returns the share that an approved request has used, if a site other than the account's home approved it.

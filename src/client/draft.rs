@@ -1,0 +1,65 @@
+//! Turns a payment as a person asks for it, with an account and perhaps a site, into one that can be sent.
+
+use std::time::Duration;
+
+use super::{Client, ClientError, Payment};
+use crate::ledger::{Details, SiteError};
+use crate::types::{AccountId, Amount, NodeId, TransferId};
+
+/// A payment or a hold whose paying part is not chosen yet. [`Client::prepare`] makes a [`Payment`] of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Draft {
+    /// Id of an earlier try, or `None` for a new id.
+    pub id: Option<TransferId>,
+    /// The account that pays.
+    pub from: AccountId,
+    /// The payee.
+    pub to: AccountId,
+    /// The site that pays. `None` stands for the account's home, or for the site that keeps the hold.
+    pub site: Option<NodeId>,
+    /// The amount in the smallest unit.
+    pub amount: Amount,
+    /// Reference, note and other details.
+    pub details: Details,
+    /// True if the payment is sent together with others, so that it cannot try several sites.
+    pub is_in_batch: bool,
+}
+
+impl Draft {
+    /// Returns a draft without id, site and details.
+    pub fn new(from: AccountId, to: AccountId, amount: Amount) -> Self {
+        Self { id: None, from, to, site: None, amount, details: Details::default(), is_in_batch: false }
+    }
+}
+
+/// The reason why a draft does not become a payment. Nothing was sent.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum DraftError {
+    /// The site cannot make this payment.
+    #[error(transparent)]
+    Site(#[from] SiteError),
+    /// The site of the hold could not be found.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+}
+
+impl Client {
+    /// Returns the payment for a draft: out of the part of the account that its site spends.
+    ///
+    /// The bank is asked only for the site of a hold, and only if the payment has a reference or is in a batch.
+    ///
+    /// # Errors
+    /// [`DraftError`].
+    pub async fn prepare(&self, draft: Draft, within: Duration) -> Result<Payment, DraftError> {
+        let Draft { id, from, to, mut site, amount, details, is_in_batch } = draft;
+        let needs_one_site = site.is_none() && (is_in_batch || details.reference.is_some());
+        if let Some(hold) = details.from_hold.filter(|_| needs_one_site) {
+            // Boxed, because a batch holds thousands of these futures, and few need this one.
+            site = Box::pin(self.site_of_hold((hold, id), (from, to), within)).await?;
+        }
+        let payer = site.map_or(Ok(from), |site| details.payer_at(from, to, site))?;
+        Ok(Payment::new(id.unwrap_or_else(|| self.new_id_for(payer)), payer, to, amount).with(details))
+    }
+}
