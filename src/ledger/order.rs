@@ -1,11 +1,15 @@
 //! Orders: the one form in which the requests of a client's call reach the ledger.
 
 use super::cause::Deadline;
-use super::entry::AccountState;
+use super::entry::{AccountState, EXPIRY_ID};
+use super::extras::TOGETHER_MAX;
 use super::home::{Described, Home, HomeAction, UpTo};
 use super::request::{Opening, Request, Ticket, Wait};
 use crate::ledger::effect::Effect;
 use crate::types::{AccountId, TransferId};
+
+/// Maximum duration of a hold: 400 days, in milliseconds.
+const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
 
 /// The requests of one call. Each of them gets one answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +44,43 @@ pub enum Order {
     },
 }
 
+/// The reason why no home decides an order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum OrderError {
+    #[error("payments that are made together must be a call of their own, with at most {TOGETHER_MAX} payments")]
+    Group,
+    #[error("a hold cannot be funded from another hold: pay from that hold, or release it")]
+    HoldOutOfHold,
+    #[error("the id 0 is reserved for expired holds; use another id")]
+    ReservedId,
+    #[error("a payment up to a price cannot be a refund or a hold, end a hold, or begin a group")]
+    UpTo,
+    #[error("money can be held for at most 400 days")]
+    HeldTooLong,
+}
+
 impl Order {
+    /// Checks the rules that depend on nothing but the order (L2, L4, L6, L14).
+    pub(crate) fn check_form(&self) -> Result<(), OrderError> {
+        match self {
+            Self::Payments(payments) => check_payments(payments),
+            Self::UpTo(up_to) if up_to.payment.details.has_terms() || up_to.payment.details.refund_of.is_some() => {
+                Err(OrderError::UpTo)
+            }
+            Self::Set { id, .. } if *id == EXPIRY_ID.into() => Err(OrderError::ReservedId),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks the end times of holds against the wall clock (L2).
+    pub(crate) fn check_times(&self, now_ms: u64) -> Result<(), OrderError> {
+        let is_too_long = |payment: &Described| payment.details.until_ms > Some(now_ms.saturating_add(HELD_MAX_MS));
+        match self {
+            Self::Payments(payments) if payments.iter().any(is_too_long) => Err(OrderError::HeldTooLong),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns the number of requests.
     pub fn len(&self) -> usize {
         match self {
@@ -76,6 +116,22 @@ impl Order {
         let payments = payments.iter().map(|payment| (&payment.request, payment.until));
         requests.iter().map(move |request| (request, until)).chain(payments)
     }
+}
+
+fn check_payments(payments: &[Described]) -> Result<(), OrderError> {
+    for (index, Described { request, details, .. }) in payments.iter().enumerate() {
+        let is_whole_call = index == 0 && details.together as usize == payments.len();
+        if details.together > 0 && !(is_whole_call && payments.len() <= TOGETHER_MAX) {
+            return Err(OrderError::Group);
+        }
+        if details.until_ms.is_some() && details.from_hold.is_some() {
+            return Err(OrderError::HoldOutOfHold);
+        }
+        if request.id == EXPIRY_ID.into() && details.is_hold(request.amount) {
+            return Err(OrderError::ReservedId);
+        }
+    }
+    Ok(())
 }
 
 impl Home {

@@ -16,8 +16,6 @@ use super::{ClientConnection, Service, WITHIN_MAX, failure, request_number, stop
 use crate::actors::index::{ReadPast, Statements};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::{Collected, SubmitOrder};
-use crate::ledger::entry::EXPIRY_ID;
-use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{
     AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_FOURTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT,
     Opening, Order, Past, Wait,
@@ -33,14 +31,9 @@ const INDEX_WITHIN: Duration = Duration::from_secs(10);
 /// Time limit for a settlement that may bring the payment to refund.
 const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 
-/// Maximum duration of a hold: 400 days, in milliseconds.
-const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
-
-const RESERVED_ID_MESSAGE: &str = "the id 0 is reserved for expired holds; use another id";
-
 /// Returns the order in a call, or the failure of a malformed one, and how long the client waits for the answers.
 pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
-    match ask {
+    let (order, within) = match ask {
         CallBody::Transfers { wait, within_ms, transfers } => {
             (read_payments(transfers, Vec::new(), wait, Deadline::NEVER), within(within_ms))
         }
@@ -48,18 +41,18 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
             (read_payments(transfers, details, wait, Deadline(until_ms)), within(within_ms))
         }
         CallBody::PayUpTo { within_ms, until_ms, transfer, details } => {
-            (read_up_to(transfer, details, Deadline(until_ms)), within(within_ms))
+            (Ok(read_up_to(transfer, details, Deadline(until_ms))), within(within_ms))
         }
         CallBody::Open { id, account, wait, within_ms } => {
             (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
         }
-        CallBody::Set { id, .. } if id == EXPIRY_ID.into() => (Err(bad_call(RESERVED_ID_MESSAGE)), WITHIN_MAX),
         CallBody::Set { id, account, state, wait, within_ms } => {
             (Ok(Order::Set { id, account, state, wait }), within(within_ms))
         }
         CallBody::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
         _ => (Err(bad_call("a query is not an order")), WITHIN_MAX),
-    }
+    };
+    (order.and_then(|order| order.check_form().map(|()| order).map_err(|error| bad_call(error.to_string()))), within)
 }
 
 /// Returns the order for the transfers of a call. `details` are those of some transfers, by their index.
@@ -78,38 +71,15 @@ fn read_payments(
     if count > DESCRIBED_MAX {
         return Err(bad_call(format!("{count} transfers in a call with details; at most {DESCRIBED_MAX} are allowed")));
     }
-    check_group(&details, count)?;
     let without_details = |request| Described { request, until, details: Details::default(), past: Past::default() };
     let mut payments: Vec<_> = requests.map(without_details).collect();
     for (index, details) in details {
-        if details.until_ms.is_some() && details.from_hold.is_some() {
-            return Err(bad_call("a hold cannot be funded from another hold: pay from that hold, or release it"));
-        }
         let Some(payment) = usize::try_from(index).ok().and_then(|index| payments.get_mut(index)) else {
             return Err(bad_call(format!("details refer to transfer {index}, which is not in the call")));
         };
         payment.details = details;
     }
-    let has_reserved_id = |Described { request, details, .. }: &Described| {
-        request.id == EXPIRY_ID.into() && details.is_hold(request.amount)
-    };
-    if payments.iter().any(has_reserved_id) {
-        Err(bad_call(RESERVED_ID_MESSAGE))
-    } else {
-        Ok(Order::Payments(payments))
-    }
-}
-
-/// Checks that a call of `count` transfers has no group, or is one group.
-fn check_group(details: &[(u32, Details)], count: usize) -> Result<(), Failure> {
-    let mut groups = details.iter().filter(|(_, details)| details.together > 0);
-    match (groups.next(), groups.next()) {
-        (None, _) => Ok(()),
-        (Some((0, first)), None) if first.together as usize == count && count <= TOGETHER_MAX => Ok(()),
-        _ => Err(bad_call(format!(
-            "payments that are made together must be a call of their own, with at most {TOGETHER_MAX} payments"
-        ))),
-    }
+    Ok(Order::Payments(payments))
 }
 
 pub(super) fn bad_call(message: impl Into<String>) -> Failure {
@@ -201,6 +171,7 @@ impl ClientConnection {
 impl Service {
     /// Raises the format level of the chain if the order needs that, and gets what the Ledger must know to decide it.
     async fn prepare(&self, index: &Statements, mut order: Order, client_version: u32) -> Result<Order, Failure> {
+        order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
         match &mut order {
             Order::Payments(payments) => {
                 // Older clients have always been able to use references at other sites, which counted only there.
@@ -245,10 +216,6 @@ impl Service {
         match transfers.iter().any(|transfer| transfer.details.has_terms()) {
             true => self.ensure_level(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
             false => self.ensure_level(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
-        }
-        let latest = wall_clock_ms().saturating_add(HELD_MAX_MS);
-        if transfers.iter().any(|transfer| transfer.details.until_ms > Some(latest)) {
-            return Err(bad_call("money can be held for at most 400 days"));
         }
         let refunds = transfers.iter().any(|transfer| transfer.details.refund_of.is_some());
         // The payment to refund may be in the last block.
@@ -322,7 +289,9 @@ mod tests {
     #[test]
     fn details_that_do_not_fit_their_call_are_rejected() {
         let read = |details: &[(u32, Details)]| {
-            let order = read_payments(transfers(2), details.to_vec(), Wait::Local, Deadline(1));
+            let (transfers, details) = (transfers(2), details.to_vec());
+            let (order, _) =
+                read_order(CallBody::Pay { wait: Wait::Local, within_ms: 7, until_ms: 1, transfers, details });
             order.map(|order| order.len()).map_err(|failure| failure.code)
         };
         let group = |together| Details { together, ..Details::default() };

@@ -6,7 +6,6 @@ use std::time::Duration;
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 use tokio::time::Instant;
 
-use super::orders::bad_call;
 use super::{ClientConnection, Failure};
 use crate::ledger::{Answer, Answers, Deadline, Described, Details, Order, Past, UpTo, Wait};
 use crate::wire::client::Transfer;
@@ -25,12 +24,9 @@ pub(super) struct Gathering {
 }
 
 /// Returns the order for a payment up to a price.
-pub(super) fn read_up_to(transfer: Transfer, details: Details, until: Deadline) -> Result<Order, Failure> {
-    if details.has_terms() || details.refund_of.is_some() {
-        return Err(bad_call("a payment up to a price cannot be a refund or a hold, end a hold, or begin a group"));
-    }
+pub(super) fn read_up_to(transfer: Transfer, details: Details, until: Deadline) -> Order {
     let payment = Described { request: transfer.request(Wait::Local), until, details, past: Past::default() };
-    Ok(Order::UpTo(Box::new(UpTo { payment, is_last_try: false })))
+    Order::UpTo(Box::new(UpTo { payment, is_last_try: false }))
 }
 
 impl ClientConnection {
