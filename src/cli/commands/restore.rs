@@ -1,6 +1,6 @@
 //! `paxbank restore`: creates the genesis of a new bank from exports and stores of a lost one.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::BufReader;
@@ -15,10 +15,11 @@ use crate::cli::check::audits;
 use crate::cli::files::genesis_file::beginning;
 use crate::cli::{Failure, Finished, RedisLogin, Report};
 use crate::client::render::{entry_text, set_totals};
-use crate::ledger::{AccountState, Action, Bank, Details, Entry, Extras, Genesis, Held, HoldId, Operation};
+use crate::ledger::restore::{Restored, SurvivingLog};
+use crate::ledger::{AccountState, Bank, Entry, Genesis, Held};
 use crate::store::durable::create_new;
 use crate::store::{Audit, StoreAddress};
-use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
+use crate::types::{AccountId, Hash, NodeId, Seq};
 use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
@@ -53,19 +54,14 @@ pub(in crate::cli) struct Restore {
     redis: RedisLogin,
 }
 
-/// Maximum number of new names to try for an account.
-const NAMES_MAX: usize = 1_000;
-
 /// Content of an exported file or a store.
 struct RestoreSource {
     name: String,
     genesis: Genesis,
     hashes: Vec<Hash>,
     bank: Bank,
-    /// Node of a store, the number of its last entry, and its unsettled entries. `None` for an exported file.
-    log: Option<(NodeId, Seq, Vec<Entry>)>,
-    /// Details of the unsettled entries.
-    extras: Extras,
+    /// `None` for an exported file.
+    log: Option<SurvivingLog>,
 }
 
 impl RestoreSource {
@@ -74,27 +70,9 @@ impl RestoreSource {
         let settled = home.bank.watermark(node);
         let (last, seqs) = (settled.plus(home.log.len() as u64), (settled.next().0..).map(Seq));
         let log = home.log.into_iter().zip(seqs).map(|(operation, seq)| Entry { origin: node, seq, operation });
-        let log = Some((node, last, log.collect()));
-        Self { name: format!("{name}, node {node}"), genesis, hashes, bank: home.bank, log, extras }
+        let log = Some(SurvivingLog { node, height: home.bank.height(), last, entries: log.collect(), extras });
+        Self { name: format!("{name}, node {node}"), genesis, hashes, bank: home.bank, log }
     }
-}
-
-/// Content of the new bank, and what is missing in it.
-struct Restored {
-    balances: BTreeMap<AccountId, Amount>,
-    /// Unsettled entries of the old bank that could be applied.
-    added: Vec<Entry>,
-    /// Open holds of the old bank.
-    holds: BTreeMap<HoldId, Held>,
-    /// Unsettled entries that could not be applied, because an earlier entry is missing.
-    unfit: Vec<Entry>,
-    /// Nodes without a store among the sources.
-    without_store: BTreeSet<NodeId>,
-    /// Nodes whose stores are older than the longest chain, with their last known entry. They may have approved more
-    /// after it.
-    behind: BTreeMap<NodeId, Seq>,
-    /// Accounts of nodes that had left, with their names in the new bank.
-    renamed: BTreeMap<AccountId, AccountId>,
 }
 
 impl Restore {
@@ -110,14 +88,7 @@ impl Restore {
                 let file = File::open(name).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
                 let Archive { genesis, replay, .. } = Archive::read(name, BufReader::new(file))?;
                 let (hashes, bank) = (replay.hashes().to_vec(), replay.bank().clone());
-                sources.push(RestoreSource {
-                    name: name.clone(),
-                    genesis,
-                    hashes,
-                    bank,
-                    log: None,
-                    extras: Extras::default(),
-                });
+                sources.push(RestoreSource { name: name.clone(), genesis, hashes, bank, log: None });
             }
         }
         let longest = sources.iter().max_by_key(|source| source.hashes.len());
@@ -148,45 +119,6 @@ impl Restore {
     }
 }
 
-impl Restored {
-    /// Returns how many approvals the balances include. Holds and states of accounts are not in the new bank.
-    fn applied_count(&self) -> usize {
-        let is_booked =
-            |entry: &&Entry| matches!(entry.operation.action, Action::Open { .. } | Action::Transfer { .. });
-        self.added.iter().filter(is_booked).count()
-    }
-
-    /// Merges shares into their accounts, and moves the accounts of nodes that had left to the nodes that served them
-    /// last.
-    ///
-    /// An account keeps its name if that is free there.
-    fn rehome_accounts(&mut self, bank: &Bank, nodes: &BTreeSet<NodeId>) {
-        // The new bank begins without shares. Each site gets its share again with the first payment there.
-        let shares: Vec<_> = self.balances.keys().filter(|account| account.is_share()).copied().collect();
-        for share in shares {
-            let whole = self.balances.get(&share.purse()).copied();
-            if let Some(sum) = whole.and_then(|whole| whole.checked_add(self.balances[&share])) {
-                self.balances.remove(&share);
-                self.balances.insert(share.purse(), sum);
-            }
-        }
-        let homeless: Vec<_> =
-            self.balances.keys().filter(|account| !nodes.contains(&account.home())).copied().collect();
-        for account in homeless {
-            let (name, gone, home) = (account.name(), account.home(), bank.home_of(account));
-            // Long names are cut to make room for the suffix. They keep the word of their unit (U1).
-            let others = (1..).map(|number| format!("{name:.10}.{gone}.{number}"));
-            let names = [name.to_owned(), format!("{name:.15}.{gone}")].into_iter().chain(others);
-            let free =
-                |name: String| AccountId::new(&name, home).ok().filter(|account| !self.balances.contains_key(account));
-            let Some(new) = names.take(NAMES_MAX).find_map(free) else { continue };
-            let balance = self.balances.remove(&account).unwrap_or_default();
-            self.balances.insert(new, balance);
-            self.renamed.insert(account, new);
-        }
-    }
-}
-
 /// Fails if the sources belong to different banks, or have different histories.
 fn check_sources_agree(sources: &[RestoreSource], longest: &RestoreSource) -> Result<(), Failure> {
     for source in sources {
@@ -202,81 +134,9 @@ fn check_sources_agree(sources: &[RestoreSource], longest: &RestoreSource) -> Re
     Ok(())
 }
 
-/// Returns the balances after the longest chain and the unsettled entries that can be applied.
+/// Returns the content of the new bank: that of the longest chain, and the logs of the sources.
 fn restore(sources: &[RestoreSource], bank: &Bank) -> Restored {
-    let mut newest: BTreeMap<NodeId, ((Seq, Height), &RestoreSource)> = BTreeMap::new();
-    for source in sources {
-        // The unsettled entries of a node were given up when it left the bank.
-        let of_the_bank = source.log.as_ref().filter(|(node, ..)| bank.nodes().any(|other| other == *node));
-        let Some((node, last, _)) = of_the_bank else { continue };
-        let reaches = (*last, source.bank.height());
-        if newest.get(node).is_none_or(|(known, _)| *known < reaches) {
-            newest.insert(*node, (reaches, source));
-        }
-    }
-    let without_store = bank.nodes().filter(|node| !newest.contains_key(node)).collect();
-    let is_behind = |(_, ((_, height), _)): &(&NodeId, &((Seq, Height), _))| *height < bank.height();
-    let behind =
-        newest.iter().filter(is_behind).map(|(node, ((last, _), _))| (*node, bank.watermark(*node).max(*last)));
-    let behind = behind.collect();
-    let mut balances: BTreeMap<_, _> = bank.balances().iter().map(|(account, amount)| (*account, *amount)).collect();
-    let beyond = |entry: &&Entry| entry.seq > bank.watermark(entry.origin);
-    let logs = newest.values().filter_map(|(_, source)| source.log.as_ref());
-    let mut logs: Vec<VecDeque<Entry>> = logs.map(|(_, _, log)| log.iter().filter(beyond).copied().collect()).collect();
-    let (mut added, mut unfit) = (Vec::new(), Vec::new());
-    loop {
-        let before = added.len();
-        // The entries of each home are applied in their order. An entry may depend on another home, which opened an
-        // account or sent money.
-        for log in &mut logs {
-            let fits = log.iter().take_while(|entry| apply(&mut balances, entry.operation.action)).count();
-            added.extend(log.drain(..fits));
-        }
-        if added.len() == before {
-            match logs.iter_mut().find_map(VecDeque::pop_front) {
-                Some(entry) => unfit.push(entry),
-                None => break,
-            }
-        }
-    }
-    let mut holds = bank.marks().holds().map(|(id, held)| (id, held.clone())).collect();
-    for entry in &added {
-        let details = newest.get(&entry.origin).and_then(|(_, source)| source.extras.details(entry.seq));
-        update_holds(&mut holds, entry, details.cloned().unwrap_or_default());
-    }
-    Restored { balances, added, holds, unfit, without_store, behind, renamed: BTreeMap::new() }
-}
-
-/// Adds the hold that an entry makes, or removes the one that it ends.
-fn update_holds(holds: &mut BTreeMap<HoldId, Held>, entry: &Entry, Details { until_ms, from_hold, note, .. }: Details) {
-    let Entry { operation: Operation { id, action }, .. } = *entry;
-    match (action, from_hold) {
-        (_, Some(ended)) => drop(holds.remove(&(action.account(), ended))),
-        (Action::Hold { from, to, amount }, None) => {
-            holds.insert((from, id), Held { to, amount, until_ms: until_ms.unwrap_or_default(), note });
-        }
-        _ => {}
-    }
-}
-
-/// Applies an action to the balances. Returns false, and changes nothing, if that is impossible.
-fn apply(balances: &mut BTreeMap<AccountId, Amount>, action: Action) -> bool {
-    match action {
-        Action::Open { account } => {
-            let is_new = !balances.contains_key(&account);
-            balances.entry(account).or_default();
-            is_new
-        }
-        // The new bank begins without holds and account states.
-        Action::Hold { .. } | Action::Set { .. } => true,
-        Action::Transfer { from, to, amount } => {
-            let debited = balances.get(&from).and_then(|balance| balance.checked_sub(amount));
-            let credited = balances.get(&to).and_then(|balance| balance.checked_add(amount));
-            let (Some(debited), Some(credited), true) = (debited, credited, from != to) else { return false };
-            balances.extend([(from, debited), (to, credited)]);
-            true
-        }
-    }
+    Restored::new(bank, sources.iter().filter_map(|source| source.log.as_ref()))
 }
 
 /// Returns remarks for the operator: where the balances come from, and what is missing.
@@ -308,20 +168,15 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
         ));
     }
     let now = |account: AccountId| restored.renamed.get(&account).copied().unwrap_or(account);
-    let holds = restored.holds.iter().filter(|(_, held)| held.until_ms > wall_clock_ms());
+    let holds = restored.encumbrances.holds().filter(|(_, held)| held.until_ms > wall_clock_ms());
     let holds =
         holds.map(|((from, _), held)| hold_command(now(from.purse()), &Held { to: now(held.to), ..held.clone() }));
     let holds: Vec<_> =
         holds.map(|command| format!("Not in it: a hold, whose money is free. Run: {command}")).collect();
     remarks.extend(holds);
-    let mut states: BTreeMap<_, _> = longest.bank.marks().states().collect();
-    for entry in &restored.added {
-        if let Action::Set { account, state } = entry.operation.action {
-            states.insert(account, state);
-        }
-    }
     // Any site can have frozen an account. Closed comes last in the order of states, and wins.
-    let states: BTreeSet<_> = states.into_iter().map(|(part, state)| (longest.bank.purse_of(part), state)).collect();
+    let states: BTreeSet<_> =
+        restored.encumbrances.states().map(|(part, state)| (longest.bank.purse_of(part), state)).collect();
     for (account, state) in BTreeMap::from_iter(states) {
         let account = now(account);
         remarks.extend(match state {

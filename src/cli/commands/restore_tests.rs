@@ -1,6 +1,6 @@
 use super::*;
-use crate::ledger::{Block, Change, LEVEL_NEWEST, Operation, Removal};
-use crate::types::{FurtherUnit, Height, UnitTable};
+use crate::ledger::{Action, Block, Change, Details, Extras, LEVEL_NEWEST, Operation, Removal};
+use crate::types::{Amount, FurtherUnit, Height, UnitTable};
 
 fn entry(origin: &str, seq: u64, action: Action) -> Entry {
     Entry {
@@ -18,8 +18,11 @@ fn source(log: Option<(&str, Vec<Entry>)>) -> RestoreSource {
     let nodes = ["A", "B", "C"].map(|name| name.parse::<NodeId>().unwrap());
     let genesis = Genesis::with_equal_openings(nodes, Amount::new(100)).unwrap();
     let bank = Bank::new(&genesis);
-    let log = log.map(|(node, log)| (node.parse().unwrap(), log.last().map_or(Seq(0), |entry| entry.seq), log));
-    RestoreSource { name: "here".to_owned(), hashes: vec![genesis.id()], genesis, bank, log, extras: Extras::default() }
+    let log = log.map(|(node, entries)| {
+        let (node, last) = (node.parse().unwrap(), entries.last().map_or(Seq(0), |entry| entry.seq));
+        SurvivingLog { node, height: Height(0), last, entries, extras: Extras::default() }
+    });
+    RestoreSource { name: "here".to_owned(), hashes: vec![genesis.id()], genesis, bank, log }
 }
 
 #[test]
@@ -98,9 +101,10 @@ fn a_hold_that_no_block_has_is_not_in_the_new_bank_and_can_be_made_again() {
         vec![entry("A", 1, hold(50)), entry("A", 2, hold(20)), entry("A", 3, hold(0)), entry("A", 4, pay("A", "B", 1))];
     let mut old = source(Some(("A", log)));
     let held = |note| Details::new("", note, None).unwrap().held_until(4_102_444_800_000);
-    old.extras.put(Seq(1), held("room 12"));
-    old.extras.put(Seq(2), held("boat"));
-    old.extras.put(Seq(3), Details::default().out_of(2.into()));
+    let extras = &mut old.log.as_mut().unwrap().extras;
+    extras.put(Seq(1), held("room 12"));
+    extras.put(Seq(2), held("boat"));
+    extras.put(Seq(3), Details::default().out_of(2.into()));
     let (bank, longest) = (old.bank.clone(), source(None));
     let restored = restore(&[old], &bank);
     let remarks = remarks(&longest, &restored).join("\n");

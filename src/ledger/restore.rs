@@ -1,0 +1,143 @@
+//! The balances of a bank that has lost a majority of its stores: its longest chain, and the logs that survive.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::encumbrances::{AccountEvent, Encumbrances};
+use super::{Action, Bank, Entry, Extras};
+use crate::types::{AccountId, Amount, Height, NodeId, Seq};
+
+/// Maximum number of new names to try for an account.
+const NAMES_MAX: usize = 1_000;
+
+/// The local log in one copy of a store.
+pub(crate) struct SurvivingLog {
+    pub(crate) node: NodeId,
+    /// Height of the chain in that store.
+    pub(crate) height: Height,
+    /// Number of the node's last entry, settled or not.
+    pub(crate) last: Seq,
+    pub(crate) entries: Vec<Entry>,
+    /// Details of the entries.
+    pub(crate) extras: Extras,
+}
+
+/// Content of the new bank, and what is missing in it.
+pub(crate) struct Restored {
+    pub(crate) balances: BTreeMap<AccountId, Amount>,
+    /// Unsettled entries of the old bank that could be applied.
+    pub(crate) added: Vec<Entry>,
+    /// Holds and states of the old bank. The new one begins without them.
+    pub(crate) encumbrances: Encumbrances,
+    /// Unsettled entries that could not be applied, because an earlier entry is missing.
+    pub(crate) unfit: Vec<Entry>,
+    /// Nodes without a store among the sources.
+    pub(crate) without_store: BTreeSet<NodeId>,
+    /// Nodes whose stores are older than the longest chain, with their last known entry. They may have approved more
+    /// after it.
+    pub(crate) behind: BTreeMap<NodeId, Seq>,
+    /// Accounts of nodes that had left, with their names in the new bank.
+    pub(crate) renamed: BTreeMap<AccountId, AccountId>,
+}
+
+impl Restored {
+    /// Returns the state of `bank`, plus the entries that can be applied of the newest log of each node.
+    pub(crate) fn new<'a>(bank: &Bank, logs: impl Iterator<Item = &'a SurvivingLog>) -> Self {
+        let mut newest: BTreeMap<NodeId, &SurvivingLog> = BTreeMap::new();
+        // The unsettled entries of a node were given up when it left the bank.
+        for log in logs.filter(|log| bank.nodes().any(|node| node == log.node)) {
+            if newest.get(&log.node).is_none_or(|known| (known.last, known.height) < (log.last, log.height)) {
+                newest.insert(log.node, log);
+            }
+        }
+        let behind = newest.values().filter(|log| log.height < bank.height());
+        let mut restored = Self {
+            balances: bank.balances().iter().map(|(account, amount)| (*account, *amount)).collect(),
+            added: Vec::new(),
+            encumbrances: bank.marks().clone(),
+            unfit: Vec::new(),
+            without_store: bank.nodes().filter(|node| !newest.contains_key(node)).collect(),
+            behind: behind.map(|log| (log.node, bank.watermark(log.node).max(log.last))).collect(),
+            renamed: BTreeMap::new(),
+        };
+        let is_unsettled = |entry: &Entry| entry.seq > bank.watermark(entry.origin);
+        restored.add(newest.values().map(|log| log.entries.iter().copied().filter(is_unsettled).collect()).collect());
+        let event = |entry: &Entry| AccountEvent::of(&entry.operation, newest[&entry.origin].extras.details(entry.seq));
+        restored.added.iter().filter_map(event).for_each(|event| restored.encumbrances.apply(event));
+        restored
+    }
+
+    /// Applies the entries of each log in their order. An entry may wait for another log, which opens an account or
+    /// sends money.
+    fn add(&mut self, mut logs: Vec<VecDeque<Entry>>) {
+        loop {
+            let before = self.added.len();
+            for log in &mut logs {
+                let fits = log.iter().take_while(|entry| apply(&mut self.balances, entry.operation.action)).count();
+                self.added.extend(log.drain(..fits));
+            }
+            if self.added.len() == before {
+                match logs.iter_mut().find_map(VecDeque::pop_front) {
+                    Some(entry) => self.unfit.push(entry),
+                    None => return,
+                }
+            }
+        }
+    }
+
+    /// Returns how many approvals the balances include. Holds and states of accounts are not in the new bank.
+    pub(crate) fn applied_count(&self) -> usize {
+        let is_booked =
+            |entry: &&Entry| matches!(entry.operation.action, Action::Open { .. } | Action::Transfer { .. });
+        self.added.iter().filter(is_booked).count()
+    }
+
+    /// Merges shares into their accounts, and moves the accounts of nodes that had left to the nodes that served them
+    /// last.
+    ///
+    /// An account keeps its name if that is free there.
+    pub(crate) fn rehome_accounts(&mut self, bank: &Bank, nodes: &BTreeSet<NodeId>) {
+        // The new bank begins without shares. Each site gets its share again with the first payment there.
+        let shares: Vec<_> = self.balances.keys().filter(|account| account.is_share()).copied().collect();
+        for share in shares {
+            let whole = self.balances.get(&share.purse()).copied();
+            if let Some(sum) = whole.and_then(|whole| whole.checked_add(self.balances[&share])) {
+                self.balances.remove(&share);
+                self.balances.insert(share.purse(), sum);
+            }
+        }
+        let homeless: Vec<_> =
+            self.balances.keys().filter(|account| !nodes.contains(&account.home())).copied().collect();
+        for account in homeless {
+            let (name, gone, home) = (account.name(), account.home(), bank.home_of(account));
+            // Long names are cut to make room for the suffix. They keep the word of their unit (U1).
+            let others = (1..).map(|number| format!("{name:.10}.{gone}.{number}"));
+            let names = [name.to_owned(), format!("{name:.15}.{gone}")].into_iter().chain(others);
+            let free =
+                |name: String| AccountId::new(&name, home).ok().filter(|account| !self.balances.contains_key(account));
+            let Some(new) = names.take(NAMES_MAX).find_map(free) else { continue };
+            let balance = self.balances.remove(&account).unwrap_or_default();
+            self.balances.insert(new, balance);
+            self.renamed.insert(account, new);
+        }
+    }
+}
+
+/// Applies an action to the balances. Returns false, and changes nothing, if that is impossible.
+fn apply(balances: &mut BTreeMap<AccountId, Amount>, action: Action) -> bool {
+    match action {
+        Action::Open { account } => {
+            let is_new = !balances.contains_key(&account);
+            balances.entry(account).or_default();
+            is_new
+        }
+        // The new bank begins without holds and account states.
+        Action::Hold { .. } | Action::Set { .. } => true,
+        Action::Transfer { from, to, amount } => {
+            let debited = balances.get(&from).and_then(|balance| balance.checked_sub(amount));
+            let credited = balances.get(&to).and_then(|balance| balance.checked_add(amount));
+            let (Some(debited), Some(credited), true) = (debited, credited, from != to) else { return false };
+            balances.extend([(from, debited), (to, credited)]);
+            true
+        }
+    }
+}
