@@ -3,6 +3,7 @@
 use crate::ledger::effect::HaltReason;
 use crate::paxos::handshake::LinkRefusal;
 use crate::store::StoreError;
+use crate::types::shell::paxbank;
 
 /// The command that lets the bank accept a node with a new store.
 const REPLACE_HINT: &str = " (paxbank members replace)";
@@ -14,7 +15,7 @@ pub(crate) fn store_error_text(error: &StoreError) -> String {
         Corrupt { .. } | Gap { archive: Some(_), .. } | OtherArchive { .. } | WentBack { .. } => {
             format!("{error}{REPLACE_HINT}")
         }
-        Unsafe { address, .. } => format!("{error}; `paxbank doctor --store {address}` says more"),
+        Unsafe { address, .. } => format!("{error}; `{}` says more", paxbank("doctor").option("store", address)),
         _ => error.to_string(),
     }
 }
@@ -38,9 +39,9 @@ pub(crate) fn halt_text(reason: &HaltReason) -> String {
 pub(crate) fn link_refusal_text(refusal: &LinkRefusal) -> String {
     match refusal {
         LinkRefusal::Incarnation { peer, .. } => {
-            format!("{refusal}; for a new one, run paxbank members replace {peer}")
+            format!("{refusal}; for a new one, run {}", paxbank("members replace").arg(peer))
         }
-        LinkRefusal::Outside { own } => format!("{refusal}: run paxbank members replace {own}"),
+        LinkRefusal::Outside { own } => format!("{refusal}: run {}", paxbank("members replace").arg(own)),
         _ => refusal.to_string(),
     }
 }

@@ -6,6 +6,7 @@
 //! - [`Height`], [`Seq`], [`Hash`](struct@Hash): the position of a block and of an entry, and the identity of a block.
 //! - [`Ballot`], [`CollectionNumber`]: rounds of Paxos. [`Incarnation`], [`Epoch`]: a node's store, and its process.
 //! - [`entropy`]: the one source of randomness. `codec`: values as bytes. `text`, `text_file`: untrusted text.
+//! - `shell`: commands for people to copy.
 //!
 //! All of them are small, ordered and hashable, and are checked when they are created. They do not depend on messages
 //! or stores.
@@ -19,6 +20,7 @@ pub mod entropy;
 mod hash;
 mod names;
 mod shares;
+pub(crate) mod shell;
 #[doc(hidden)]
 pub mod text;
 #[cfg(feature = "client")]

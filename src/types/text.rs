@@ -16,7 +16,7 @@ pub fn printable(text: &str) -> String {
 }
 
 /// Returns true if a character is visible as itself after `before`.
-fn is_visible(c: char, before: Option<char>) -> bool {
+pub(super) fn is_visible(c: char, before: Option<char>) -> bool {
     match c {
         '"' | '\'' | '\\' | ' '..='~' => true,
         // Joiners shape Persian and Hindi letters, and emoji. Elsewhere they are invisible.

@@ -13,6 +13,7 @@ use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
 use crate::ledger::block::NODES_MAX;
 use crate::ledger::members::{Objection, View};
 use crate::ledger::{LEVEL_WITH_EXTRAS, Members};
+use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
 use crate::wire::members::{NO_ROOM, name_is_used_up};
@@ -159,14 +160,15 @@ fn refusal(View { me, nodes, .. }: &View<'_>, node: NodeId, objection: Objection
         matches!(objection, Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_) | Objection::NoRoom);
     let text = match objection {
         Objection::Belongs => {
-            format!("the bank has a node {node} already; if it has lost its store, run paxbank members replace {node}")
+            let replace = paxbank("members replace").arg(node);
+            format!("the bank has a node {node} already; if it has lost its store, run {replace}")
         }
         Objection::HasLeft => name_is_used_up(node),
         Objection::Full => format!("a bank has at most {NODES_MAX} nodes"),
         Objection::NotSeen => format!("{me} has not seen {node} recently; start it, and ask again"),
         // `node` must be down, because the operator has asked another node for the change.
         Objection::NoRoom if node != *me && nodes.contains(&node) => {
-            format!("{NO_ROOM}; run paxbank upgrade --without {node} first")
+            format!("{NO_ROOM}; run {} first", paxbank("upgrade").option("without", node))
         }
         Objection::NoRoom => format!("{NO_ROOM}; run paxbank upgrade first"),
         Objection::Unknown(stranger) => format!("the bank has no node {stranger}; it has {}", nodes_text(nodes)),

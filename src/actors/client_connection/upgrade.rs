@@ -16,6 +16,7 @@ use crate::actors::ledger::AddUnit;
 use crate::actors::message::{AccountView, AdminCommand, Collected};
 use crate::ledger::level::program_for;
 use crate::ledger::{AccountState, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_UNIT};
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit, UnitTableError};
 use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, Status, client_protocol_for};
 
@@ -182,7 +183,8 @@ impl Service {
         self.check_ready().await?;
         let AccountView { settled, state, .. } = self.account(to).await?;
         if state == AccountState::Closed {
-            return Err(failure(FailureCode::BadCall, format!("{to} is closed; run paxbank reopen {to} first")));
+            let reopen = paxbank("reopen").arg(to);
+            return Err(failure(FailureCode::BadCall, format!("{to} is closed; run {reopen} first")));
         }
         if settled.is_none() {
             return Err(failure(

@@ -31,6 +31,7 @@ use crate::paxos::message::PROTOCOL_VERSION;
 use crate::paxos::{Hello, Message, Refused};
 use crate::types::NodeId;
 use crate::types::codec;
+use crate::types::shell::paxbank;
 use crate::types::text::brief;
 use crate::wire::access::served::Whose;
 use crate::wire::access::tls::{self, Shown};
@@ -154,7 +155,7 @@ async fn answer(
                         own.node.do_send(Acquainted(peer));
                     }
                     network.do_send(StoreShown { peer, incarnation: hello.incarnation, let_in: false, secured: false });
-                    format!("the bank has no node {peer}; if it is to be one, run paxbank members add {peer}")
+                    format!("the bank has no node {peer}; if it is to be one, run {}", paxbank("members add").arg(peer))
                 }
                 _ => format!("{peer} is no peer of this node; compare the lists of nodes, --genesis and --opening"),
             };

@@ -9,6 +9,7 @@ use super::authority::{Authority, blocks, is_certificate};
 use crate::cli::files::access_file;
 use crate::store::durable::{create_parents, sync_name};
 use crate::types::ClientName;
+use crate::types::shell::paxbank;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::PLAIN;
 use crate::wire::access::{Identity, Party};
@@ -148,11 +149,8 @@ impl Folder {
                 return Err(format!("two parties are called {name}; they would share one file"));
             }
             if file.exists() {
-                let folder = self.path.display();
-                return Err(format!(
-                    "{} is there already; for a new one, run paxbank certs renew {folder} {name}",
-                    file.display()
-                ));
+                let renew = paxbank("certs renew").arg(self.path.display()).arg(&name);
+                return Err(format!("{} is there already; for a new one, run {renew}", file.display()));
             }
             names.push(name.to_lowercase());
         }

@@ -17,6 +17,7 @@ use serde_json::json;
 pub(super) use self::folder::AUTHORITY;
 use self::folder::{Folder, Made, bare_host};
 use super::{Failure, Report, remark};
+use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::{ClientName, NodeId};
 use crate::wire::access::{Identity, Party};
 
@@ -172,8 +173,8 @@ impl Renew {
         };
         let made = parties.iter().map(|(party, hosts)| folder.issue(*party, hosts)).collect::<Result<Vec<_>, _>>();
         let made = made.map_err(|why| {
-            let folder = self.folder.display();
-            format!("{why}; after fixing that, run paxbank certs renew {folder}, without --authority, for the rest of this step")
+            let renew = paxbank("certs renew").arg(self.folder.display());
+            format!("{why}; after fixing that, run {renew}, without --authority, for the rest of this step")
         })?;
         Ok(report(&made, next))
     }
@@ -185,11 +186,10 @@ impl Withdraw {
         let (withdrawn, with_tokens) = folder.withdraw(&self.names)?;
         let access = folder.access();
         let mut human = format!(
-            "{withdrawn} certificates of {} are rejected once each node has {}. For a new one: paxbank certs renew {} {}",
+            "{withdrawn} certificates of {} are rejected once each node has {}. For a new one: {}",
             self.names.join(", "),
             access.display(),
-            self.folder.display(),
-            self.names.join(" ")
+            self.names.iter().fold(paxbank("certs renew").arg(self.folder.display()), ShellCommand::arg)
         );
         for name in with_tokens {
             human +=

@@ -2,14 +2,13 @@
 
 use crate::client::json;
 use crate::ledger::{Details, Held};
-use crate::types::text::printable;
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, TransferId, Unit};
 
 /// Returns the command that holds money again.
 pub(super) fn hold_command(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> String {
-    let (amount, until, note) =
-        (Unit::of(from).digits(*amount), json::time(*until_ms), option("note", note.as_deref()));
-    format!("paxbank hold {from} {to} {amount} --until {until}{note}")
+    let hold = paxbank("hold").arg(from).arg(to).arg(Unit::of(from).digits(*amount));
+    hold.option("until", json::time(*until_ms)).option_if("note", note.as_deref()).to_string()
 }
 
 /// Returns the command that charges a hold again.
@@ -18,13 +17,8 @@ pub(super) fn charge_command(
     hold: TransferId,
     Details { reference, note, .. }: &Details,
 ) -> String {
-    let options = option("reference", reference.as_deref()) + &option("note", note.as_deref());
-    format!("paxbank transfer {from} {to} {} --from-hold {hold}{options}", Unit::of(from).digits(amount))
-}
-
-/// Returns an option with its text quoted for a shell, or an empty string if there is no text.
-fn option(name: &str, text: Option<&str>) -> String {
-    text.map_or_else(String::new, |text| format!(" --{name} '{}'", printable(text).replace('\'', "'\\''")))
+    let charge = paxbank("transfer").arg(from).arg(to).arg(Unit::of(from).digits(amount)).option("from-hold", hold);
+    charge.option_if("reference", reference.as_deref()).option_if("note", note.as_deref()).to_string()
 }
 
 #[cfg(test)]
@@ -41,9 +35,6 @@ mod tests {
         assert_eq!(hold_command(from, &held), expected);
         let details = Details::new("R-1", "", None).unwrap();
         let charge = charge_command((from, to, Amount::new(3)), 7.into(), &details);
-        assert_eq!(
-            charge,
-            "paxbank transfer uma@A rental@A 3 --from-hold 00000000000000000000000007 --reference 'R-1'"
-        );
+        assert_eq!(charge, "paxbank transfer uma@A rental@A 3 --from-hold 00000000000000000000000007 --reference R-1");
     }
 }

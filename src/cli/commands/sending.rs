@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use super::clocks::cause;
 use crate::cli::{Failure, remark};
-use crate::client::render::account_arguments;
 use crate::client::{Client, ClientError, Outcome, Receipt, Unknown, Why};
 use crate::ledger::Action;
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, AmountError, TransferId, Unit};
 
 /// Place where a command is typed. The advice on how to ask again depends on it.
@@ -63,9 +63,8 @@ impl Sending<'_> {
 
     fn print_id(&self, id: TransferId) {
         if self.typed != Typed::Prompt {
-            let (what, from) = (self.what, self.action.account());
-            let payer = account_arguments(from);
-            remark(format_args!("sending {what} with the id {id}; to ask for it later: paxbank outcome {id} {payer}"));
+            let (what, outcome) = (self.what, paxbank("outcome").arg(id).account(self.action.account()));
+            remark(format_args!("sending {what} with the id {id}; to ask for it later: {outcome}"));
         }
     }
 }

@@ -19,6 +19,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, nearest, number};
+use crate::types::shell::quoted_path;
 use crate::types::{Amount, AmountError, ClientName, Unit};
 use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
@@ -53,7 +54,7 @@ pub enum AccessFileError {
         file: String,
     },
     /// Other users can change the file.
-    #[error("{file} may be changed by other users (mode {mode:o}); run chmod go-w {file}")]
+    #[error("{file} may be changed by other users (mode {mode:o}); run chmod go-w {}", quoted_path(file))]
     Writable {
         /// The path of the file, as the user wrote it.
         file: String,

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use super::tls::{RedisTls, has_name};
+use crate::types::shell::quoted_path;
 
 const PORT: u16 = 6379;
 
@@ -106,7 +107,7 @@ impl RedisAddress {
         match &self.place {
             RedisPlace::Tcp { host, port } => format!("redis-cli{}", at(host, port)),
             RedisPlace::Tls { host, port } => format!("redis-cli --tls{}", at(host, port)),
-            RedisPlace::Unix(path) => format!("redis-cli -s {path}"),
+            RedisPlace::Unix(path) => format!("redis-cli -s {}", quoted_path(path)),
         }
     }
 }

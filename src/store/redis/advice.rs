@@ -11,6 +11,7 @@ use super::files::{LOG, LOG_PARTS, SNAPSHOT, ServerFiles};
 use super::info::Info;
 use crate::store::UnsafeSetting;
 use crate::types::NodeId;
+use crate::types::shell::{quoted, quoted_path};
 
 /// Introduction of a list of commands.
 const STEPS: &str = "do this in this order: ";
@@ -98,7 +99,8 @@ impl RedisServer<'_> {
         let cli = self.cli();
         if reply.starts_with("NOPERM") {
             let user = self.address.credentials.as_ref().and_then(|credentials| credentials.user());
-            return format!("let this user read them: `{cli} ACL SETUSER {} '+config|get'`", user.unwrap_or("default"));
+            let user = quoted(user.unwrap_or("default"));
+            return format!("let this user read them: `{cli} ACL SETUSER {user} '+config|get'`");
         }
         // A server with a log loads the log at its start, so do not replace its snapshot.
         let save = if self.info.has_log() { "NOSAVE" } else { "SAVE" };
@@ -126,7 +128,7 @@ impl RedisServer<'_> {
     /// Returns the commands that recover the store of a node from a file that the server did not load.
     pub(super) fn recover_store(&self, node: NodeId, unloaded: UnloadedFile, files: &ServerFiles) -> String {
         let found = files.path(unloaded);
-        let move_aside = |path: &Path| format!("mv {} {}", quoted(path), quoted(&unused_path(path, "old")));
+        let move_aside = |path: &Path| format!("mv {} {}", quoted_path(path), quoted_path(&unused_path(path, "old")));
         let stop = format!("{} SHUTDOWN NOSAVE", self.cli());
         let used = if self.info.has_log_in_parts() { &files.log_parts } else { &files.log };
         let recovery = match unloaded {
@@ -141,8 +143,8 @@ impl RedisServer<'_> {
                 let copy = unused_path(found, "copy");
                 // The server may overwrite its snapshot when it stops. A log may begin with a snapshot, so the copy can
                 // serve as a log.
-                let keep = format!("cp -p {} {}", quoted(found), quoted(&copy));
-                let take = format!("mv {} {}", quoted(&copy), quoted(&files.log));
+                let keep = format!("cp -p {} {}", quoted_path(found), quoted_path(&copy));
+                let take = format!("mv {} {}", quoted_path(&copy), quoted_path(&files.log));
                 steps(&[keep, stop, move_aside(used), take, self.start_command()])
             }
             UnloadedFile::Log | UnloadedFile::LogParts => steps(&[stop, move_aside(used), self.start_command()]),
@@ -157,9 +159,13 @@ impl RedisServer<'_> {
         let copy = directory.join(read.file_name().unwrap_or_default());
         let port = self.info.get("tcp_port").parse().unwrap_or(6379_u16).saturating_add(1);
         let commands = [
-            format!("mkdir {}", quoted(&directory)),
-            format!("cp -rp {} {}", quoted(files.path(unloaded)), quoted(&copy)),
-            format!("redis-server redis.conf --port {port}{} --dir {}", file_name_options(files), quoted(&directory)),
+            format!("mkdir {}", quoted_path(&directory)),
+            format!("cp -rp {} {}", quoted_path(files.path(unloaded)), quoted_path(&copy)),
+            format!(
+                "redis-server redis.conf --port {port}{} --dir {}",
+                file_name_options(files),
+                quoted_path(&directory)
+            ),
         ];
         let store = format!("redis://127.0.0.1:{port}/{}", self.address.database);
         format!("{}, and start the node with --store {store}", steps(&commands))
@@ -172,7 +178,7 @@ impl RedisServer<'_> {
             let others = settings.iter().filter(|setting| setting.name != "appendonly");
             let lines: String = others.map(|setting| format!("{} {}\\n", setting.name, setting.needed)).collect();
             // If the file has two lines for a setting, the last one wins.
-            commands.push(format!("printf '\\nappendonly yes\\n{lines}' >> {}", quoted(Path::new(file))));
+            commands.push(format!("printf '\\nappendonly yes\\n{lines}' >> {}", quoted_path(Path::new(file))));
         }
         // The present data is saved as a snapshot beside the log.
         commands.extend([format!("{} SHUTDOWN SAVE", self.cli()), self.start_command()]);
@@ -182,7 +188,7 @@ impl RedisServer<'_> {
     fn look_for_log(&self) -> String {
         let hint = self.files.as_ref().map_or_else(
             || "`appendonlydir` or `appendonly.aof` in its directory".to_owned(),
-            |files| format!("`ls -d {} {}`", quoted(&files.log_parts), quoted(&files.log)),
+            |files| format!("`ls -d {} {}`", quoted_path(&files.log_parts), quoted_path(&files.log)),
         );
         format!(
             "check on its machine whether there is a log that it did not read ({hint}); if there is one, CONFIG SET \
@@ -203,9 +209,10 @@ impl RedisServer<'_> {
     /// Returns the command that starts the server with its present files and configuration.
     fn start_command(&self) -> String {
         let program = Some(self.info.program()).filter(|name| name.contains("server")).unwrap_or("redis-server");
-        let file = self.info.configuration().map_or_else(|| "redis.conf".to_owned(), |file| quoted(Path::new(file)));
+        let file =
+            self.info.configuration().map_or_else(|| "redis.conf".to_owned(), |file| quoted_path(Path::new(file)));
         let mut command = format!("{program} {file} --port {}", self.info.get("tcp_port"));
-        let mut add = |name: &str, path: &Path| command.push_str(&format!(" --{name} {}", quoted(path)));
+        let mut add = |name: &str, path: &Path| command.push_str(&format!(" --{name} {}", quoted_path(path)));
         if let RedisPlace::Unix(path) = &self.address.place {
             add("unixsocket", Path::new(path));
         }
@@ -239,7 +246,7 @@ fn file_name_options(files: &ServerFiles) -> String {
         ("appendfilename", &files.log, LOG),
         ("appenddirname", &files.log_parts, LOG_PARTS),
     ];
-    let name = |path: &Path| quoted(Path::new(path.file_name().unwrap_or_default()));
+    let name = |path: &Path| quoted_path(Path::new(path.file_name().unwrap_or_default()));
     let others = names.into_iter().filter(|(_, path, default)| !path.ends_with(default));
     others.map(|(setting, path, _)| format!(" --{setting} {}", name(path))).collect()
 }
@@ -252,13 +259,6 @@ fn unused_path(path: &Path, extension: &str) -> PathBuf {
         PathBuf::from(name)
     };
     (0..).map(named).find(|path| !path.exists()).unwrap_or_else(|| named(0))
-}
-
-/// Quotes a path for a shell.
-fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+@%".contains(&byte);
-    if text.bytes().all(is_plain) { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
 }
 
 #[cfg(test)]

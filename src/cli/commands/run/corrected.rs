@@ -9,6 +9,7 @@ use super::slice::{Homes, Slice};
 use crate::cli::files::triplets::Triplet;
 use crate::client::{ClientError, Outcome, Receipt, Referred};
 use crate::ledger::{Approval, Cause, Verdict};
+use crate::types::shell::paxbank;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 
@@ -79,7 +80,8 @@ impl Homes {
             Some(more) if more > Amount::ZERO => {
                 // The command has the amount as users type it.
                 let (sum, typed) = (unit.show(more), unit.digits(more));
-                format!("; take {sum} back with --for {id}: paxbank transfer {to} {from} {typed} --for {id}")
+                let refund = paxbank("transfer").arg(to).arg(from).arg(typed).option("for", id);
+                format!("; take {sum} back with --for {id}: {refund}")
             }
             _ => format!(", with the id {id}; nothing more is paid for this reference"),
         };
