@@ -53,6 +53,7 @@ mod caller;
 mod calls;
 mod lists;
 mod members;
+mod older_clients;
 mod opening;
 mod orders;
 mod pulse;

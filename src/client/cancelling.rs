@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use super::payer::Payer;
 use super::payments::interrupted;
-use super::reads::{Missed, MoreAnswers, Retry};
+use super::reads::{Missed, MoreAnswers, Retry, is_impossible_share};
 use super::transfers::Cancelling;
 use super::{Client, Findings, Receipt, moment_after};
 use crate::ledger::{Action, Answer, Cause, Found, Reason, Verdict, Wait};
@@ -233,6 +233,10 @@ impl Client {
         let mut receipts = Vec::new();
         for part in parts {
             let response = self.try_once(node, until, CallBody::Cancel { id, account: *part }).await;
+            if response.as_ref().is_err_and(|(error, _)| is_impossible_share(*part, error)) {
+                receipts.push((*part, self.never_executed().by(*part)));
+                continue;
+            }
             let response = response.map_err(|(error, retry)| match error.node_error() {
                 Some(last) if last.code() == FailureCode::Version.name() => (ClientError::WrongPlace(last), retry),
                 _ => (error, retry),

@@ -36,7 +36,7 @@ pub(super) const REPLY_LIMITS: FrameLimits =
 /// arrives after three round trips.
 const GREETING_TIME_FACTOR: u32 = 5;
 
-/// Maximum number of frames that wait for the writer. Each has at most a megabyte.
+/// Maximum number of frames that wait for the writer. Each has less than two megabytes.
 const QUEUE_FRAMES: usize = 16;
 
 /// Maximum number of calls that wait for their answers.

@@ -108,7 +108,7 @@ impl Client {
         }
         for share in self.shares_elsewhere(account) {
             let site = share.home();
-            if reachable.get(&site) == Some(&false) || !self.stands_in(site, soon()).await {
+            if reachable.get(&site) == Some(&false) || !self.stands_in(share, soon()).await {
                 reachable.insert(site, false);
                 continue;
             }

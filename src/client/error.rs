@@ -191,7 +191,7 @@ pub enum NodeError {
         why: String,
     },
     /// The bank has no node of that name.
-    #[error("this bank has no node {node}; it has {known}")]
+    #[error("this bank has no node {node}; it has {known}{}", .node.advice_if_domain())]
     UnknownNode {
         /// Name of the node.
         node: NodeId,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::reads::is_too_old;
+use super::reads::{is_impossible_share, is_too_old};
 use super::{Balance, Client, ClientError, FromNode, HoldPage, PartBalance, Payer, ReadLevel, WholeBalance, millis};
 use crate::ledger::HoldId;
 use crate::ledger::home::sum;
@@ -67,7 +67,7 @@ impl Client {
             match self.ask(Some(node), true, within, ask).await {
                 Ok((_, ReplyBody::Balance(balance))) if balance.account == share => Ok(Some(balance)),
                 Ok((node, _)) => Err(self.unexpected_response(node, "a balance")),
-                Err(error) if error.code() == "unknown_account" => Ok(None),
+                Err(error) if error.code() == "unknown_account" || is_impossible_share(share, &error) => Ok(None),
                 Err(error) => Err(error),
             }
         });

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::Client;
 use crate::ledger::{Details, Found, Verdict};
 use crate::types::{AccountId, NoShare, NodeId};
-use crate::wire::client::STANDS_IN;
+use crate::wire::client::{READS_EXTENDED, STANDS_IN};
 
 /// The payments that a search or a cancellation is about. The same id may be used with several accounts, and by several
 /// sites of one account.
@@ -93,9 +93,10 @@ impl Client {
         others.filter_map(|site| account.at(*site).ok()).collect()
     }
 
-    /// Returns true if a site can be reached, and its program can stand in for the home of an account.
-    pub(super) async fn stands_in(&self, site: NodeId, until: Instant) -> bool {
-        self.directory.connection(Some(site), until).await.is_ok_and(|at| at.protocol_version() >= STANDS_IN)
+    /// Returns true if the site of a share can be reached, and its program can stand in for the home of the account.
+    pub(super) async fn stands_in(&self, share: AccountId, until: Instant) -> bool {
+        let needed = if share.is_extended() { READS_EXTENDED } else { STANDS_IN };
+        self.directory.connection(Some(share.home()), until).await.is_ok_and(|at| at.protocol_version() >= needed)
     }
 
     /// Returns the nodes that decide about payments of this payer. `None` stands for all nodes.

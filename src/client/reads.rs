@@ -364,6 +364,12 @@ pub(super) fn too_old(node: NodeId) -> ClientError {
     ClientError::Failed(Arc::new(NodeError::Failed { node, failure }))
 }
 
+/// Returns true if a call about a share has failed because the node or its chain has no room for the name. The node has
+/// neither money nor payments of the share then (N2).
+pub(super) fn is_impossible_share(share: AccountId, error: &ClientError) -> bool {
+    share.is_extended_share() && error.code() == FailureCode::Version.name()
+}
+
 /// Returns true if a node lacks a call.
 pub(super) fn is_too_old(error: &ClientError) -> bool {
     matches!(error.node_error().as_deref(), Some(NodeError::Failed { failure, .. }) if failure.code == FailureCode::Version)

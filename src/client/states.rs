@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::payments::interrupted;
+use super::reads::is_impossible_share;
 use super::reads::{Missed, MoreAnswers, Retry};
 use super::transfers::NewState;
 use super::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
@@ -142,7 +143,7 @@ impl Client {
         if !self.serves_clients(account.home(), change.skip_at()).await {
             for share in self.shares_elsewhere(account) {
                 let skip_at = change.skip_at();
-                if self.stands_in(share.home(), skip_at).await && self.serves_clients(share.home(), skip_at).await {
+                if self.stands_in(share, skip_at).await && self.serves_clients(share.home(), skip_at).await {
                     return if self.is_other_account(share, change.skip_at()).await { account } else { share };
                 }
             }
@@ -167,6 +168,7 @@ impl Client {
                 Some(Ok(Receipt { outcome: Outcome::Approved(approval), .. })) => approvals.push((part, approval)),
                 Some(result) if part == account => return result,
                 Some(Ok(Receipt { outcome: Outcome::Refused(_), .. })) => {}
+                Some(Err(error)) if is_impossible_share(part, &error) => {}
                 _ => drop(not_heard.insert(self.directory.serving_node(part.home()))),
             }
         }
@@ -228,7 +230,7 @@ impl Client {
             if sites.contains(&self.directory.serving_node(part.home())) {
                 match self.settled_at(node, part, Instant::now() + SITE_WITHIN).await {
                     Ok(balance) => sum = sum.checked_add(balance.settled)?,
-                    Err(error) if error.code() == "unknown_account" => {}
+                    Err(error) if error.code() == "unknown_account" || is_impossible_share(part, &error) => {}
                     Err(_) => return None,
                 }
             }

@@ -199,7 +199,7 @@ pub(super) struct HoldsParams {
 
 /// Reads `next` of a page of holds: the payer and the id, with a colon between them.
 fn parse_next(text: &str) -> Result<(AccountId, TransferId), Problem> {
-    let hold = text.split_once(':').and_then(|(from, id)| Some((from.parse().ok()?, id.parse().ok()?)));
+    let hold = text.rsplit_once(':').and_then(|(from, id)| Some((from.parse().ok()?, id.parse().ok()?)));
     hold.ok_or_else(|| Problem::usage("after is the value of `next` in the previous page"))
 }
 

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::extras::Extras;
+use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT};
 use crate::types::codec::Reader;
 use crate::types::{AccountId, Amount, Hasher, NodeId, Seq, TransferId};
 
@@ -113,6 +114,25 @@ impl Action {
         matches!(self, Self::Transfer { .. } | Self::Open { .. })
     }
 
+    /// Returns true if an account of the action has an extended name (N2).
+    #[inline]
+    pub(crate) fn is_extended(&self) -> bool {
+        match self {
+            Self::Transfer { from, to, .. } | Self::Hold { from, to, .. } => from.is_extended() || to.is_extended(),
+            Self::Open { account } | Self::Set { account, .. } => account.is_extended(),
+        }
+    }
+
+    /// Returns the lowest level of a chain that may contain the action.
+    #[inline]
+    pub(crate) fn level(&self) -> u8 {
+        match self {
+            _ if self.is_extended() => LEVEL_FIFTH,
+            Self::Transfer { .. } | Self::Open { .. } => LEVEL_FIRST,
+            Self::Hold { .. } | Self::Set { .. } => LEVEL_WITH_UNIT,
+        }
+    }
+
     /// Returns the account whose home must approve the action.
     pub fn account(&self) -> AccountId {
         match *self {
@@ -145,7 +165,10 @@ pub struct Operation {
 }
 
 /// The largest encoded size of an operation in a record or a frame.
-pub const OPERATION_BYTES_MAX: usize = 140;
+pub const OPERATION_BYTES_MAX: usize = 204;
+
+/// The largest encoded size of an operation without extended names. Earlier releases reject blocks with larger ones.
+pub(super) const SHORT_OPERATION_BYTES_MAX: usize = 140;
 
 /// The id of entries that end holds after their end time. Clients cannot use it.
 pub(crate) const EXPIRY_ID: u128 = 0;
@@ -320,8 +343,8 @@ mod tests {
 
     #[test]
     fn the_longest_operation_keeps_within_its_bound() {
-        let home = "n".repeat(16).parse().unwrap();
-        let account = AccountId::new(&"a".repeat(32), home).unwrap();
+        let [home, site] = ["n", "s"].map(|letter| letter.repeat(16).parse().unwrap());
+        let account = AccountId::new(&"a".repeat(46), home).unwrap().at(site).unwrap();
         let action = Action::Transfer { from: account, to: account, amount: Amount::new(u64::MAX) };
         let operation = Operation { id: u128::MAX.into(), action };
         assert!(rmp_serde::to_vec_named(&operation).unwrap().len() <= OPERATION_BYTES_MAX);

@@ -24,6 +24,9 @@ pub const LEVEL_WITH_UNIT: u8 = 3;
 /// Adds further units (U1), and references that other sites have used, which homes must find in the chain (S10).
 pub const LEVEL_FOURTH: u8 = 4;
 
+/// Adds names of accounts with more than 32 bytes or with a colon (N2).
+pub const LEVEL_FIFTH: u8 = 5;
+
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;
 
@@ -47,6 +50,7 @@ pub(crate) const LEVELS: &[Versions] = &[
     Versions { program: "0.2.0", protocol: 4, export: 2, growing_export: 3 },
     Versions { program: "0.3.0", protocol: 5, export: 4, growing_export: 5 },
     Versions { program: "0.4.0", protocol: 6, export: 6, growing_export: 7 },
+    Versions { program: "0.5.0", protocol: 7, export: 8, growing_export: 9 },
 ];
 
 /// Returns the versions of a level, or those of the nearest one that this program knows.
@@ -154,6 +158,7 @@ impl Change {
         match self {
             Self::Level(_) => LEVEL_FIRST,
             Self::Replace(_) | Self::Add(_) | Self::Remove(_) => LEVEL_WITH_EXTRAS,
+            Self::Supply(supply) if supply.to.is_extended() => LEVEL_FIFTH,
             Self::Unit(_) | Self::Supply(_) => LEVEL_WITH_UNIT,
             Self::FurtherUnit(_) => LEVEL_FOURTH,
         }
@@ -173,7 +178,7 @@ impl Change {
             Self::Add(addition) => addition.bytes_bound(),
             Self::Remove(removal) => removal.bytes_bound(),
             Self::Unit(_) => 32,
-            Self::Supply(_) => 160,
+            Self::Supply(_) => 192,
             Self::FurtherUnit(_) => 64,
         }
     }

@@ -95,6 +95,18 @@ impl Order {
         self.len() == 0
     }
 
+    /// Returns true if an account of the order has an extended name (N2).
+    pub(crate) fn is_extended(&self) -> bool {
+        match self {
+            Self::Transfers(..) | Self::Payments(_) | Self::UpTo(_) => {
+                self.transfers().any(|(request, _)| request.from.is_extended() || request.to.is_extended())
+            }
+            Self::Open(Opening { account, .. }) | Self::Set { account, .. } | Self::Cancel { account, .. } => {
+                account.is_extended()
+            }
+        }
+    }
+
     /// Returns the ids of the requests, in their order.
     pub(crate) fn ids(&self) -> Vec<TransferId> {
         match self {

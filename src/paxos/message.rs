@@ -22,7 +22,8 @@ pub const PROTOCOL_VERSION: u32 = 2;
 /// - 4: logs and blocks of format level 2.
 /// - 5: logs and blocks of format level 3.
 /// - 6: chains of format level 4.
-pub const PROTOCOL_NEWEST: u32 = 6;
+/// - 7: chains of format level 5.
+pub const PROTOCOL_NEWEST: u32 = 7;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.
 pub const fn protocol_for(level: u8) -> u32 {

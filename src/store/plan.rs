@@ -40,7 +40,7 @@ impl Payload {
         match self {
             Self::Block(block) => record::block(key, block),
             Self::Log(first, groups, extras) => record::log(key, *first, groups, extras),
-            Self::Refused(batch) => record::encode(key, Kind::Refused, batch),
+            Self::Refused(batch) => record::refused(key, batch),
             Self::Checkpoint(part) => record::checkpoint(key, part),
             Self::Slot(slot) => record::slot(key, slot),
             Self::Horizon(horizon) => record::encode(key, Kind::Horizon, horizon),

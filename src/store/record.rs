@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::{Head, StoreError, field};
 use crate::ledger::effect::Slot;
 use crate::ledger::{
-    Block, Checkpoint, Extras, Genesis, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Operation, Refusal,
+    Block, Checkpoint, Extras, Genesis, LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Operation,
+    Refusal,
 };
 use crate::types::codec;
 use crate::types::{Ballot, Hash, Hasher, Incarnation, NodeId, Seq, TransferId};
@@ -73,10 +74,12 @@ impl Kind {
         match self {
             // The version is the format level that a reader must know. Older programs reject the store before they
             // change anything.
-            Self::Genesis | Self::Block | Self::Log | Self::Head | Self::Slot | Self::Checkpoint => LEVEL_NEWEST,
+            Self::Genesis | Self::Block | Self::Log | Self::Head | Self::Slot | Self::Checkpoint | Self::Refused => {
+                LEVEL_NEWEST
+            }
             Self::WalState => BLOCKS_FILE_VERSION,
             Self::WalHeader => WAL_VERSION,
-            Self::Refused | Self::Identity | Self::Peer | Self::Horizon | Self::Epoch => VERSION,
+            Self::Identity | Self::Peer | Self::Horizon | Self::Epoch => VERSION,
         }
     }
 }
@@ -228,8 +231,8 @@ impl WalHeader {
 
 /// Encodes a record in the first format.
 ///
-/// Records with several formats have functions of their own: [`block`], [`genesis`], [`slot`], [`log`], [`head`] and
-/// [`checkpoint`].
+/// Records with several formats have functions of their own: [`block`], [`genesis`], [`slot`], [`log`], [`refused`],
+/// [`head`] and [`checkpoint`].
 ///
 /// # Panics
 /// If MessagePack cannot represent the type. This is a bug in the program, and its first test finds it.
@@ -245,6 +248,13 @@ pub fn block(key: &str, block: &Block) -> Vec<u8> {
 /// Encodes the genesis of a bank.
 pub fn genesis(key: &str, genesis: &Genesis) -> Vec<u8> {
     encode_as(key, genesis.level(), Kind::Genesis, |bytes| codec::encode_into(bytes, genesis))
+}
+
+/// Encodes refusals.
+pub fn refused(key: &str, batch: &RefusedBatch) -> Vec<u8> {
+    let is_extended = batch.refusals.iter().any(|refusal| refusal.action.is_extended());
+    let version = if is_extended { LEVEL_FIFTH } else { VERSION };
+    encode_as(key, version, Kind::Refused, |bytes| codec::encode_into(bytes, batch))
 }
 
 /// Encodes a head.
@@ -266,12 +276,12 @@ pub fn log(key: &str, first: Seq, groups: &[Vec<Operation>], extras: &Extras) ->
         #[serde(skip_serializing_if = "Extras::is_blank")]
         extras: &'a Extras,
     }
-    let is_plain = groups.iter().flatten().all(|operation| operation.action.is_plain());
-    let version = match is_plain && !extras.has_terms() {
-        false => LEVEL_WITH_UNIT,
-        true if extras.is_blank() => VERSION,
-        true => LEVEL_WITH_EXTRAS,
+    let of_extras = match extras.has_terms() {
+        true => LEVEL_WITH_UNIT,
+        false if extras.is_blank() => VERSION,
+        false => LEVEL_WITH_EXTRAS,
     };
+    let version = groups.iter().flatten().map(|operation| operation.action.level()).fold(of_extras, u8::max);
     encode_as(key, version, Kind::Log, |bytes| {
         let operations = Joined { groups, count: groups.iter().map(Vec::len).sum() };
         bytes.reserve(operations.count * TYPICAL_OPERATION_BYTES);

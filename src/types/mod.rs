@@ -33,7 +33,10 @@ mod unit_table;
 pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
 pub use hash::{Hash, HashError, Hasher};
-pub use names::{ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, nodes_text};
+pub use names::{
+    ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, SHARE_NAME_BYTES_MAX,
+    nodes_text,
+};
 pub use shares::NoShare;
 pub use transfer_id::{TransferId, TransferIdError};
 pub use unit::{Sum, SumError, Unit, UnitError};

@@ -6,131 +6,24 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::Hasher;
 use super::hash::Part;
-use super::{Hasher, TransferId};
+
+mod error;
+mod padded;
+
+pub use error::NameError;
+use padded::{ACCOUNT_BYTES, NODE_BYTES, Name};
 
 /// Longest node name, in bytes.
 pub const NODE_NAME_BYTES_MAX: usize = 16;
-/// Longest account name before its `@home`, in bytes.
-pub const ACCOUNT_NAME_BYTES_MAX: usize = 32;
+/// Longest account name before its `@home`, in bytes. Only the name of a share can be longer.
+pub const ACCOUNT_NAME_BYTES_MAX: usize = 46;
+/// Longest name of a share before its `@site`, in bytes: that of its account, two dots, and the account's node.
+pub const SHARE_NAME_BYTES_MAX: usize = ACCOUNT_NAME_BYTES_MAX + 2 + NODE_NAME_BYTES_MAX;
 
-/// Number of characters that an error repeats of a name that is too long.
-const SHOWN_CHARACTERS: usize = 12;
-
-/// Why a text is no name of a node or an account.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NameError {
-    /// The name is empty.
-    #[error("a name is empty; give at least one character")]
-    Empty,
-    /// The name is too long.
-    #[error("the name that begins {name:?}… is too long ({bytes} bytes, {max} are allowed); {}", shorter(.name, *.max))]
-    TooLong {
-        /// The beginning of the name as given, or all of a UUID.
-        name: String,
-        /// Its length, in bytes.
-        bytes: usize,
-        /// The limit, in bytes.
-        max: usize,
-    },
-    /// The name contains something else than letters, digits, `-`, `_` and `.`.
-    #[error("the name {name:?} holds {character:?}; names are made of ASCII letters, digits, '-', '_' and '.'")]
-    Character {
-        /// The name as given.
-        name: String,
-        /// The first character that is not allowed.
-        character: char,
-    },
-}
-
-/// Returns advice for a name that is longer than `max` bytes.
-fn shorter(name: &str, max: usize) -> String {
-    match ulid_of(name) {
-        Some(ulid) if max == ACCOUNT_NAME_BYTES_MAX => {
-            format!("a UUID fits if it is written as the ULID of the same value: {ulid}")
-        }
-        _ => "write a shorter one".to_owned(),
-    }
-}
-
-/// Returns the ULID with the value of a UUID, which may have dashes and braces. It has 26 characters instead of 36.
-pub(super) fn ulid_of(uuid: &str) -> Option<TransferId> {
-    let digits = uuid.trim_matches(['{', '}']).replace('-', "");
-    let is_uuid = uuid.len() <= 38 && digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    u128::from_str_radix(&digits, 16).ok().filter(|_| is_uuid).map(TransferId::from)
-}
-
-/// True for each byte that a name may contain.
-const ALLOWED: [bool; 256] = {
-    let mut allowed = [false; 256];
-    let mut byte = 0_u8;
-    while byte < 128 {
-        allowed[byte as usize] = byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
-        byte += 1;
-    }
-    allowed
-};
-
-/// Up to `N` ASCII bytes, padded with zeros. So the derived order is that of the texts. `N` is a multiple of 16.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Name<const N: usize>([u8; N]);
-
-impl<const N: usize> std::hash::Hash for Name<N> {
-    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
-        // Numbers are quicker to hash than a slice, and the length is always the same.
-        let (parts, _) = self.0.as_chunks::<16>();
-        parts.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
-    }
-}
-
-impl<const N: usize> Name<N> {
-    fn parse(text: &str) -> Result<Self, NameError> {
-        if text.is_empty() {
-            return Err(NameError::Empty);
-        }
-        if text.len() > N {
-            let shown = if ulid_of(text).is_some() { text.len() } else { SHOWN_CHARACTERS };
-            let name = text.chars().take(shown).collect();
-            return Err(NameError::TooLong { name, bytes: text.len(), max: N });
-        }
-        if let Some(place) = text.bytes().position(|byte| !ALLOWED[usize::from(byte)]) {
-            // All characters before it have one byte, so this is a character boundary.
-            let character = text[place..].chars().next().unwrap_or_default();
-            return Err(NameError::Character { name: text.to_owned(), character });
-        }
-        let mut bytes = [0; N];
-        bytes[..text.len()].copy_from_slice(text.as_bytes());
-        Ok(Self(bytes))
-    }
-
-    /// Creates a name from allowed bytes. Returns `None` if there are none or too many.
-    fn of_allowed(bytes: &[u8]) -> Option<Self> {
-        let mut name = [0; N];
-        name.get_mut(..bytes.len())?.copy_from_slice(bytes);
-        (!bytes.is_empty()).then_some(Self(name))
-    }
-
-    fn len(&self) -> usize {
-        // Checks 16 bytes at a time, because this runs for each transfer that is stored, sent or hashed.
-        let (parts, _) = self.0.as_chunks::<16>();
-        let mut length = 0;
-        for (index, part) in parts.iter().enumerate() {
-            let part = u128::from_le_bytes(*part);
-            if part != 0 {
-                length = (index + 1) * 16 - part.leading_zeros() as usize / 8;
-            }
-        }
-        length
-    }
-
-    fn as_bytes(&self) -> &[u8] {
-        &self.0[..self.len()]
-    }
-
-    fn as_str(&self) -> &str {
-        std::str::from_utf8(self.as_bytes()).expect("names are ASCII: parse() let nothing else in")
-    }
-}
+/// Longest client name, in bytes.
+const CLIENT_NAME_BYTES_MAX: usize = 32;
 
 /// The name of a node, at most [`NODE_NAME_BYTES_MAX`] bytes. Nodes are ordered by name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -148,8 +41,13 @@ impl NodeId {
 
     /// Returns the node with this name, or `None` if the name is invalid. [`str::parse`] returns the reason.
     pub(crate) fn from_text(text: &[u8]) -> Option<Self> {
-        let is_name = text.iter().all(|byte| ALLOWED[usize::from(*byte)]);
-        Name::of_allowed(text).filter(|_| is_name).map(Self)
+        Name::of_allowed(text).filter(|_| NODE_BYTES.first_other(text).is_none()).map(Self)
+    }
+
+    /// Returns the end of the error message for a node that the bank lacks: advice if the name may be the domain of an
+    /// e-mail address, and otherwise nothing.
+    pub(crate) fn advice_if_domain(&self) -> String {
+        error::advice_if_domain(self.as_str())
     }
 }
 
@@ -157,7 +55,7 @@ impl FromStr for NodeId {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        Name::parse(text).map(Self)
+        Name::parse(text, &NODE_BYTES, NODE_NAME_BYTES_MAX).map(Self)
     }
 }
 
@@ -173,9 +71,9 @@ impl fmt::Debug for NodeId {
     }
 }
 
-/// The name of a client in its certificate and in access files, at most [`ACCOUNT_NAME_BYTES_MAX`] bytes.
+/// The name of a client in its certificate and in access files, at most 32 bytes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ClientName(Name<ACCOUNT_NAME_BYTES_MAX>);
+pub struct ClientName(Name<CLIENT_NAME_BYTES_MAX>);
 
 impl ClientName {
     /// The name as text.
@@ -188,7 +86,7 @@ impl FromStr for ClientName {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        Name::parse(text).map(Self)
+        Name::parse(text, &NODE_BYTES, CLIENT_NAME_BYTES_MAX).map(Self)
     }
 }
 
@@ -208,22 +106,24 @@ impl fmt::Debug for ClientName {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AccountId {
     home: NodeId,
-    name: Name<ACCOUNT_NAME_BYTES_MAX>,
+    name: Name<SHARE_NAME_BYTES_MAX>,
 }
 
 impl AccountId {
     /// Sorts before all accounts, as the beginning of a range.
     pub(crate) const FIRST: Self =
-        Self { home: NodeId(Name([0; NODE_NAME_BYTES_MAX])), name: Name([0; ACCOUNT_NAME_BYTES_MAX]) };
+        Self { home: NodeId(Name([0; NODE_NAME_BYTES_MAX])), name: Name([0; SHARE_NAME_BYTES_MAX]) };
 
     /// Creates the account `name@home`.
     pub fn new(name: &str, home: NodeId) -> Result<Self, NameError> {
-        Ok(Self { home, name: Name::parse(name)? })
+        let name_up_to = |max| Name::parse(name, &ACCOUNT_BYTES, max).map(|name| Self { home, name });
+        name_up_to(ACCOUNT_NAME_BYTES_MAX)
+            .or_else(|error| name_up_to(SHARE_NAME_BYTES_MAX).ok().filter(|share| share.is_share()).ok_or(error))
     }
 
     /// Creates an account from parts of valid names. Returns `None` if the name is too long.
     pub(super) fn of_parts(parts: &[&str], home: NodeId) -> Option<Self> {
-        let (mut name, mut length) = ([0; ACCOUNT_NAME_BYTES_MAX], 0);
+        let (mut name, mut length) = ([0; SHARE_NAME_BYTES_MAX], 0);
         for part in parts {
             name.get_mut(length..length + part.len())?.copy_from_slice(part.as_bytes());
             length += part.len();
@@ -238,11 +138,12 @@ impl AccountId {
 
     /// Returns the account with this name, or `None` if the name is invalid. [`str::parse`] returns the reason.
     pub(crate) fn from_text(text: &[u8]) -> Option<Self> {
-        let not_allowed = |byte: &u8| !ALLOWED[usize::from(*byte)];
-        let end = text.iter().position(not_allowed).unwrap_or(text.len());
-        match text.split_at(end) {
+        match text.split_at(ACCOUNT_BYTES.first_other(text).unwrap_or(text.len())) {
             (name, []) => NodeId::from_text(name).map(Self::of_node),
-            (name, [b'@', home @ ..]) => Some(Self { home: NodeId::from_text(home)?, name: Name::of_allowed(name)? }),
+            (name, [b'@', home @ ..]) => {
+                let account = Self { home: NodeId::from_text(home)?, name: Name::of_allowed(name)? };
+                (name.len() <= ACCOUNT_NAME_BYTES_MAX || account.is_share()).then_some(account)
+            }
             _ => None,
         }
     }
@@ -257,8 +158,14 @@ impl AccountId {
         self.name.as_str()
     }
 
+    /// Returns true if the name has more than 32 bytes, or a colon. Releases before 0.5.0 cannot read such a name (N2).
+    #[inline]
+    pub(crate) fn is_extended(&self) -> bool {
+        self.name.is_extended()
+    }
+
     /// The largest number of bytes that an account adds to the input of a hash.
-    pub(crate) const HASHED_BYTES_MAX: usize = 8 + ACCOUNT_NAME_BYTES_MAX + 8 + NODE_NAME_BYTES_MAX;
+    pub(crate) const HASHED_BYTES_MAX: usize = 8 + SHARE_NAME_BYTES_MAX + 8 + NODE_NAME_BYTES_MAX;
 
     /// Adds name and home to a hash.
     pub(crate) fn hash_into(&self, hasher: &mut Hasher) {
@@ -278,6 +185,9 @@ impl FromStr for AccountId {
     fn from_str(text: &str) -> Result<Self, NameError> {
         if let Some(account) = Self::from_text(text.as_bytes()) {
             return Ok(account);
+        }
+        if let Some(error) = NameError::of_email_address(text) {
+            return Err(error);
         }
         match text.split_once('@') {
             Some((name, home)) => Self::new(name, home.parse()?),
@@ -312,8 +222,8 @@ impl Serialize for AccountId {
         // Equals `Display`, but is quicker: this runs for each transfer that is stored or sent. Names are copied with
         // their padding, because copies of a constant length are quick.
         let (name, home) = (self.name.as_bytes(), self.home.as_bytes());
-        let mut text = [0; ACCOUNT_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];
-        text[..ACCOUNT_NAME_BYTES_MAX].copy_from_slice(&self.name.0);
+        let mut text = [0; SHARE_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];
+        text[..SHARE_NAME_BYTES_MAX].copy_from_slice(&self.name.0);
         let mut length = name.len();
         if name != home {
             text[length] = b'@';
@@ -383,21 +293,39 @@ mod tests {
         assert!(matches!("x@y@z".parse::<AccountId>(), Err(NameError::Character { character: '@', .. })));
         assert!(matches!("a\u{0}".parse::<NodeId>(), Err(NameError::Character { .. })));
         let long = "seventeen-letters".parse::<NodeId>().unwrap_err().to_string();
-        let expected =
-            "the name that begins \"seventeen-le\"… is too long (17 bytes, 16 are allowed); write a shorter one";
-        assert_eq!(long, expected);
+        let expected = "the name that begins \"seventeen-le\"… is too long (17 bytes, 16 are allowed); write a shorter";
+        assert!(long.starts_with(expected), "{long}");
+        assert!("a:b".parse::<NodeId>().is_err() && "a:b".parse::<ClientName>().is_err());
+        assert!("x".repeat(33).parse::<ClientName>().is_err() && "x@a:b".parse::<AccountId>().is_err());
     }
 
     #[test]
-    fn a_uuid_gets_the_advice_to_be_a_ulid_which_every_site_can_spend() {
-        let (uuid, ulid) = ("01563e3a-b5d3-d676-4c61-efb99302bd5b", "01ARZ3NDEKTSV4RRFFQ69G5FAV");
-        for name in [uuid.to_owned(), format!("{{{}}}", uuid.to_uppercase())] {
-            let message = format!("{name}@A").parse::<AccountId>().unwrap_err().to_string();
-            assert!(message.ends_with(&format!("the ULID of the same value: {ulid}")), "{message}");
+    fn n1_only_a_share_has_a_name_of_more_than_46_bytes() {
+        let name = "customer:01563e3a-b5d3-d676-4c61-efb99302bd5b0";
+        for text in [format!("{name}@A"), format!("{name}..{}@B", "n".repeat(16))] {
+            assert_eq!(text.parse::<AccountId>().unwrap().to_string(), text);
         }
-        let at_site = |name: &str| format!("{name}@East").parse::<AccountId>().unwrap().at("North".parse().unwrap());
-        assert!(at_site(ulid).is_ok());
-        let message = at_site(&uuid.replace('-', "")).unwrap_err().to_string();
-        assert!(message.ends_with(ulid), "{message}");
+        for text in [format!("{name}1@A"), format!("{name}..A@A"), format!("{name}1..A@B"), format!("{name}{name}@A")] {
+            let message = text.parse::<AccountId>().unwrap_err().to_string();
+            assert!(message.contains("46 are allowed") && message.contains("UUID"), "{message}");
+        }
+    }
+
+    #[test]
+    fn n2_a_name_is_extended_by_its_length_or_a_colon() {
+        let is_extended = |name: String| format!("{name}@A").parse::<AccountId>().unwrap().is_extended();
+        assert_eq!([1, 32, 33, 46].map(|length| is_extended("a".repeat(length))), [false, false, true, true]);
+        assert!([0, 15, 16, 31].iter().all(|before| is_extended("a".repeat(*before) + ":")));
+    }
+
+    #[test]
+    fn an_email_address_gets_the_advice_to_use_a_number() {
+        let long = format!("{}@example.com@A", "a".repeat(60));
+        for text in ["ann@example.com@A", "ann+shop@example.com", "ann@mail.example-shop.co.uk", &long] {
+            let message = text.parse::<AccountId>().unwrap_err().to_string();
+            assert!(message.contains("for ever") && message.contains("customer's number"), "{message}");
+        }
+        let advice = |node: &str| node.parse::<NodeId>().unwrap().advice_if_domain();
+        assert!(advice("example.com").contains("customer's number") && advice("eu.1").is_empty());
     }
 }

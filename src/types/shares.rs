@@ -4,7 +4,6 @@
 //! These functions see only names. Earlier releases opened ordinary accounts with such names, so an account is a share
 //! only if the account of the share exists (S1): see `Bank::share_of`.
 
-use super::names::ulid_of;
 use super::{AccountId, NodeId};
 
 /// Separates the name of the account from its home in the name of a share. The last one counts.
@@ -22,15 +21,13 @@ pub struct NoShare {
 }
 
 impl NoShare {
-    fn why(self) -> String {
-        if self.account.is_share() {
-            return "it is already the share of one site; name the account itself".to_owned();
-        }
-        let why = "the name of a share joins the account's name and its node, which are longer than 30 bytes, or have \
-                   dots where they meet; pay from the account without a site";
-        match ulid_of(self.account.name()) {
-            Some(ulid) => format!("{why}. A UUID is shorter as the ULID of the same value: {ulid}"),
-            None => why.to_owned(),
+    fn why(self) -> &'static str {
+        match self.account.is_share() {
+            true => "it is already the share of one site; name the account itself",
+            false => {
+                "the name of a share joins the account's name and its node with two dots, and these have dots where \
+                 they meet; pay from the account without a site"
+            }
         }
     }
 }
@@ -40,8 +37,7 @@ impl AccountId {
     /// its home.
     ///
     /// # Errors
-    /// [`NoShare`] if the name of the share would be too long, or would read as the share of another account. A share
-    /// has no shares.
+    /// [`NoShare`] if the name of the share would read as the share of another account. A share has no shares.
     pub fn at(self, site: NodeId) -> Result<Self, NoShare> {
         if site == self.home() && !self.is_share() {
             return Ok(self);
@@ -60,6 +56,12 @@ impl AccountId {
     /// Returns true if the account has the name of a share.
     pub fn is_share(self) -> bool {
         self.whole().is_some()
+    }
+
+    /// Returns true for a share whose name is extended although that of its account is not. Banks of earlier releases
+    /// have such accounts, and cannot have these shares (N2).
+    pub(crate) fn is_extended_share(self) -> bool {
+        self.is_extended() && !self.purse().is_extended()
     }
 
     fn whole(self) -> Option<Self> {
@@ -92,12 +94,19 @@ mod tests {
     }
 
     #[test]
-    fn an_account_has_no_share_if_its_name_would_be_ambiguous_or_too_long() {
+    fn an_account_has_no_share_if_its_name_would_be_ambiguous() {
         assert_eq!(at("alice..A@B", "C"), None, "a share has none");
         assert_eq!(at("alice@A..B", "C"), None, "it would be that of alice..A@B");
         assert_eq!(at("alice@.A", "B"), None, "it would be that of alice.@A");
-        assert_eq!(at(&format!("{}@South", "x".repeat(25)), "B").map(|share| share.len()), Some(34));
-        assert_eq!(at(&format!("{}@South", "x".repeat(26)), "B"), None, "with its node it has 31 bytes");
+    }
+
+    #[test]
+    fn n1_the_longest_name_has_a_share_at_the_longest_nodes() {
+        let whole = account(&format!("{}@{}", "x".repeat(46), "h".repeat(16)));
+        let share = whole.at("s".repeat(16).parse().unwrap()).unwrap();
+        assert_eq!((account(&share.to_string()).purse(), share.is_extended_share()), (whole, false));
+        assert!(account(&format!("{}..South@B", "x".repeat(26))).is_extended_share());
+        assert!(!account(&format!("{}..South@B", "x".repeat(25))).is_extended_share());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, Transfer};
+use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, READS_EXTENDED, Transfer};
 use crate::ledger::Details;
 use crate::types::{AccountId, TransferId};
 
@@ -124,7 +124,6 @@ impl CallBody {
     }
 
     /// Returns the first account that the call names and that `matches`.
-    #[cfg(feature = "node")]
     pub(crate) fn find_account(&self, matches: impl Fn(&AccountId) -> bool) -> Option<AccountId> {
         match (self.row().right, self) {
             (Right::Debit(transfers, _), _) => {
@@ -141,9 +140,21 @@ impl CallBody {
         matches!(self.row().right, Right::Debit(..) | Right::Supply)
     }
 
-    /// Returns the lowest version of the protocol that has this call.
+    /// Returns true if the call has an extended name, also in a filter or a cursor (N2).
+    pub(crate) fn is_extended(&self) -> bool {
+        let others = match self {
+            Self::Genesis { after } => [*after, None, None],
+            Self::HoldPage { after, .. } => [after.map(|(payer, _)| payer), None, None],
+            Self::Accounts(query) => [query.after, None, None],
+            Self::Payments(query) => [query.account, query.payer, query.payee],
+            _ => [None; 3],
+        };
+        others.iter().flatten().any(AccountId::is_extended) || self.find_account(AccountId::is_extended).is_some()
+    }
+
+    /// Returns the lowest version of the protocol that has this call, with its names.
     pub fn version(&self) -> u32 {
-        self.row().version
+        self.row().version.max(if self.is_extended() { READS_EXTENDED } else { 0 })
     }
 }
 

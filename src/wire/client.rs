@@ -32,7 +32,7 @@ pub use super::version::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
     TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
 };
-pub(crate) use super::version::{KNOWS_FURTHER_UNITS, STANDS_IN};
+pub(crate) use super::version::{KNOWS_FURTHER_UNITS, READS_EXTENDED, STANDS_IN};
 pub use super::welcome::Welcome;
 use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance};
 use crate::types::codec::{DecodeError, Reader};
@@ -40,7 +40,7 @@ use crate::types::{AccountId, Amount, FurtherUnit, Height, Incarnation, NodeId, 
 
 /// Limits for the frames of clients.
 pub const CALL_LIMITS: FrameLimits =
-    FrameLimits { bytes_max: 5 << 18, idle: Duration::from_secs(300), finish: Duration::from_secs(10) };
+    FrameLimits { bytes_max: 7 << 18, idle: Duration::from_secs(300), finish: Duration::from_secs(10) };
 
 /// Maximum length of a reply in bytes: a page of blocks that ends with the largest one.
 pub const REPLY_BYTES_MAX: usize = 16 << 20;
@@ -53,7 +53,7 @@ pub const DESCRIBED_MAX: usize = 2_048;
 
 /// Maximum number of payments in the reply to a search by reference.
 pub const REFERRED_MAX: usize = 1_000;
-/// Maximum number of holds in a reply, which take less than half of [`REPLY_BYTES_MAX`].
+/// Maximum number of holds in a reply, which fit into [`REPLY_BYTES_MAX`] with the longest names and notes.
 pub const HOLDS_TOLD_MAX: usize = 40_000;
 
 /// Maximum number of log entries in a reply.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::ledger::Genesis;
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
-/// Maximum number of accounts in a reply: half a megabyte with the longest names.
+/// Maximum number of accounts in a reply: less than a megabyte with the longest names.
 pub const GENESIS_PAGE_MAX: usize = 8_192;
 
 /// A page of the genesis.

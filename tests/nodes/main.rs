@@ -33,6 +33,7 @@ mod http_payments;
 mod lost_disks;
 #[cfg(feature = "http")]
 mod monitored;
+mod names;
 mod one_down;
 mod operators;
 mod own_ids;

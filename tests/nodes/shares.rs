@@ -212,7 +212,7 @@ async fn a_payment_that_cannot_use_a_share_is_rejected_with_a_reason() {
     for (command, reason) in [
         ("transfer alice..A@B C 1 --at C", "it is already the share of one site"),
         ("transfer alice@A B 1 --at B --for 01MAEH00MP7ME4M38RDFRV3HMW", "leave out the site"),
-        ("transfer a-name-of-thirty-bytes-or-more@A B 1 --at B", "longer than 30 bytes"),
+        ("transfer alice@.A B 1 --at B", "dots where they meet"),
     ] {
         let (status, answer) = run_json(&bank, command).await;
         let message = answer["error"]["message"].as_str().unwrap_or_default();

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use paxos_banking::effect::Effect;
 use paxos_banking::entropy::Entropy;
+use paxos_banking::ledger::entry::OPERATION_BYTES_MAX;
 use paxos_banking::ledger::{
     AccountState, Answer, Bank, Block, Candidate, Deadline, Described, Details, Extras, Genesis, Home, HomeAction,
     HomeLimits, HomeStart, Logs, Memory, Operation, Past, Progress, Replay, Request, SettledAt, Ticket, Value, Wait,
@@ -15,7 +16,7 @@ use paxos_banking::types::{AccountId, Amount, NodeId, Seq, TransferId};
 const HOMES: [&str; 3] = ["A", "B", "C"];
 const STEPS: usize = 150;
 /// Size of a block. It has room for few entries, so that some groups do not fit.
-const BLOCK_BYTES_MAX: usize = 1_260;
+const BLOCK_BYTES_MAX: usize = 9 * OPERATION_BYTES_MAX;
 
 fn node(name: &str) -> NodeId {
     name.parse().unwrap()

@@ -153,7 +153,10 @@ async fn run(seed: u64) -> RunStats {
     let mut plan = Plan::of_additions(seed);
     (plan.size, plan.late) = (if seed.is_multiple_of(3) { 3 } else { 5 }, &[]);
     let Plan { size, opening, timing, .. } = plan;
-    let (limits, more_accounts) = (HomeLimits::default(), &["card-1", "card-2", "card-3", "tips..A", "tips..eu"][..]);
+    let (limits, more_accounts) = (
+        HomeLimits::default(),
+        &["card-1", "card-2", "card:01563e3a-b5d3-d676-4c61-efb99302bd5b", "tips..A", "tips..eu"][..],
+    );
     let setup =
         Setup { seed, size, opening, more_accounts, network_quality: NetworkQuality::REORDERING, timing, limits };
     let mut world = World::start(setup).await;

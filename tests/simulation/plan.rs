@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::HomeLimits;
+use paxos_banking::ledger::entry::OPERATION_BYTES_MAX;
 use paxos_banking::node::Timing;
 
 use crate::faults::Fault;
@@ -160,7 +161,7 @@ fn limits(tight: bool, entropy: &mut Entropy) -> HomeLimits {
             settling_max: 3,
             ids_remembered_max: 20 + usize::try_from(entropy.below(40)).unwrap(),
             // The smaller size has room for three entries, so no PROMISE can offer a longer log.
-            block_bytes_max: if entropy.below(2) == 0 { 9 * 140 } else { 3 * 140 },
+            block_bytes_max: if entropy.below(2) == 0 { 9 * OPERATION_BYTES_MAX } else { 3 * OPERATION_BYTES_MAX },
             // Blocks that others chose during a write are not kept in memory, but fetched later.
             unapplied_max: 1,
             settle_at_entries: Some(6),

@@ -108,6 +108,11 @@ pub async fn three_with(opening: u64) -> BTreeMap<&'static str, Server> {
 
 /// Like [`three_with`], with a limited bandwidth between A and B in each direction.
 pub async fn three_over(opening: u64, bytes_a_second: Option<usize>) -> BTreeMap<&'static str, Server> {
+    three_of(|plan| Plan { opening, ..plan }, bytes_a_second).await
+}
+
+/// Like [`three_over`], with a change of each node's plan.
+pub async fn three_of(change: impl Fn(Plan) -> Plan, bytes_a_second: Option<usize>) -> BTreeMap<&'static str, Server> {
     let names = ["A", "B", "C"];
     let mut sockets = BTreeMap::new();
     for name in names {
@@ -123,7 +128,7 @@ pub async fn three_over(opening: u64, bytes_a_second: Option<usize>) -> BTreeMap
     let mut servers = BTreeMap::new();
     for (name, sockets) in sockets {
         let peers: Vec<_> = names.iter().filter(|peer| **peer != name).map(|p| (*p, addresses[p].clone())).collect();
-        servers.insert(name, Plan { opening, ..Plan::new(name, &names) }.start(sockets, &peers).await);
+        servers.insert(name, change(Plan::new(name, &names)).start(sockets, &peers).await);
     }
     for server in servers.values() {
         Client::greeted(server.client_address()).await.until_ready().await;

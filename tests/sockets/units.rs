@@ -17,7 +17,7 @@ fn further(word: &str, unit: &str) -> FurtherUnit {
     FurtherUnit::new(word.parse().unwrap(), unit.parse().unwrap())
 }
 
-async fn open(client: &Client, name: &str) {
+pub async fn open(client: &Client, name: &str) {
     let opening = Opening { id: client.new_id(), account: account(name), wait: Wait::Settled };
     assert!(matches!(client.open(opening, WITHIN).await, Ok(Outcome::Approved(_))));
 }
@@ -26,7 +26,7 @@ fn payment(client: &Client, from: &str, to: &str) -> Payment {
     Payment::new(client.new_id(), account(from), account(to), Amount::new(20))
 }
 
-async fn client_of_version(address: SocketAddr, newest: u32) -> bank::Client {
+pub async fn client_of_version(address: SocketAddr, newest: u32) -> bank::Client {
     let mut client = bank::Client::greeted(address).await;
     assert!(matches!(client.ask(CallBody::Greet { version: 2, newest, token: None }).await, ReplyBody::Welcome(_)));
     client

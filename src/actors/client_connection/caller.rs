@@ -11,7 +11,7 @@ use crate::wire::access::rights::{Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
 use crate::wire::client::{
-    CallBody, Failure, FailureCode, Hold, KNOWS_FURTHER_UNITS, ReplyBody, Status, client_protocol_for,
+    CallBody, Failure, FailureCode, Hold, KNOWS_FURTHER_UNITS, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
 };
 
 /// The client of a connection.
@@ -43,14 +43,18 @@ pub(super) enum Reads {
     Some(Arc<Credentials>, ClientName, OrdinaryAccounts),
     /// The client is no longer known, and can read nothing.
     Nothing,
-    /// The client's program knows no further units, so lists leave out their accounts (U7).
-    OwnUnitOnly(Box<Self>, OrdinaryAccounts),
+    /// The client's program has an earlier version, so lists leave out the accounts that it cannot use (U7, N3).
+    Older(Box<Self>, u32, OrdinaryAccounts),
 }
 
 impl Reads {
-    /// Limits the access to the accounts whose amounts a program of this version shows correctly.
+    /// Limits the access to the accounts whose names and amounts a program of this version shows correctly.
     pub(super) fn for_version(self, client_version: u32, ordinary: &OrdinaryAccounts) -> Self {
-        if client_version >= KNOWS_FURTHER_UNITS { self } else { Self::OwnUnitOnly(Box::new(self), ordinary.clone()) }
+        if client_version >= READS_EXTENDED {
+            self
+        } else {
+            Self::Older(Box::new(self), client_version, ordinary.clone())
+        }
     }
 
     /// Returns the visible part of a trace, or `None` if the client can read neither account.
@@ -61,31 +65,47 @@ impl Reads {
         if self.hides_unit_of(found.from) {
             return None;
         }
-        let sees_payer = self.may_read(found.from);
+        let sees_payer = self.has_right_to(found.from);
         if sees_payer || !matches!(found.verdict, Verdict::Refused(_)) {
-            return (sees_payer || self.may_read(found.to)).then_some(found);
+            return (sees_payer || self.has_right_to(found.to)).then_some(found);
         }
-        self.may_read(found.to).then(|| found.withheld())
+        self.has_right_to(found.to).then(|| found.withheld())
     }
 
-    pub(super) fn may_read(&self, account: AccountId) -> bool {
+    /// Returns true if the client has the right to read an account, and knows its unit. Its program may be unable to
+    /// read the name.
+    pub(super) fn has_right_to(&self, account: AccountId) -> bool {
         !self.hides_unit_of(account) && self.is_granted(|grants, ordinary| grants.may_read_in(ordinary, account))
     }
 
+    pub(super) fn may_read(&self, account: AccountId) -> bool {
+        !self.hides(account) && self.has_right_to(account)
+    }
+
+    /// Returns true if the client's program cannot use an account. It can use the shares of those that it can name.
+    pub(super) fn hides(&self, account: AccountId) -> bool {
+        self.hides_name_of(account) && !account.is_extended_share() || self.hides_unit_of(account)
+    }
+
+    fn hides_name_of(&self, account: AccountId) -> bool {
+        matches!(self, Self::Older(..)) && account.is_extended()
+    }
+
     /// Returns true if the client's program does not know the unit of an account.
-    pub(super) fn hides_unit_of(&self, account: AccountId) -> bool {
-        matches!(self, Self::OwnUnitOnly(_, ordinary) if ordinary.units().position_of(account) > 0)
+    fn hides_unit_of(&self, account: AccountId) -> bool {
+        matches!(self, Self::Older(_, ..KNOWS_FURTHER_UNITS, ordinary) if ordinary.units().position_of(account) > 0)
     }
 
     pub(super) fn may_read_hold(&self, hold: &Hold) -> bool {
-        self.may_read(hold.from) || self.may_read(hold.to)
+        let is_named = !self.hides_name_of(hold.from) && !self.hides_name_of(hold.to);
+        is_named && (self.may_read(hold.from) || self.may_read(hold.to))
     }
 
     pub(super) fn is_granted(&self, allows: impl FnOnce(&Grants, &OrdinaryAccounts) -> bool) -> bool {
         match self {
             Self::All => true,
             Self::Nothing => false,
-            Self::OwnUnitOnly(reads, _) => reads.is_granted(allows),
+            Self::Older(reads, ..) => reads.is_granted(allows),
             Self::Some(credentials, name, ordinary) => {
                 let grants = credentials.rights().ok().and_then(|rights| rights.clients.get(name));
                 grants.is_some_and(|grants| allows(grants, ordinary))

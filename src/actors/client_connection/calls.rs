@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use super::audit::{CallAudit, IntroducedClient};
+use super::older_clients::check_names;
 use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
@@ -93,8 +94,9 @@ impl ClientConnection {
         true
     }
 
-    /// Checks that the client knows the units of the call's accounts, and that it has the right to the call.
+    /// Checks that the client knows the names and units of the call's accounts, and that it has the right to the call.
     fn admit(&self, ask: &CallBody, known_units: KnownUnits) -> Result<(), Failure> {
+        check_names(ask, self.pulse.newest_version())?;
         known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
         self.caller.admit(ask)
     }

@@ -36,7 +36,7 @@ impl ReadAccess for Reads {
     }
 
     fn treats_alike(&self, one: AccountId, other: AccountId) -> bool {
-        // A unit hides only its own accounts, whatever the patterns cover.
-        !self.hides_unit_of(one) && !self.is_granted(|grants, _| !grants.reads_alike(one, other))
+        // A unit or a name hides only its own accounts, whatever the patterns cover.
+        !self.hides(one) && !self.is_granted(|grants, _| !grants.reads_alike(one, other))
     }
 }

@@ -17,8 +17,8 @@ use crate::actors::index::{ReadPast, Statements};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::{Collected, SubmitOrder};
 use crate::ledger::{
-    AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_FOURTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT,
-    Opening, Order, Past, Wait,
+    AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_WITH_EXTRAS,
+    LEVEL_WITH_UNIT, Opening, Order, Past, Wait,
 };
 use crate::store::index::{PastQuery, Question};
 use crate::types::Height;
@@ -30,6 +30,9 @@ const INDEX_WITHIN: Duration = Duration::from_secs(10);
 
 /// Time limit for a settlement that may bring the payment to refund.
 const SETTLED_WITHIN: Duration = Duration::from_secs(5);
+
+/// The names that need format level 5, for the message of a bank that lacks it.
+const EXTENDED_NAMES: &str = "names with a colon or of more than 32 bytes (at other sites, with their node, 30)";
 
 /// Returns the order in a call, or the failure of a malformed one, and how long the client waits for the answers.
 pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
@@ -94,8 +97,13 @@ impl ClientConnection {
                 self.ready.push_back(slot);
                 self.flush();
             }
-            // Every format level has room for these.
-            Ok(Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. }) | Err(_) => self.submit(slot, order, ctx),
+            // Every format level has room for these, except for their names.
+            Ok(ref plain @ (Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. }))
+                if self.service.has_room_for_names(plain) =>
+            {
+                self.submit(slot, order, ctx);
+            }
+            Err(_) => self.submit(slot, order, ctx),
             Ok(order) => {
                 let (service, index) = (self.service.clone(), self.statements.clone());
                 let client_version = self.pulse.newest_version();
@@ -172,6 +180,9 @@ impl Service {
     /// Raises the format level of the chain if the order needs that, and gets what the Ledger must know to decide it.
     async fn prepare(&self, index: &Statements, mut order: Order, client_version: u32) -> Result<Order, Failure> {
         order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
+        if !self.has_room_for_names(&order) {
+            self.ensure_level(LEVEL_FIFTH, EXTENDED_NAMES).await?;
+        }
         match &mut order {
             Order::Payments(payments) => {
                 // Older clients have always been able to use references at other sites, which counted only there.
@@ -196,6 +207,11 @@ impl Service {
             Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. } => {}
         }
         Ok(order)
+    }
+
+    /// Returns true if the format level of the chain has room for the names in an order (N2).
+    fn has_room_for_names(&self, order: &Order) -> bool {
+        self.ports.ordinary.level() >= LEVEL_FIFTH || !order.is_extended()
     }
 
     /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).

@@ -106,6 +106,7 @@ impl Answerer {
             let checked = subject.map(|account| known_units.check(&self.service.ports.ordinary.units(), account));
             let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(ReplyBody::Failed);
             reads.filter_response(&mut response, client_version);
+            response = self.service.fit_to_client(response, client_version).await.unwrap_or_else(ReplyBody::Failed);
             if let ReplyBody::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }

@@ -53,7 +53,7 @@ impl Answerer {
 
     async fn referred_in_chain(&self, reference: Box<str>, reads: Reads) -> Result<Vec<Referred>, Failure> {
         let (reply_to, referred) = oneshot::channel();
-        let may_read = Box::new(move |account| reads.may_read(account));
+        let may_read = Box::new(move |account| reads.has_right_to(account));
         self.ask_index(index::Question::Referred(reference, REFERRED_MAX, may_read, reply_to)).await?;
         await_reply(referred, SEARCH).await?
     }
@@ -88,7 +88,7 @@ impl Service {
                     continue;
                 }
                 let details = details.clone();
-                if reads.may_read(from) || reads.may_read(to) {
+                if reads.has_right_to(from) || reads.has_right_to(to) {
                     let time_ms = time_ms.unwrap_or_else(|| id.unix_ms());
                     // Only settled payments can be refunded.
                     let (height, refunded) = (Height(0), Some(Amount::ZERO));

@@ -78,7 +78,8 @@ pub enum GenesisFileError {
     },
     /// The home of an account is not a node of the bank.
     #[error(
-        "{place}: {key}: the account's home {home} is none of the nodes {nodes}; correct the account or the list of nodes"
+        "{place}: {key}: the account's home {home} is none of the nodes {nodes}; correct the account or the list of nodes{}",
+        .home.advice_if_domain()
     )]
     Stranger {
         /// The file and line.

@@ -54,8 +54,9 @@ macro_rules! schemas {
 
 schemas! {
     AccountId, "Account", text(
-        "^([A-Za-z0-9_.-]{1,32}@)?[A-Za-z0-9_.-]{1,16}$", "A",
-        "An account and its home. `A` stands for `A@A`, the account of node A.",
+        "^([A-Za-z0-9_.:-]{1,64}@)?[A-Za-z0-9_.-]{1,16}$", "A",
+        "An account and its home. `A` stands for `A@A`, the account of node A. The name has up to 46 bytes; \
+         only that of a share is longer.",
     );
     NodeId, "Node", text("^[A-Za-z0-9_.-]{1,16}$", "A", "The name of a node.");
     TransferId, "Id", text(

@@ -3,7 +3,7 @@
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{AccountState, Details, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, DESCRIBED_MAX, TRANSFERS_MAX, Transfer};
+use crate::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, DESCRIBED_MAX, READS_EXTENDED, TRANSFERS_MAX, Transfer};
 
 /// Settings for all requests of a call.
 #[derive(Clone, Copy)]
@@ -33,8 +33,19 @@ pub(in crate::client) trait ClientOrder: Copy {
     /// Returns the home that decides the request.
     fn home(&self) -> NodeId;
 
+    /// Returns true if an account of the request has an extended name (N2).
+    fn is_extended(&self) -> bool;
+
     /// Returns the version of the protocol that this request needs, and advice for a home that does not support it.
     fn required_version(&self) -> (u32, &'static str) {
+        match self.is_extended() {
+            true => (READS_EXTENDED, "it does not support long names and colons; run a later version of paxbank there"),
+            false => self.version_of_call(),
+        }
+    }
+
+    /// Like [`ClientOrder::required_version`], whatever the names are.
+    fn version_of_call(&self) -> (u32, &'static str) {
         (Self::VERSION, Self::TOO_OLD)
     }
 
@@ -51,6 +62,10 @@ impl ClientOrder for Transfer {
 
     fn home(&self) -> NodeId {
         self.1.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.1.is_extended() || self.2.is_extended()
     }
 
     fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
@@ -72,7 +87,7 @@ impl ClientOrder for DescribedTransfer<'_> {
     const TOO_OLD: &'static str =
         "it does not support references, notes and refunds; run a later version of paxbank there";
 
-    fn required_version(&self) -> (u32, &'static str) {
+    fn version_of_call(&self) -> (u32, &'static str) {
         match self.1.has_terms() {
             true => (5, "it does not support holds; run a later version of paxbank there"),
             false => (Self::VERSION, Self::TOO_OLD),
@@ -85,6 +100,10 @@ impl ClientOrder for DescribedTransfer<'_> {
 
     fn home(&self) -> NodeId {
         self.0.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.0.is_extended()
     }
 
     fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
@@ -111,6 +130,10 @@ impl ClientOrder for Together<'_> {
 
     fn home(&self) -> NodeId {
         self.0.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.0.is_extended()
     }
 
     fn ask(orders: &[Self], terms: Terms) -> CallBody {
@@ -147,6 +170,10 @@ impl ClientOrder for UpToPrice<'_> {
         self.0.home()
     }
 
+    fn is_extended(&self) -> bool {
+        self.0.is_extended()
+    }
+
     fn ask(orders: &[Self], Terms { within_ms, until_ms, .. }: Terms) -> CallBody {
         let Self(DescribedTransfer(transfer, details)) = orders[0];
         CallBody::PayUpTo { within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfer, details: details.clone() }
@@ -174,6 +201,10 @@ impl ClientOrder for NewState {
         self.1.home()
     }
 
+    fn is_extended(&self) -> bool {
+        self.1.is_extended()
+    }
+
     fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> CallBody {
         let Self(id, account, state) = orders[0];
         CallBody::Set { id, account, state, wait, within_ms }
@@ -193,6 +224,10 @@ impl ClientOrder for NewAccount {
 
     fn home(&self) -> NodeId {
         self.1.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.1.is_extended()
     }
 
     fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> CallBody {
@@ -216,6 +251,10 @@ impl ClientOrder for Cancelling {
 
     fn home(&self) -> NodeId {
         self.1.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.1.is_extended()
     }
 
     fn ask(orders: &[Self], _: Terms) -> CallBody {

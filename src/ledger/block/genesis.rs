@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::level::{LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_UNIT};
+use crate::ledger::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_UNIT};
 use crate::ledger::totals::Totals;
 use crate::types::{AccountId, Amount, FurtherUnit, Hash, Hasher, NodeId, Unit, UnitTable};
 
@@ -122,6 +122,7 @@ impl Genesis {
     /// Returns the format level that the chain begins with.
     pub fn level(&self) -> u8 {
         match self.units().further() {
+            _ if self.opening.keys().any(AccountId::is_extended) => LEVEL_FIFTH,
             [] if self.unit().is_none() => LEVEL_FIRST,
             [] => LEVEL_WITH_UNIT,
             _ => LEVEL_FOURTH,

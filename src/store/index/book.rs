@@ -12,12 +12,13 @@ use super::account::Account;
 use super::names::SortedAccounts;
 use super::references::{ChainEnds, PaidTwice};
 use super::row::{
-    DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details, details_rows, encode_transfer,
+    DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, account_rows, decode_details, details_rows,
+    encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
 use super::zones::ZoneMap;
 use crate::ledger::{Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKUP_BATCH, Operation, Supply};
-use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
 
 /// Number of bytes that are read at once when the file is opened.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -78,7 +79,7 @@ impl ChainIndex {
         let (mut position, mut valid_rows, mut running_checksum) = (0, 0, RowsChecksum::default());
         // The rows of the last transfer with details, as far as they were read.
         let mut transfer_rows: Vec<Row> = Vec::new();
-        let mut window = vec![0; WINDOW_BYTES];
+        let (mut window, mut long_name) = (vec![0; WINDOW_BYTES], None);
         'file: loop {
             let length = self.rows.read(position, &mut window)?;
             let (rows, _) = window[..length].as_chunks::<ROW_BYTES>();
@@ -87,7 +88,12 @@ impl ChainIndex {
             }
             for bytes in rows {
                 let row = Row::decode(bytes, &self.nodes).filter(|row| position > 0 || *row == self.head());
-                let Some(row) = row else { break 'file };
+                let Some(mut row) = row else { break 'file };
+                match &mut row {
+                    Row::Name(name) => long_name = Some(*name),
+                    Row::Account { account: account @ None, .. } => *account = long_name.take(),
+                    _ => {}
+                }
                 position += 1;
                 if let Row::Seal { height: sealed, tip, checksum } = row {
                     self.link_details(&mut transfer_rows, position - 1);
@@ -135,7 +141,7 @@ impl ChainIndex {
     fn apply_row(&mut self, position: u64, row: &Row) -> bool {
         match row {
             Row::Account { account, balance, time_ms, .. } => {
-                return self.open_account(position, *account, *time_ms, *balance);
+                return account.is_some_and(|account| self.open_account(position, account, *time_ms, *balance));
             }
             Row::Transfer { time_ms, sides, .. } => {
                 self.zones.add(position, *time_ms);
@@ -152,7 +158,7 @@ impl ChainIndex {
                 Some(account) => account.end_span(span.level),
                 None => return false,
             },
-            Row::Head { .. } | Row::Seal { .. } | Row::Details(_) | Row::Text(_) => {}
+            Row::Head { .. } | Row::Name(_) | Row::Seal { .. } | Row::Details(_) | Row::Text(_) => {}
         }
         true
     }
@@ -162,6 +168,22 @@ impl ChainIndex {
         let mut account = Account::NEW;
         account.add(position, time_ms, balance);
         self.accounts.push(name, account)
+    }
+
+    /// Adds the rows of a new account. Returns false if the account exists already.
+    fn add_account(
+        &mut self,
+        name: AccountId,
+        opening: Option<(TransferId, u64)>,
+        height: Height,
+        balance: Amount,
+    ) -> bool {
+        let (name_row, entry) = account_rows(name, opening, height, balance);
+        if let Some(row) = name_row {
+            self.push(&row);
+        }
+        let position = self.push(&entry);
+        self.open_account(position, name, opening.map_or(0, |(_, time_ms)| time_ms), balance)
     }
 
     fn head(&self) -> Row {
@@ -175,10 +197,7 @@ impl ChainIndex {
         self.push(&self.head());
         let genesis = self.genesis.clone();
         for (account, balance) in genesis.opening() {
-            let (account, balance) = (*account, *balance);
-            let row = Row::Account { account, id: None, height: Height(0), balance, time_ms: 0 };
-            let position = self.push(&row);
-            self.apply_row(position, &row);
+            self.add_account(*account, None, Height(0), *balance);
             self.rows.write_if_full()?;
         }
         self.seal(Height(0), genesis.id())
@@ -281,9 +300,8 @@ impl ChainIndex {
         let (from, to, amount) = match operation.action {
             Action::Transfer { from, to, amount } => (from, to, amount),
             Action::Open { account } => {
-                let row = Row::Account { account, id: Some(id), height, balance: Amount::ZERO, time_ms };
-                let position = self.push(&row);
-                return if self.apply_row(position, &row) { Ok(()) } else { Err(mismatch()) };
+                let is_new = self.add_account(account, Some((id, time_ms)), height, Amount::ZERO);
+                return if is_new { Ok(()) } else { Err(mismatch()) };
             }
             // These operations move no money.
             Action::Hold { .. } | Action::Set { .. } => return Ok(()),

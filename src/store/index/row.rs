@@ -1,8 +1,8 @@
-//! The rows of an index: 72 bytes each, of eight kinds.
+//! The rows of an index: 72 bytes each, of nine kinds.
 
 use crate::ledger::Details;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
-use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, SHARE_NAME_BYTES_MAX, Seq, TransferId};
 
 pub(super) const ROW_BYTES: usize = 72;
 
@@ -18,6 +18,9 @@ pub(super) const ENTRY_ROWS_MAX: usize = 1 + DETAILS_ROWS_MAX + 2 * LEVELS_MAX;
 /// The largest number of rows for details. The first one has the beginning of the texts.
 pub(super) const DETAILS_ROWS_MAX: usize = 4;
 
+/// The longest name that fits into the row of its account.
+const NAME_BYTES: usize = 32;
+
 const FIRST_TEXT_BYTES: usize = 29;
 pub(super) const TEXT_BYTES: usize = ROW_BYTES - 1;
 const _: () = assert!(FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES >= REFERENCE_BYTES_MAX + NOTE_BYTES_MAX);
@@ -32,8 +35,10 @@ pub(super) enum Row {
     /// The first row, which names the bank.
     Head { bank: Hash },
     /// An account with its first entry. Accounts are numbered in the order of their rows, from 0 on. Accounts of the
-    /// genesis have no id.
-    Account { account: AccountId, id: Option<TransferId>, height: Height, balance: Amount, time_ms: u64 },
+    /// genesis have no id. `account` is `None` if the row before has the name.
+    Account { account: Option<AccountId>, id: Option<TransferId>, height: Height, balance: Amount, time_ms: u64 },
+    /// The name of the account in the next row, which has no room for it.
+    Name(AccountId),
     /// A transfer, with its debit side and its credit side.
     Transfer { id: TransferId, height: Height, amount: Amount, sides: [Side; 2], time_ms: u64 },
     /// New money for an account.
@@ -97,6 +102,18 @@ impl DetailsRow {
     }
 }
 
+/// Returns the rows of a new account. The last one is its first entry. `opening` is the id and the time of that entry.
+pub(super) fn account_rows(
+    name: AccountId,
+    opening: Option<(TransferId, u64)>,
+    height: Height,
+    balance: Amount,
+) -> (Option<Row>, Row) {
+    let account = Some(name).filter(|name| name.name().len() <= NAME_BYTES);
+    let (id, time_ms) = (opening.map(|(id, _)| id), opening.map_or(0, |(_, time_ms)| time_ms));
+    (account.is_none().then_some(Row::Name(name)), Row::Account { account, id, height, balance, time_ms })
+}
+
 /// Returns the rows of the details of a transfer.
 pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec<Row> {
     let texts = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default().as_bytes());
@@ -134,6 +151,7 @@ const SEAL: u64 = 5;
 const DETAILS: u64 = 6;
 const TEXT: u64 = 7;
 const SUPPLY: u64 = 8;
+const NAME: u64 = 9;
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -143,7 +161,7 @@ impl Row {
             | Self::Transfer { height, .. }
             | Self::Supply { height, .. }
             | Self::Seal { height, .. } => Some(height),
-            Self::Head { .. } | Self::Details(_) | Self::Text(_) | Self::Span(_) => None,
+            Self::Head { .. } | Self::Name(_) | Self::Details(_) | Self::Text(_) | Self::Span(_) => None,
         }
     }
 
@@ -158,14 +176,15 @@ impl Row {
             }
             Self::Account { account, id, height, balance, time_ms } => {
                 to.number::<1>(ACCOUNT);
-                to.number::<1>(nodes.iter().position(|node| *node == account.home()).unwrap_or(usize::MAX) as u64);
-                let mut name = [0; 32];
-                name[..account.name().len()].copy_from_slice(account.name().as_bytes());
-                to.bytes(&name);
+                to.account::<NAME_BYTES>(*account, nodes);
                 to.bytes(&id.unwrap_or(0.into()).to_bytes());
                 to.number::<5>(height.0);
                 to.number::<8>(balance.units());
                 to.number::<6>(*time_ms);
+            }
+            Self::Name(account) => {
+                to.number::<1>(NAME);
+                to.account::<SHARE_NAME_BYTES_MAX>(Some(*account), nodes);
             }
             Self::Transfer { id, height, amount, sides, time_ms } => {
                 return encode_transfer((*id, *time_ms), *height, *amount, sides);
@@ -218,14 +237,12 @@ impl Row {
                 is_known.then_some(Self::Head { bank })?
             }
             ACCOUNT => {
-                let home = *nodes.get(usize::try_from(from.number::<1>()).ok()?)?;
-                let name: [u8; 32] = from.bytes();
-                let length = name.iter().position(|byte| *byte == 0).unwrap_or(name.len());
-                let account = AccountId::new(std::str::from_utf8(&name[..length]).ok()?, home).ok()?;
+                let account = from.account::<NAME_BYTES>(nodes);
                 let (id, height) = (from.id(), Height(from.number::<5>()));
                 let id = (height > Height(0)).then_some(id);
                 Self::Account { account, id, height, balance: from.amount(), time_ms: from.number::<6>() }
             }
+            NAME => Self::Name(from.account::<SHARE_NAME_BYTES_MAX>(nodes)?),
             TRANSFER => {
                 let (id, height, amount) = (from.id(), Height(from.number::<5>()), from.amount());
                 let sides = [from.side()?, from.side()?];
@@ -296,6 +313,16 @@ impl Writer {
         self.at += bytes.len();
     }
 
+    /// Writes the number of an account's node and its name in `N` bytes, or zeros for `None`.
+    fn account<const N: usize>(&mut self, account: Option<AccountId>, nodes: &[NodeId]) {
+        let end = self.at + 1 + N;
+        if let Some(account) = account {
+            self.number::<1>(nodes.iter().position(|node| *node == account.home()).unwrap_or(usize::MAX) as u64);
+            self.bytes(account.name().as_bytes());
+        }
+        self.at = end;
+    }
+
     /// Writes the low `N` bytes of a number. Larger numbers would need 2^40 rows or blocks.
     fn number<const N: usize>(&mut self, number: u64) {
         self.bytes(&number.to_le_bytes()[..N]);
@@ -321,6 +348,12 @@ impl Reader<'_> {
         u64::from_le_bytes(number)
     }
 
+    fn account<const N: usize>(&mut self, nodes: &[NodeId]) -> Option<AccountId> {
+        let ([node], name) = (self.bytes::<1>(), self.bytes::<N>());
+        let length = name.iter().position(|byte| *byte == 0).unwrap_or(N);
+        AccountId::new(std::str::from_utf8(&name[..length]).ok()?, *nodes.get(usize::from(node))?).ok()
+    }
+
     fn id(&mut self) -> TransferId {
         u128::from_be_bytes(self.bytes()).into()
     }
@@ -343,14 +376,16 @@ mod tests {
     fn every_kind_of_row_is_decoded_as_encoded_even_with_the_largest_values() {
         let home: NodeId = "n".repeat(16).parse().unwrap();
         let nodes = ["A".parse().unwrap(), home];
-        let account = AccountId::new(&"a".repeat(32), home).unwrap();
+        let account = AccountId::new(&"a".repeat(32), home).ok();
+        let share = AccountId::new(&"a".repeat(46), home).unwrap().at(nodes[0]).unwrap();
         let (id, height, amount) = (u128::MAX.into(), Height((1 << 40) - 1), Amount::new(u64::MAX));
         let side = Side { account: u32::MAX, balance: amount, previous: (1 << 40) - 1 };
         let (latest_ms, tip) = ((1 << 48) - 1, Hash::from_bytes([7; 32]));
         let rows = [
             Row::Head { bank: tip },
             Row::Account { account, id: None, height: Height(0), balance: amount, time_ms: 0 },
-            Row::Account { account, id: Some(id), height, balance: Amount::ZERO, time_ms: latest_ms },
+            Row::Name(share),
+            Row::Account { account: None, id: Some(id), height, balance: Amount::ZERO, time_ms: latest_ms },
             Row::Transfer { id, height, amount, sides: [side, Side { account: 0, ..side }], time_ms: latest_ms },
             Row::Supply { id, height, amount, side, time_ms: latest_ms },
             Row::Span(Span { account: 7, level: 9, before: side.previous, earliest_ms: 1, latest_ms }),

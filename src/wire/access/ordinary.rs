@@ -1,8 +1,10 @@
-//! The facts about a bank that rights depend on: its units, and the accounts that must not be mistaken for shares.
+//! The facts about a bank that the checks of calls depend on: its level, its units, and the accounts that must not be mistaken for shares.
 //!
 //! A share is the part of an account's money that another node, its site, can spend on its own.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
 
 use tokio::sync::watch;
 
@@ -17,12 +19,19 @@ use crate::types::{AccountId, UnitTable};
 pub struct OrdinaryAccounts {
     accounts: watch::Sender<BTreeSet<AccountId>>,
     units: watch::Sender<UnitTable>,
+    level: Arc<AtomicU8>,
 }
 
 impl OrdinaryAccounts {
     /// Returns the units of the bank, in which limits are written and shown.
     pub(crate) fn units(&self) -> watch::Ref<'_, UnitTable> {
         self.units.borrow()
+    }
+
+    /// Returns the format level of the chain that the ledger has applied.
+    #[cfg(feature = "node")]
+    pub(crate) fn level(&self) -> u8 {
+        self.level.load(Ordering::Relaxed)
     }
 
     /// Returns the account whose rights apply. For a share, this is the account that it belongs to (its purse).
@@ -34,6 +43,7 @@ impl OrdinaryAccounts {
     /// Adds those of a bank's accounts that were opened after the first `known`, and removes accounts that have become
     /// shares. Returns how many accounts are known now.
     pub(crate) fn update(&self, bank: &Bank, known: usize) -> usize {
+        self.level.store(bank.level(), Ordering::Relaxed);
         if *self.units() != *bank.units() {
             self.units.send_replace(bank.units().clone());
         }

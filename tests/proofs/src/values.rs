@@ -31,7 +31,8 @@ pub fn node() -> impl Strategy<Value = NodeId> {
 
 /// Generates an account, mostly a node's own.
 pub fn account() -> impl Strategy<Value = AccountId> {
-    let other = ("[A-Za-z0-9._-]{1,32}", node()).prop_map(|(name, home)| AccountId::new(&name, home).unwrap());
+    let other = ("[A-Za-z0-9._-]{1,32}|[A-Za-z0-9._:-]{1,46}", node())
+        .prop_map(|(name, home)| AccountId::new(&name, home).unwrap());
     prop_oneof![node().prop_map(AccountId::of_node), other]
 }
 
@@ -220,7 +221,7 @@ pub fn entry_fault() -> impl Strategy<Value = EntryFault> {
 /// Generates a genesis with valid balances.
 pub fn genesis() -> impl Strategy<Value = Genesis> {
     let nodes = btree_set(node(), 1..6).prop_filter("an odd number", |nodes| nodes.len() % 2 == 1);
-    let accounts = vec((any::<prop::sample::Index>(), "[a-z]{1,32}", 0..u64::from(u32::MAX)), 0..6);
+    let accounts = vec((any::<prop::sample::Index>(), "[a-z]{1,46}", 0..u64::from(u32::MAX)), 0..6);
     (nodes, accounts).prop_map(|(nodes, accounts)| {
         let all: Vec<_> = nodes.iter().copied().collect();
         let opening: BTreeMap<_, _> = accounts

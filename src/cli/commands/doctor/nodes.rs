@@ -181,14 +181,18 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
     let Some(level) = levels().map(|levels| levels.chain).max() else { return };
     let message = format!("its chain has the format level {level}");
     if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST) {
-        let advice = match level < LEVEL_WITH_UNIT {
-            true => {
+        let advice = match level {
+            ..LEVEL_WITH_UNIT => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, no lost \
                  card can be frozen, and nothing can be held"
             }
-            false => {
+            LEVEL_WITH_UNIT => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, payments \
                  with a reference need the account's own node"
+            }
+            _ => {
+                "run paxbank upgrade once all nodes run this version and none will go back: until then, names have at \
+                 most 32 bytes and no colon"
             }
         };
         return findings.warning("bank", message, advice);

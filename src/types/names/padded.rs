@@ -1,0 +1,112 @@
+//! The bytes of a name, in an array of a fixed size.
+
+use super::NameError;
+
+/// Number of characters that an error repeats of a name that is too long.
+const SHOWN_CHARACTERS: usize = 12;
+
+/// Longest name that all releases read, in bytes. Most names are no longer, so only these bytes are read at first.
+const SHORT_BYTES: usize = 32;
+
+/// The bytes in the names of nodes and clients.
+pub(super) const NODE_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.");
+
+/// The bytes in the names of accounts.
+pub(super) const ACCOUNT_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.:");
+
+/// A table that is true for each byte that a name may contain.
+pub(super) struct AllowedBytes([bool; 256]);
+
+impl AllowedBytes {
+    const fn alphanumeric_and(mut signs: &[u8]) -> Self {
+        let (mut allowed, mut byte) = ([false; 256], 0_u8);
+        while byte < 128 {
+            allowed[byte as usize] = byte.is_ascii_alphanumeric();
+            byte += 1;
+        }
+        while let [sign, rest @ ..] = signs {
+            allowed[*sign as usize] = true;
+            signs = rest;
+        }
+        Self(allowed)
+    }
+
+    /// Returns the position of the first byte that is not allowed.
+    #[inline]
+    pub(super) fn first_other(&self, text: &[u8]) -> Option<usize> {
+        text.iter().position(|byte| !self.0[usize::from(*byte)])
+    }
+}
+
+/// Up to `N` ASCII bytes, padded with zeros. So the derived order is that of the texts. `N` is a multiple of 16.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Name<const N: usize>(pub(super) [u8; N]);
+
+impl<const N: usize> std::hash::Hash for Name<N> {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        // Numbers are quicker to hash than a slice.
+        let (short, rest) = self.parts();
+        short.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
+        if self.is_long() {
+            rest.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
+        }
+    }
+}
+
+impl<const N: usize> Name<N> {
+    /// Parses a name of up to `max` bytes, which is at most `N`.
+    pub(super) fn parse(text: &str, allowed: &AllowedBytes, max: usize) -> Result<Self, NameError> {
+        if text.len() > max {
+            let name = text.chars().take(SHOWN_CHARACTERS).collect();
+            return Err(NameError::TooLong { name, bytes: text.len(), max });
+        }
+        if let Some(place) = allowed.first_other(text.as_bytes()) {
+            // All characters before it have one byte, so this is a character boundary.
+            let character = text[place..].chars().next().unwrap_or_default();
+            return Err(NameError::Character { name: text.to_owned(), character });
+        }
+        Self::of_allowed(text.as_bytes()).ok_or(NameError::Empty)
+    }
+
+    /// Creates a name from allowed bytes. Returns `None` if there are none or too many.
+    pub(super) fn of_allowed(bytes: &[u8]) -> Option<Self> {
+        let mut name = [0; N];
+        name.get_mut(..bytes.len())?.copy_from_slice(bytes);
+        (!bytes.is_empty()).then_some(Self(name))
+    }
+
+    /// Returns the first [`SHORT_BYTES`] and the rest, in parts of 16 bytes.
+    #[inline]
+    fn parts(&self) -> (&[[u8; 16]], &[[u8; 16]]) {
+        self.0.as_chunks().0.split_at(N.min(SHORT_BYTES) / 16)
+    }
+
+    #[inline]
+    fn is_long(&self) -> bool {
+        self.0.get(SHORT_BYTES).is_some_and(|byte| *byte != 0)
+    }
+
+    /// Returns true if the name is long, or has a colon.
+    #[inline]
+    pub(super) fn is_extended(&self) -> bool {
+        // Without an early exit, the compiler compares 16 bytes at a time.
+        self.parts().0.as_flattened().iter().fold(self.is_long(), |found, byte| found | (*byte == b':'))
+    }
+
+    pub(super) fn len(&self) -> usize {
+        // Checks 16 bytes at a time, because this runs for each transfer that is stored, sent or hashed.
+        let length = |parts: &[[u8; 16]]| -> usize {
+            parts.iter().map(|part| 16 - u128::from_le_bytes(*part).leading_zeros() as usize / 8).sum()
+        };
+        let (short, rest) = self.parts();
+        if self.is_long() { SHORT_BYTES + length(rest) } else { length(short) }
+    }
+
+    pub(super) fn as_bytes(&self) -> &[u8] {
+        &self.0[..self.len()]
+    }
+
+    pub(super) fn as_str(&self) -> &str {
+        std::str::from_utf8(self.as_bytes()).expect("names are ASCII: parse() let nothing else in")
+    }
+}

@@ -1,0 +1,95 @@
+//! Tests of extended names with the clients of earlier releases, and in the largest call.
+
+use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
+use paxos_banking::ledger::{Details, Wait};
+use paxos_banking::types::{AccountId, Amount, Height, Seq};
+use paxos_banking::wire::client::{
+    AccountsQuery, CALL_LIMITS, Call, CallBody, FailureCode, PaymentsQuery, ReadLevel, ReplyBody, StatementQuery,
+    TRANSFERS_MAX, Transfer,
+};
+use paxos_banking::wire::frame::frame_of;
+
+use crate::bank::{self, PATIENCE, Plan, account, node, three_of};
+use crate::units::{client_of_version, open};
+
+/// An account that all releases can name, unlike its shares.
+const CARD: &str = "a-card-with-a-name-of-32-letters@A";
+const CUSTOMER: &str = "c:1@A";
+
+async fn pay(client: &Client, from: AccountId, to: &str, amount: u64, details: Details) -> Payment {
+    let mut payment = Payment::new(client.new_id(), from, account(to), Amount::new(amount));
+    payment.details = details;
+    assert!(matches!(client.pay(&payment, Wait::Settled, PATIENCE).await.unwrap().outcome, Outcome::Approved(_)));
+    payment
+}
+
+pub async fn assert_too_old(old: &mut bank::Client, ask: CallBody) {
+    let ReplyBody::Failed(failure) = old.ask(ask.clone()).await else { panic!("an old client has used {ask:?}") };
+    assert!(failure.code == FailureCode::Version && failure.message.contains("0.5.0"), "{ask:?}: {failure}");
+}
+
+async fn assert_lists_have_short_names(old: &mut bank::Client) {
+    let mut query = AccountsQuery::default();
+    query.count = 2;
+    let ReplyBody::Accounts(page) = old.ask(CallBody::Accounts(query)).await else { panic!() };
+    let listed: Vec<_> = page.accounts.iter().map(|listed| (listed.account, listed.total.units())).collect();
+    assert_eq!(listed, [(account("A"), 30), (account(CARD), 40)]);
+    let ReplyBody::Payments(page) = old.ask(CallBody::Payments(Box::new(PaymentsQuery::default()))).await else {
+        panic!()
+    };
+    let payers: Vec<_> = page.payments.iter().map(|payment| (payment.from, payment.at)).collect();
+    assert_eq!(payers, [(account(CARD), Some(node("B"))), (account("A"), None)]);
+    assert_eq!(old.ask(CallBody::Holds { account: account("B") }).await, ReplyBody::Holds(Vec::new()));
+    let ReplyBody::Statement(page) = old.ask(CallBody::Statement(StatementQuery::new(account("C")))).await else {
+        panic!()
+    };
+    assert_eq!(page.entries[0].other, Some(account(CARD)));
+}
+
+#[actix_rt::test]
+async fn n3_an_earlier_client_gets_no_extended_name_and_no_wrong_sum() {
+    // Lists and statements need an index, and so a disk.
+    let directory = tempfile::tempdir().unwrap();
+    let store = || format!("redb:{}", directory.path().display()).parse().unwrap();
+    let servers = three_of(|plan| Plan { store: store(), ..plan }, None).await;
+    let address = servers["A"].client_address();
+    let new = Client::new([address.to_string()], ClientOptions::default()).unwrap();
+    open(&new, CARD).await;
+    pay(&new, account("A"), CARD, 50, Details::default()).await;
+    // The share is the first extended name of this bank.
+    pay(&new, account(CARD).at(node("B")).unwrap(), "C", 10, Details::default()).await;
+    open(&new, CUSTOMER).await;
+    let loaded = pay(&new, account("A"), CUSTOMER, 20, Details::new("R-1", "", None).unwrap()).await;
+    let until_ms = new.new_id().unix_ms() + 600_000;
+    pay(&new, account(CUSTOMER), "B", 5, Details::default().held_until(until_ms)).await;
+
+    let (read, seen, within_ms) = (ReadLevel::Local, Height(0), 5_000);
+    let mut old = client_of_version(address, 6).await;
+    assert_lists_have_short_names(&mut old).await;
+    let whole = CallBody::WholeBalance { account: account(CARD), read, seen, within_ms };
+    let ReplyBody::WholeBalance { balance, .. } = old.ask(whole).await else { panic!() };
+    assert_eq!((balance.total.units(), balance.parts[1].account), (40, account("..@B")));
+    for ask in [
+        CallBody::Balance { account: account(CUSTOMER), read, seen, within_ms },
+        bank::transfers(Wait::Local, within_ms, &[(1, "A", CUSTOMER, 1)]),
+        CallBody::Statement(StatementQuery::new(account("A"))),
+        CallBody::Trace { id: loaded.id },
+        CallBody::Refer { reference: "R-1".into() },
+        CallBody::Chain { from: Height(1), to: Height(99) },
+        CallBody::Log { from: Seq(1) },
+    ] {
+        assert_too_old(&mut old, ask).await;
+    }
+    let mut older = client_of_version(address, 5).await;
+    assert_too_old(&mut older, CallBody::Balance { account: account(CARD), read, seen, within_ms }).await;
+    let own = CallBody::Balance { account: account("A"), read, seen, within_ms };
+    assert!(matches!(older.ask(own).await, ReplyBody::Balance(_)));
+}
+
+#[test]
+fn n1_the_largest_call_fits_into_a_frame_with_the_longest_names() {
+    let share = AccountId::new(&"a".repeat(46), node(&"h".repeat(16))).unwrap().at(node(&"s".repeat(16))).unwrap();
+    let transfers = vec![Transfer(u128::MAX.into(), share, share, Amount::new(u64::MAX)); TRANSFERS_MAX];
+    let ask = CallBody::Transfers { wait: Wait::Settled, within_ms: u64::MAX, transfers };
+    assert!(frame_of(&Call { tag: u64::MAX, ask }).len() <= CALL_LIMITS.bytes_max);
+}
