@@ -298,6 +298,15 @@ impl Bank {
         tokio::time::timeout(PATIENCE, run).await.expect("it ends in bounded time").unwrap()
     }
 
+    /// Runs a command that `paxbank` has printed, as a person does who copies it into a shell.
+    #[allow(dead_code, reason = "tests/nemesis does not use it")]
+    pub async fn shell(&self, line: &str) -> Output {
+        let script = format!("paxbank() {{ \"$0\" \"$@\"; }}; {line}");
+        let mut shell = tokio::process::Command::new("sh");
+        shell.args(["-c", &script, env!("CARGO_BIN_EXE_paxbank")]).env("PAXBANK_NODES", self.addresses());
+        tokio::time::timeout(PATIENCE, shell.output()).await.expect("it ends in bounded time").unwrap()
+    }
+
     /// Runs a command with `--output json`. Returns its exit status and the JSON value on stdout.
     pub async fn json(&self, arguments: &[&str]) -> (i32, Value) {
         let output = self.paxbank(&[arguments, &["--output", "json"]].concat()).await;

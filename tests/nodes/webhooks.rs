@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use paxos_banking::ledger::Block;
+use paxos_banking::types::Hash;
 use paxos_banking::wire::wall_clock_ms;
 use ring::hmac;
 use rustls::pki_types::pem::PemObject as _;
@@ -43,12 +45,12 @@ impl Sender {
         Self { errors: BufReader::new(child.stderr.take().unwrap()).lines(), child }
     }
 
-    /// Waits for a line on stderr with this text.
-    async fn reports(&mut self, text: &str) {
+    /// Waits for a line on stderr with this text, and returns it.
+    async fn reports(&mut self, text: &str) -> String {
         let mut skipped = Vec::new();
         while let Ok(Ok(Some(line))) = timeout(PATIENCE, self.errors.next_line()).await {
             if line.contains(text) {
-                return;
+                return line;
             }
             skipped.push(line);
         }
@@ -66,11 +68,17 @@ struct Receiver<S>(BufReader<S>);
 impl<S: AsyncRead + AsyncWrite + Unpin> Receiver<S> {
     /// Reads a request, and checks its signature. Returns its `webhook-id` and its body.
     async fn request(&mut self) -> (String, Value) {
+        self.request_with("content-type: application/json").await
+    }
+
+    /// Like [`Self::request`], for a request that must have this header.
+    async fn request_with(&mut self, header: &str) -> (String, Value) {
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
             assert_ne!(timeout(PATIENCE, self.0.read_line(&mut head)).await.unwrap().unwrap(), 0, "{head}");
         }
         assert!(head.starts_with("POST /paid?shop=1 HTTP/1.1\r\n"), "{head}");
+        assert!(head.lines().any(|line| line == header), "{head}");
         let headers: BTreeMap<_, _> = head.lines().filter_map(|line| line.split_once(": ")).collect();
         let mut body = vec![0; headers["content-length"].parse().unwrap()];
         self.0.read_exact(&mut body).await.unwrap();
@@ -184,7 +192,21 @@ async fn https_needs_a_trusted_certificate(bank: &Bank, directory: &Path) {
 
     let mut sender = Sender::start(bank, directory, &arguments, Some(stranger.file("ca.pem")));
     assert!(tls.accept(accept(&listener).await).await.is_err());
-    sender.reports("invalid peer certificate").await;
+    let advice =
+        format!("any authority in {}; give the certificate of its authority in SSL_CERT_FILE", stranger.file("ca.pem"));
+    assert!(sender.reports("invalid peer certificate").await.contains(&advice));
+    sender.child.kill().await.unwrap();
+
+    let (listener, plain) = listen().await;
+    let mut sender = Sender::start(
+        bank,
+        directory,
+        &arguments.replace(&address.to_string(), &plain.to_string()),
+        Some(authority.file("ca.pem")),
+    );
+    let mut shop = receiver(&listener).await;
+    shop.respond("400 Bad Request\r\n\r\n").await;
+    sender.reports("does not speak TLS; check host and port, or give http://").await;
     sender.child.kill().await.unwrap();
 
     // Another port, because the first sender may have connected once more.
@@ -196,4 +218,87 @@ async fn https_needs_a_trusted_certificate(bank: &Bank, directory: &Path) {
         assert_eq!(payment(&shop.request().await), expected, "only those of C");
         shop.respond("204 No Content\r\n\r\n").await;
     }
+}
+
+/// Starts a sender with a receiver of its own. `arguments` lack only the URL.
+async fn start_both(bank: &Bank, directory: &Path, arguments: &str) -> (Sender, TcpListener) {
+    let (listener, address) = listen().await;
+    (Sender::start(bank, directory, &format!("{arguments} --post http://{address}/paid?shop=1"), None), listener)
+}
+
+/// Runs a sender for one block with one payment. Returns its `webhook-id`.
+async fn id_of_next(bank: &Bank, directory: &Path, arguments: &str) -> String {
+    let (sender, listener) = start_both(bank, directory, &format!("--count 1 {arguments}")).await;
+    let mut shop = receiver(&listener).await;
+    let (id, _) = shop.request().await;
+    shop.respond(ACCEPTED).await;
+    assert_eq!(sender.exit_status().await, Some(0));
+    id
+}
+
+/// Pays this amount in a block of its own, and returns that block.
+async fn pay(bank: &Bank, amount: u64) -> Block {
+    run(bank, &format!("transfer A B {amount} --wait settled")).await;
+    bank.settled().await;
+    bank.chain("A").await.pop().unwrap()
+}
+
+fn id_with(hash: Hash, block: &Block) -> String {
+    format!("msg_{:.16}_{}_0", hash.to_string(), block.height())
+}
+
+#[tokio::test]
+async fn banks_with_the_same_settings_share_neither_ids_nor_positions() {
+    let (rehearsal, directory) = (Bank::start(Stores::Redb, 1_000).await, tempfile::tempdir().unwrap());
+    let (tried, directory) = (pay(&rehearsal, 1).await, directory.path());
+    let from = format!("--from {}", tried.height());
+    let id = id_of_next(&rehearsal, directory, &format!("--position rehearsal {from}")).await;
+    assert_eq!(id, id_with(tried.hash(), &tried));
+    drop(rehearsal);
+
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let is_refused = async |evidence: &str| {
+        let (mut sender, _listener) = start_both(&bank, directory, "--position rehearsal").await;
+        assert!(sender.reports("belongs to another bank").await.contains(evidence));
+        assert_eq!(sender.exit_status().await, Some(2));
+    };
+    is_refused("their chain ends with block").await;
+    let paid = pay(&bank, 70).await;
+    assert_eq!((paid.height(), paid.parent()), (tried.height(), tried.parent()));
+    is_refused("they have another block").await;
+    assert_ne!(id_of_next(&bank, directory, &format!("--position real {from}")).await, id);
+
+    payments_that_an_old_sender_may_have_sent_keep_their_ids(&bank, directory, &paid).await;
+    a_rejected_payment_is_skipped_with_the_printed_command(&bank, directory).await;
+}
+
+async fn payments_that_an_old_sender_may_have_sent_keep_their_ids(bank: &Bank, directory: &Path, first: &Block) {
+    let (cluster, second) = (bank.chain("A").await[0].parent(), pay(bank, 2).await);
+    // After a power failure, release 0.4.0 may have sent more than its file says.
+    let old = json!({ "bank": cluster, "entry": 0, "height": first.height() }).to_string();
+    std::fs::write(directory.join("old"), format!("{old:159}\n")).unwrap();
+    assert_eq!(id_of_next(bank, directory, "--position old").await, id_with(cluster, first));
+    let third = pay(bank, 3).await;
+    assert_eq!(id_of_next(bank, directory, "--position old").await, id_with(cluster, &second));
+    assert_eq!(id_of_next(bank, directory, "--position old").await, id_with(third.hash(), &third));
+    let again = format!("--position again --from {0} --old-ids-to {0}", second.height());
+    assert_eq!(id_of_next(bank, directory, &again).await, id_with(cluster, &second));
+}
+
+async fn a_rejected_payment_is_skipped_with_the_printed_command(bank: &Bank, directory: &Path) {
+    std::fs::write(directory.join("headers"), "Authorization: Bearer s3cret\n").unwrap();
+    let (mut sender, listener) = start_both(bank, directory, "--position Ann's --header-file headers").await;
+    sender.reports("sending the payments from block").await;
+    run(bank, "transfer A B 4 --reference R-4 --wait settled").await;
+    run(bank, "transfer A B 5 --wait settled").await;
+    let mut shop = receiver(&listener).await;
+    let (id, _) = shop.request_with("authorization: Bearer s3cret").await;
+    shop.respond("422 No\r\nPolicy: a;\n  b\r\nRetry-After: 3600\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+        .await;
+    sender.reports(&format!("has not accepted {id} (status 422)")).await;
+    let advice = sender.reports("later payments wait for A→B 4 for R-4, id ").await;
+    let skipped = bank.shell(advice.split_once("skip it: ").unwrap().1).await;
+    assert!(skipped.status.success(), "{skipped:?}");
+    sender.reports(&format!("skipped {id}")).await;
+    assert_eq!(payment(&receiver(&listener).await.request().await), json!(["A", "B", 5]));
 }

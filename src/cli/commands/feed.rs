@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::cli::Failure;
 use crate::client::{Client, ClientError, NodeError, State};
@@ -28,8 +28,19 @@ pub(super) struct ChainFollower {
     tip: Option<Hash>,
     /// Node to ask first: the one that answered last, or one with a longer chain.
     node: Option<NodeId>,
-    longest: watch::Receiver<Option<(NodeId, Height)>>,
+    /// The time at which `next` has last changed.
+    stepped_at: Instant,
+    longest: watch::Receiver<Option<LongestChain>>,
     height_poller: JoinHandle<()>,
+}
+
+/// The result of asking all nodes for their height.
+#[derive(Clone, Copy)]
+struct LongestChain {
+    node: NodeId,
+    height: Height,
+    asked_at: Instant,
+    are_all_ready: bool,
 }
 
 /// Reason why there are no blocks.
@@ -45,7 +56,7 @@ impl ChainFollower {
     pub(super) fn new(client: Client, next: Height, tip: Option<Hash>) -> Self {
         let (sender, longest) = watch::channel(None);
         let height_poller = tokio::spawn(poll_heights(client.clone(), sender));
-        Self { client, next, tip, node: None, longest, height_poller }
+        Self { client, next, tip, node: None, stepped_at: Instant::now(), longest, height_poller }
     }
 
     /// Returns the height of the next block.
@@ -55,13 +66,19 @@ impl ChainFollower {
 
     /// Returns the height of the longest chain, some seconds ago. `None` until all nodes were asked.
     pub(super) fn end(&self) -> Option<Height> {
-        self.longest.borrow().map(|(_, height)| height)
+        self.longest.borrow().map(|longest| longest.height)
+    }
+
+    /// Like [`Self::end`], but only if all nodes have answered since the last block was read.
+    pub(super) fn certain_end(&self) -> Option<Height> {
+        let longest = self.longest.borrow().filter(|longest| longest.are_all_ready)?;
+        (longest.asked_at > self.stepped_at).then_some(longest.height)
     }
 
     /// Returns the next page of blocks. The page is empty if the node has no new block.
     pub(super) async fn poll(&mut self, to: Option<Height>) -> Result<Vec<Arc<Block>>, FollowError> {
-        if let Some((node, _)) = self.longest.borrow_and_update().filter(|(_, height)| *height >= self.next) {
-            self.node = Some(node);
+        if let Some(longest) = self.longest.borrow_and_update().filter(|longest| longest.height >= self.next) {
+            self.node = Some(longest.node);
         }
         if let Some(node) = self.node.take() {
             match self.ask(Some(node), to, LAST_NODE_TIMEOUT).await {
@@ -97,7 +114,7 @@ impl ChainFollower {
                 block.parent()
             )));
         }
-        (self.next, self.tip) = (height.next(), Some(block.hash()));
+        (self.next, self.tip, self.stepped_at) = (height.next(), Some(block.hash()), Instant::now());
         Ok(())
     }
 }
@@ -109,13 +126,16 @@ impl Drop for ChainFollower {
 }
 
 /// Reports every few seconds which node has the longest chain.
-async fn poll_heights(client: Client, sender: watch::Sender<Option<(NodeId, Height)>>) {
+async fn poll_heights(client: Client, sender: watch::Sender<Option<LongestChain>>) {
     loop {
         sleep(HEIGHT_POLL_INTERVAL).await;
+        let asked_at = Instant::now();
         // If no node answers, the requests for blocks report that.
         let Ok(report) = client.status().await else { continue };
         let ready = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
-        sender.send_replace(ready.max_by_key(|status| status.height).map(|status| (status.node, status.height)));
+        let are_all_ready = ready.clone().count() == report.nodes.len();
+        let longest = ready.max_by_key(|status| status.height).map(|status| (status.node, status.height));
+        sender.send_replace(longest.map(|(node, height)| LongestChain { node, height, asked_at, are_all_ready }));
     }
 }
 

@@ -1,6 +1,7 @@
 //! `paxbank follow`: prints new blocks as they are settled, or sends their payments to a URL.
 
 mod endpoint;
+mod headers;
 mod position;
 mod secrets;
 mod webhook;
@@ -12,7 +13,7 @@ use clap::Args;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use self::webhook::{Webhook, WebhookArgs};
+use self::webhook::{Webhook, WebhookArgs, WebhookSetup};
 use super::balance::warn_of_unknown;
 use super::feed::{ChainFollower, FollowError};
 use super::{NodesArgs, parse_duration};
@@ -26,7 +27,8 @@ const EXAMPLES: &str = "Examples:
   paxbank follow                       from now on, until Ctrl-C
   paxbank follow --from 1              everything
   paxbank follow --from 1 --count 10 | jq .entries
-  paxbank follow --post https://shop.example/paid --secret-file secret --position shop.position";
+  paxbank follow --post https://shop.example/paid --secret-file secret --position shop.position
+  paxbank follow --position shop.position --skip msg_23016ec9a41b77d0_12_0";
 
 const NOTES: &str = "\
 Each block is one line of JSON, in the form that paxbank chain --output json gives it, written at once. No height is
@@ -35,6 +37,7 @@ If all are down, the command reports that on stderr and resumes as soon as one i
 
 With --post, each payment is one request, in the order of the chain. It is repeated until the receiver answers 2xx, also
 after a restart of either side, so it can arrive twice: with the same header webhook-id. docs/webhooks.md has a receiver.
+A payment that the receiver rejects holds up all later ones, until it is accepted, or left out with --skip.
 
 Exit status: 0 after Ctrl-C, SIGTERM or --count blocks, or when its output is closed; 1 the receiver answered 410, 2
 wrong use, 3 no node reachable at the start, 5 a block does not follow on the one before.";
@@ -76,6 +79,9 @@ fn every(text: &str) -> Result<Duration, String> {
 
 impl Follow {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
+        if let Some(report) = self.webhook.skip()? {
+            return Ok(report.into());
+        }
         let client = self.nodes.client()?;
         let mut signals = Signals::new()?;
         tokio::select! {
@@ -88,8 +94,7 @@ impl Follow {
     }
 
     async fn follow(&self, client: Client) -> Result<(), Failure> {
-        let mut webhook = self.webhook.open()?;
-        let (mut feed, first) = self.begin(client, webhook.as_mut()).await?;
+        let (mut feed, first, mut webhook) = self.begin(client).await?;
         let (mut left, mut pause, mut is_disconnected) = (self.count.map(NonZeroU64::get), self.every, false);
         let mut is_wait_reported = false;
         loop {
@@ -110,6 +115,9 @@ impl Follow {
                 remark(format_args!("resuming with block {}", feed.next()));
             }
             if blocks.is_empty() {
+                if let Some((webhook, end)) = webhook.as_ref().zip(feed.certain_end()) {
+                    webhook.check_end(end)?;
+                }
                 if let Some(end) = feed.end().filter(|end| end.next() < first && !is_wait_reported) {
                     is_wait_reported = true;
                     remark(format_args!(
@@ -121,12 +129,14 @@ impl Follow {
             }
             for block in blocks.iter() {
                 feed.step(block)?;
+                if let Some(webhook) = &mut webhook {
+                    webhook.deliver_block(block).await?;
+                }
                 if block.height() < first {
                     continue;
                 }
-                match &mut webhook {
-                    Some(webhook) => webhook.deliver_block(block).await?,
-                    None => say(&block_json(block).to_string()),
+                if webhook.is_none() {
+                    say(&block_json(block).to_string());
                 }
                 left = left.map(|left| left - 1);
                 if left == Some(0) {
@@ -138,9 +148,10 @@ impl Follow {
         }
     }
 
-    /// Returns a reader of the chain, and the height of the first block to print.
-    async fn begin(&self, client: Client, webhook: Option<&mut Webhook>) -> Result<(ChainFollower, Height), Failure> {
-        let resumed = webhook.as_deref().and_then(Webhook::resumes_at).map(|height| height.0);
+    /// Returns a reader of the chain, the height of the first block to print, and the sender of webhooks.
+    async fn begin(&self, client: Client) -> Result<(ChainFollower, Height, Option<Webhook>), Failure> {
+        let setup = self.webhook.open()?;
+        let resumed = setup.as_ref().and_then(WebhookSetup::resumes_at).map(|height| height.0);
         let (next, tip, first) = match resumed.or(self.from.map(NonZeroU64::get)) {
             Some(first) => {
                 client.nodes(START_WITHIN).await?;
@@ -159,10 +170,11 @@ impl Follow {
                 (next, Some(tip), next)
             }
         };
-        if let Some(webhook) = webhook {
-            webhook.begin(client.cluster().expect("a node has answered"), first)?;
+        let mut webhook = None;
+        if let Some(setup) = setup {
+            webhook = Some(setup.begin(&client, first, tip).await?);
             warn_of_unknown(&client, self.webhook.accounts.iter().copied()).await;
         }
-        Ok((ChainFollower::new(client, next, tip), first))
+        Ok((ChainFollower::new(client, next, tip), first, webhook))
     }
 }

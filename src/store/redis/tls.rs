@@ -13,9 +13,10 @@ use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::CertifiedKey;
-use rustls::{AlertDescription, CertificateError, ClientConfig, ClientConnection, RootCertStore};
+use rustls::{AlertDescription, ClientConfig, ClientConnection, RootCertStore};
 
 use super::address::{RedisAddress, RedisPlace};
+use crate::wire::access::advice::{Trust, certificate_advice, tls_cause};
 use crate::wire::access::pem::{has_key, pem_text, private_key};
 
 /// Trusted authorities and the client certificate for `rediss://`.
@@ -176,8 +177,11 @@ fn read_identity(certificate: &Path, key: &Path) -> Result<ClientIdentity, Redis
 /// Connects to the port again if the error alone does not show the cause.
 pub(super) fn handshake_advice(address: &RedisAddress, error: &RedisError) -> Option<String> {
     match &address.place {
-        RedisPlace::Tls { host, port } => match tls_cause(error) {
-            Some(rustls::Error::InvalidCertificate(why)) => Some(certificate_advice(why, host, address)),
+        RedisPlace::Tls { host, port } => match cause(error).and_then(tls_cause) {
+            Some(rustls::Error::InvalidCertificate(why)) => {
+                let file = address.tls.authorities.as_ref().map(|file| file.path.as_path());
+                Some(certificate_advice(why, host, Trust { file, setting: "--redis-ca" }))
+            }
             Some(rustls::Error::AlertReceived(alert)) => Some(alert_advice(*alert, address)),
             // A Redis without TLS waits for the end of a line, or returns an error.
             _ if is_plaintext_redis(host, *port) => Some(
@@ -206,66 +210,12 @@ pub(super) fn setup_advice(address: &RedisAddress, error: &RedisError) -> Option
     (!is_network_error).then(|| format!("{error}; {advice}"))
 }
 
-/// Returns the TLS error that caused this error.
-fn tls_cause(error: &RedisError) -> Option<&rustls::Error> {
-    let mut cause = cause(error)?;
-    loop {
-        if let Some(found) = cause.downcast_ref::<rustls::Error>() {
-            return Some(found);
-        }
-        cause = match cause.downcast_ref::<std::io::Error>() {
-            Some(io) => io.get_ref()?,
-            None => cause.source()?,
-        };
-    }
-}
-
 /// Returns the source of an error.
 fn cause(error: &RedisError) -> Option<&(dyn Error + 'static)> {
     let source = error.source()?;
     match source.downcast_ref::<Arc<dyn Error + Send + Sync>>() {
         Some(shared) => Some(&**shared),
         None => Some(source),
-    }
-}
-
-fn certificate_advice(why: &CertificateError, host: &str, address: &RedisAddress) -> String {
-    use CertificateError as E;
-    match why {
-        // `BadSignature` occurs if another authority has the same name.
-        E::UnknownIssuer | E::BadSignature => match &address.tls.authorities {
-            Some(file) => format!(
-                "its certificate is not signed by any authority in {}; give the certificate of its authority in \
-                 --redis-ca",
-                file.path.display()
-            ),
-            None => {
-                "its certificate is not signed by any authority that this system trusts; give the certificate of its \
-                 authority in --redis-ca"
-                    .to_owned()
-            }
-        },
-        E::Expired | E::ExpiredContext { .. } => {
-            "its certificate is expired; renew it, or set the clock of this machine if that is wrong".to_owned()
-        }
-        E::NotValidYet | E::NotValidYetContext { .. } => {
-            "its certificate is not valid yet; is the clock of this machine wrong?".to_owned()
-        }
-        E::NotValidForName | E::NotValidForNameContext { .. } => {
-            let names = match why {
-                E::NotValidForNameContext { presented, .. } if !presented.is_empty() => presented.join(", "),
-                _ => "no name at all".to_owned(),
-            };
-            format!(
-                "its certificate is not for {host} but for {names}; connect with one of those names, or make one with \
-                 this name as its subjectAltName"
-            )
-        }
-        // A typical mistake in self-signed certificates.
-        E::Other(error) if error.to_string().contains("CaUsedAsEndEntity") => {
-            "its certificate is a CA certificate (CA:TRUE); create a server certificate that is signed by it".to_owned()
-        }
-        other => format!("its certificate cannot be trusted: {other}"),
     }
 }
 

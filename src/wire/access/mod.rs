@@ -10,6 +10,8 @@
 //! ([`Rights`]) grants rights to clients. Blocks do not depend on these files, so that nodes with different files still
 //! have the same chain.
 
+#[cfg(feature = "node")]
+pub(crate) mod advice;
 pub mod identity;
 #[cfg(feature = "node")]
 mod ordinary;

@@ -1,19 +1,29 @@
 //! Sends POST requests to one URL, with HTTP/1.1, and with TLS for `https`.
 //!
-//! Webhooks need only the status of a response: no redirects, no bodies, no cookies. So this is a few lines around the
-//! parser `httparse`, in place of a complete client.
+//! `hyper` speaks the protocol. It watches an idle connection, and closes it if anything arrives there, so a surplus
+//! response is not taken for that of the next request.
 
-use std::io::{self, ErrorKind};
+use std::error::Error;
+use std::future::poll_fn;
+use std::path::PathBuf;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::body::{Body as _, Incoming};
+use hyper::client::conn::http1::{Builder, SendRequest};
+use hyper::header::{CONTENT_TYPE, HOST, HeaderMap, HeaderValue, RETRY_AFTER, USER_AGENT};
+use hyper::{Method, Request, Response, StatusCode, Uri};
+use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
-use rustls::{ClientConfig, RootCertStore};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::time::timeout;
+use rustls::{AlertDescription, ClientConfig, RootCertStore};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 use url::{Position, Url};
 
+use crate::wire::access::advice::{Trust, certificate_advice, tls_cause};
 use crate::wire::connect::connect;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -21,29 +31,29 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time limit for the body of a response, which is only read to use the connection again.
 const BODY_TIMEOUT: Duration = Duration::from_secs(1);
-/// The longest head of a response, and the longest body that is read.
-const RESPONSE_BYTES_MAX: usize = 64 << 10;
-const HEADERS_MAX: usize = 128;
+/// Longest pause after which a connection is used again. A NAT drops idle connections without telling either side.
+const IDLE_MAX: Duration = Duration::from_secs(3);
+const AUTHORITIES_VARIABLE: &str = "SSL_CERT_FILE";
 
-trait ByteStream: AsyncRead + AsyncWrite + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Unpin> ByteStream for T {}
+type BoxError = Box<dyn Error + Send + Sync>;
 
 /// The receiver of requests.
 pub(super) struct Endpoint {
     url: Url,
+    /// The path and the query of the URL.
+    target: Uri,
+    /// The headers of every request.
+    headers: HeaderMap,
     tls: Option<(TlsConnector, ServerName<'static>)>,
-    /// The connection of the last request, if it can take another one.
-    idle: Option<Box<dyn ByteStream>>,
+    /// The connection of the last request, and the time since which it is idle.
+    idle: Option<(Connection, Instant)>,
 }
 
 /// The head of a response.
-#[derive(Debug, PartialEq, Eq)]
 pub(super) struct ResponseHead {
     pub(super) status: u16,
     /// The header `Retry-After`, if it has a number of seconds.
     pub(super) retry_after: Option<Duration>,
-    /// Bytes of the body that are still to come. `None` if the connection cannot be used again.
-    unread: Option<usize>,
 }
 
 /// Parses the URL of a receiver.
@@ -51,16 +61,24 @@ pub(super) fn parse_url(text: &str) -> Result<Url, String> {
     let url = Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
     let url = url.ok_or("give a URL such as https://shop.example/paid, or one with http://")?;
     if !url.username().is_empty() || url.password().is_some() {
-        return Err("leave user and password out; the signature authenticates each request".to_owned());
+        return Err("leave user and password out; --header-file can have a header Authorization".to_owned());
     }
     Ok(url)
 }
 
 impl Endpoint {
-    /// Prepares requests to `url`. For `https`, reads the authorities of the system.
-    pub(super) fn new(url: Url) -> Result<Self, String> {
+    /// Prepares requests to `url`, each with the headers `given`. For `https`, reads the authorities of the system.
+    pub(super) fn new(url: Url, given: HeaderMap) -> Result<Self, String> {
+        let invalid = |error: &dyn Error| format!("--post has a URL that HTTP cannot carry: {error}");
+        let target = url[Position::BeforePath..Position::AfterQuery].parse().map_err(|error| invalid(&error))?;
+        let host = url[Position::BeforeHost..Position::AfterPort].parse().map_err(|error| invalid(&error))?;
+        let mut headers = HeaderMap::new();
+        headers.insert(HOST, host);
+        headers.insert(USER_AGENT, HeaderValue::from_static(concat!("paxbank/", env!("CARGO_PKG_VERSION"))));
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        headers.extend(given);
         let tls = (url.scheme() == "https").then(|| tls_settings(&url)).transpose()?;
-        Ok(Self { url, tls, idle: None })
+        Ok(Self { url, target, headers, tls, idle: None })
     }
 
     /// Returns the URL without its path, which may contain a secret.
@@ -68,44 +86,101 @@ impl Endpoint {
         &self.url[..Position::BeforePath]
     }
 
-    /// Sends JSON with further `headers`, each of which ends with CRLF.
-    pub(super) async fn post(&mut self, headers: &str, body: &str) -> io::Result<ResponseHead> {
-        let request = format!(
-            "POST {} HTTP/1.1\r\nhost: {}\r\nuser-agent: paxbank/{}\r\ncontent-type: application/json\r\n\
-             content-length: {}\r\n{headers}\r\n{body}",
-            &self.url[Position::BeforePath..Position::AfterQuery],
-            &self.url[Position::BeforeHost..Position::AfterPort],
-            env!("CARGO_PKG_VERSION"),
-            body.len()
-        );
-        let late = || io::Error::new(ErrorKind::TimedOut, format!("no response in {} s", REQUEST_TIMEOUT.as_secs()));
-        let (mut stream, head) = timeout(REQUEST_TIMEOUT, self.send(&request)).await.map_err(|_| late())??;
-        if let Some(unread) = head.unread
-            && matches!(timeout(BODY_TIMEOUT, stream.read_exact(&mut vec![0; unread])).await, Ok(Ok(_)))
-        {
-            self.idle = Some(stream);
+    /// Sends JSON with further `headers`. The error explains why there is no response.
+    pub(super) async fn post(&mut self, headers: HeaderMap, body: &str) -> Result<ResponseHead, String> {
+        let mut request = Request::new(body.to_owned());
+        (*request.method_mut(), *request.uri_mut()) = (Method::POST, self.target.clone());
+        request.headers_mut().extend(self.headers.clone());
+        request.headers_mut().extend(headers);
+        let late = |_| format!("no response in {} s", REQUEST_TIMEOUT.as_secs());
+        let sent = timeout(REQUEST_TIMEOUT, self.send(request)).await.map_err(late)?;
+        let (connection, response) = sent.map_err(|error| self.explain(&*error))?;
+        let seconds = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.trim().parse().ok());
+        let head = ResponseHead { status: response.status().as_u16(), retry_after: seconds.map(Duration::from_secs) };
+        if matches!(timeout(BODY_TIMEOUT, discard(response.into_body())).await, Ok(Ok(()))) {
+            self.idle = Some((connection, Instant::now()));
         }
         Ok(head)
     }
 
-    async fn send(&mut self, request: &str) -> io::Result<(Box<dyn ByteStream>, ResponseHead)> {
+    async fn send(&mut self, request: Request<String>) -> Result<(Connection, Response<Incoming>), BoxError> {
         // The server may have closed an idle connection, also with a last response 408. That is no failure.
-        if let Some(mut stream) = self.idle.take()
-            && let Ok(head) = exchange(&mut stream, request).await
-            && head.status != 408
+        if let Some((mut connection, _)) = self.idle.take().filter(|(_, since)| since.elapsed() < IDLE_MAX)
+            && let Ok(response) = connection.send(request.clone()).await
+            && response.status() != StatusCode::REQUEST_TIMEOUT
         {
-            return Ok((stream, head));
+            return Ok((connection, response));
         }
         let (host, port) = (self.url.host_str().unwrap_or_default(), self.url.port_or_known_default().unwrap_or(0));
         let tcp = connect(&format!("{host}:{port}"), CONNECT_TIMEOUT).await?;
         tcp.set_nodelay(true)?;
-        let mut stream: Box<dyn ByteStream> = match &self.tls {
-            Some((connector, name)) => Box::new(connector.connect(name.clone(), tcp).await?),
-            None => Box::new(tcp),
+        let mut connection = match &self.tls {
+            Some((connector, name)) => Connection::over(connector.connect(name.clone(), tcp).await?).await?,
+            None => Connection::over(tcp).await?,
         };
-        let head = exchange(&mut stream, request).await?;
-        Ok((stream, head))
+        let response = connection.send(request).await?;
+        Ok((connection, response))
     }
+
+    /// Returns the cause of a failed request, with advice if a retry alone will not help.
+    fn explain(&self, error: &(dyn Error + 'static)) -> String {
+        match (tls_cause(error), error.downcast_ref::<hyper::Error>()) {
+            (Some(rustls::Error::InvalidCertificate(why)), _) => {
+                let file = std::env::var_os(AUTHORITIES_VARIABLE).map(PathBuf::from);
+                let trust = Trust { file: file.as_deref(), setting: AUTHORITIES_VARIABLE };
+                let advice = certificate_advice(why, self.url.host_str().unwrap_or_default(), trust);
+                format!("invalid peer certificate: {advice}")
+            }
+            (Some(rustls::Error::AlertReceived(AlertDescription::CertificateRequired)), _) => {
+                "it requires a client certificate; let it accept the signature, or a header of --header-file".to_owned()
+            }
+            (Some(rustls::Error::AlertReceived(alert)), _) => format!("it ended TLS with {alert:?}; its log says why"),
+            (Some(rustls::Error::InvalidMessage(_)), _) => {
+                "the server does not speak TLS; check host and port, or give http://".to_owned()
+            }
+            (Some(error), _) => format!("TLS: {error}"),
+            (None, Some(error)) if error.is_parse() => {
+                format!("the response is no HTTP: {error}; check host and port, and https:// for a server with TLS")
+            }
+            (None, Some(_)) => "the connection was closed without a response".to_owned(),
+            (None, None) => error.to_string(),
+        }
+    }
+}
+
+/// A connection that is closed when it is dropped.
+struct Connection {
+    requests: SendRequest<String>,
+    driver: JoinHandle<hyper::Result<()>>,
+}
+
+impl Connection {
+    async fn over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> hyper::Result<Self> {
+        let mut builder = Builder::new();
+        // nginx sends a header with the line breaks that it has in its configuration. The status counts all the same.
+        builder.allow_obsolete_multiline_headers_in_responses(true).ignore_invalid_headers_in_responses(true);
+        let (requests, driver) = builder.max_headers(1_024).handshake(TokioIo::new(stream)).await?;
+        Ok(Self { requests, driver: tokio::spawn(driver) })
+    }
+
+    async fn send(&mut self, request: Request<String>) -> hyper::Result<Response<Incoming>> {
+        self.requests.ready().await?;
+        self.requests.send_request(request).await
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        self.driver.abort();
+    }
+}
+
+/// Reads a body to its end.
+async fn discard(mut body: Incoming) -> hyper::Result<()> {
+    while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
+        frame?;
+    }
+    Ok(())
 }
 
 fn tls_settings(url: &Url) -> Result<(TlsConnector, ServerName<'static>), String> {
@@ -121,77 +196,77 @@ fn tls_settings(url: &Url) -> Result<(TlsConnector, ServerName<'static>), String
     Ok((Arc::new(config.with_root_certificates(authorities).with_no_client_auth()).into(), name))
 }
 
-/// Sends a request, and reads the head of its response. Skips interim responses (1xx).
-async fn exchange(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), request: &str) -> io::Result<ResponseHead> {
-    stream.write_all(request.as_bytes()).await?;
-    stream.flush().await?;
-    let mut received = Vec::with_capacity(1 << 10);
-    loop {
-        match parse_head(&received)? {
-            Some((length, head)) if head.status < 200 => drop(received.drain(..length)),
-            Some((_, head)) => return Ok(head),
-            None if received.len() > RESPONSE_BYTES_MAX => return Err(io::Error::other("the response is too long")),
-            None if stream.read_buf(&mut received).await? == 0 => {
-                return Err(io::Error::other("the connection was closed without a response"));
-            }
-            None => {}
-        }
-    }
-}
-
-/// Returns the head of a response with its length, or `None` if it is incomplete.
-fn parse_head(received: &[u8]) -> io::Result<Option<(usize, ResponseHead)>> {
-    let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
-    let mut response = httparse::Response::new(&mut headers);
-    let parsed = response.parse(received).map_err(|error| io::Error::other(format!("this is no HTTP: {error}")))?;
-    let httparse::Status::Complete(length) = parsed else { return Ok(None) };
-    let header = |name: &str| {
-        let found = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
-        Some(String::from_utf8_lossy(found.value).trim().to_ascii_lowercase())
-    };
-    let status = response.code.unwrap_or_default();
-    let is_kept = response.version == Some(1)
-        && header("transfer-encoding").is_none()
-        && !header("connection").is_some_and(|options| options.contains("close"));
-    let body = if status == 204 { Some(0) } else { header("content-length").and_then(|bytes| bytes.parse().ok()) };
-    let body: Option<usize> = body.filter(|bytes| is_kept && *bytes <= RESPONSE_BYTES_MAX);
-    let unread = body.and_then(|bytes| bytes.checked_sub(received.len() - length));
-    let retry_after = header("retry-after").and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs);
-    Ok(Some((length, ResponseHead { status, retry_after, unread })))
-}
-
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::{TcpListener, TcpStream};
+
     use super::*;
 
-    async fn response(text: &str) -> io::Result<ResponseHead> {
-        exchange(&mut tokio::io::join(text.as_bytes(), tokio::io::sink()), "POST").await
+    const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
+    const FAILED: &str = "HTTP/1.1 500 Oops\r\nContent-Length: 0\r\n\r\n";
+
+    async fn endpoint() -> (Endpoint, TcpListener) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = parse_url(&format!("http://{}/paid", listener.local_addr().unwrap())).unwrap();
+        (Endpoint::new(url, HeaderMap::new()).unwrap(), listener)
+    }
+
+    /// Sends a request that must arrive on a new connection, and gets `response` there.
+    async fn post(endpoint: &mut Endpoint, listener: &TcpListener, response: &str) -> (Result<u16, String>, TcpStream) {
+        let serve = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            while stream.read_u8().await.unwrap() != b'}' {}
+            stream.write_all(response.as_bytes()).await.unwrap();
+            stream
+        };
+        let both = futures_util::future::join(endpoint.post(HeaderMap::new(), "{}"), serve);
+        let (head, stream) = timeout(REQUEST_TIMEOUT / 2, both).await.expect("a new connection");
+        (head.map(|head| head.status), stream)
     }
 
     #[tokio::test]
-    async fn a_connection_is_only_used_again_if_the_end_of_the_response_is_known() {
-        for (text, status, unread) in [
-            ("HTTP/1.1 204 No Content\r\n\r\n", 204, Some(0)),
-            ("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nok", 200, Some(3)),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nok", 200, None),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 999999999\r\n\r\n", 200, None),
-            ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 200, None),
-            ("HTTP/1.1 204\r\nConnection: Close\r\n\r\n", 204, None),
-            ("HTTP/1.0 500 Oops\r\nContent-Length: 0\r\n\r\n", 500, None),
+    async fn the_status_of_an_untidy_response_counts() {
+        for response in [
+            "HTTP/1.1 200 OK\r\nContent-Security-Policy: default-src 'self';\n    img-src *\r\nContent-Length: 0\r\n\r\n",
+            "HTTP/1.1 200 OK\r\nLink: a,\r\n\tb\r\nContent-Length: 0\r\n\r\n",
+            "HTTP/1.1 200 OK\r\nPolicy: a;\nb c\r\nX Y: z\r\nContent-Length: 0\r\n\r\n",
+            "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n",
+            "HTTP/1.0 200\r\nContent-Length: 0\r\n\r\n",
         ] {
-            assert_eq!(response(text).await.unwrap(), ResponseHead { status, retry_after: None, unread }, "{text}");
+            let (mut endpoint, listener) = endpoint().await;
+            assert_eq!(post(&mut endpoint, &listener, response).await.0, Ok(200), "{response}");
         }
-        let busy = response("HTTP/1.1 429 Slow\r\nRetry-After: 7\r\n\r\n").await.unwrap();
-        assert_eq!(busy.retry_after, Some(Duration::from_secs(7)));
-        let endless = format!("HTTP/1.1 200 OK\r\nA: {}", "a".repeat(4 * RESPONSE_BYTES_MAX));
-        for (wrong, why) in [("HTTP/1.1 200 OK\r\n", "closed"), ("220 mail\r\n", "no HTTP"), (&endless, "too long")] {
-            assert!(response(wrong).await.unwrap_err().to_string().contains(why), "{why}");
-        }
+        let (mut endpoint, listener) = endpoint().await;
+        assert!(post(&mut endpoint, &listener, "220 mail\r\n").await.0.unwrap_err().contains("no HTTP"));
+    }
+
+    #[tokio::test]
+    async fn a_surplus_response_is_not_that_of_the_next_request() {
+        let (mut endpoint, listener) = endpoint().await;
+        let (status, _open) = post(&mut endpoint, &listener, &OK.repeat(2)).await;
+        assert_eq!(status, Ok(200));
+        let (status, mut stream) = post(&mut endpoint, &listener, FAILED).await;
+        assert_eq!(status, Ok(500));
+        stream.write_all(OK.as_bytes()).await.unwrap();
+        let closed = timeout(REQUEST_TIMEOUT, stream.read_u8()).await.expect("the client closes the connection");
+        assert!(closed.is_err());
+        assert_eq!(post(&mut endpoint, &listener, FAILED).await.0, Ok(500));
+    }
+
+    #[tokio::test]
+    async fn a_connection_that_was_idle_for_long_is_not_used_again() {
+        let (mut endpoint, listener) = endpoint().await;
+        let (_, _silent) = post(&mut endpoint, &listener, OK).await;
+        endpoint.idle.as_mut().unwrap().1 -= IDLE_MAX;
+        assert_eq!(post(&mut endpoint, &listener, OK).await.0, Ok(200));
     }
 
     #[test]
     fn only_http_and_https_without_a_user_are_accepted() {
-        assert!(parse_url("https://shop.example/paid?key=1").is_ok() && parse_url("http://[::1]:81").is_ok());
+        for url in ["http://shop.example/paid/é [1]|^?key={1}|`2`&a=\"<b>\"", "http://[::1]:81"] {
+            assert!(Endpoint::new(parse_url(url).unwrap(), HeaderMap::new()).is_ok(), "{url}");
+        }
         for wrong in ["shop.example/paid", "shop.example:80", "ftp://shop.example", "https://me:secret@shop.example"] {
             assert!(parse_url(wrong).is_err(), "{wrong}");
         }

@@ -2,6 +2,8 @@
 //!
 //! The file is one line of a fixed length within one sector, which is overwritten in place. It is not synced after a
 //! delivery: a power failure leaves an older position, which only repeats payments.
+//!
+//! Only the sender writes that file. `paxbank follow --skip` leaves the id of a payment in a second file beside it.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -10,21 +12,56 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::cli::Failure;
+use crate::ledger::Block;
 use crate::store::durable;
-use crate::types::Height;
+use crate::types::shell::{ShellCommand, paxbank};
+use crate::types::text::printable;
+use crate::types::{Hash, Height};
 
 /// Length of the file, which is padded with blanks.
-const FILE_BYTES: usize = 160;
+const FILE_BYTES: usize = 384;
 
 /// The first entry of the chain that may not be delivered yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ChainPosition {
-    /// The id of the bank.
-    pub(super) bank: String,
+    /// The cluster id, which all banks with the same settings have.
+    pub(super) bank: Hash,
     pub(super) height: Height,
     /// The index of the entry in its block.
     pub(super) entry: usize,
+    /// The hash of the block at [`ChainPosition::passed_height`], which tells such banks apart. `None` until that block
+    /// was read.
+    pub(super) hash: Option<Hash>,
+    /// The last block whose payments release 0.4.0 may have sent. `None` in a file of that release.
+    pub(super) old_ids_to: Option<Height>,
+    /// The `webhook-id` of the entry, if the receiver has failed to accept it.
+    pub(super) rejected: Option<String>,
+}
+
+impl ChainPosition {
+    /// Returns the height of the last block that is delivered, wholly or in part.
+    pub(super) fn passed_height(&self) -> Height {
+        Height(self.height.0 - u64::from(self.entry == 0))
+    }
+
+    /// Moves to an entry of `block`.
+    pub(super) fn move_to(&mut self, block: &Block, entry: usize) {
+        let hash = if entry == 0 { block.parent() } else { block.hash() };
+        (self.height, self.entry, self.hash, self.rejected) = (block.height(), entry, Some(hash), None);
+    }
+
+    /// Moves to the block after `block`.
+    pub(super) fn move_past(&mut self, block: &Block) {
+        (self.height, self.entry, self.hash, self.rejected) = (block.height().next(), 0, Some(block.hash()), None);
+    }
+
+    /// Returns the `webhook-id` of an entry. Payers choose the ids of payments, so those are not unique.
+    pub(super) fn webhook_id(&self, block: &Block, entry: usize) -> String {
+        let is_old = self.old_ids_to.is_some_and(|last| block.height() <= last);
+        let hash = if is_old { self.bank } else { block.hash() };
+        format!("msg_{:.16}_{}_{entry}", hash.to_string(), block.height())
+    }
 }
 
 /// A position file, locked for this process.
@@ -41,15 +78,7 @@ impl PositionFile {
         if file.try_lock().is_err() {
             return Err(Failure::usage(format!("{shown} is in use by another process; each receiver needs its own")));
         }
-        let mut bytes = Vec::new();
-        (&file).take(FILE_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(cannot)?;
-        let is_valid = |position: &ChainPosition| bytes.len() <= FILE_BYTES && position.height > Height(0);
-        let position = serde_json::from_slice(&bytes).ok().filter(is_valid);
-        if position.is_none() && !bytes.is_empty() {
-            return Err(Failure::usage(format!(
-                "{shown} is not a position of paxbank follow --post; give another name"
-            )));
-        }
+        let position = read(&file, path)?;
         Ok((Self { path: path.to_owned(), file }, position))
     }
 
@@ -62,6 +91,56 @@ impl PositionFile {
     pub(super) fn sync(&self) -> Result<(), Failure> {
         durable::sync(&self.path).map_err(|error| file_error(&self.path, &error))
     }
+
+    /// Returns the command that skips a payment. It works in any directory.
+    pub(super) fn skip_command(&self, id: &str) -> ShellCommand {
+        let path = std::path::absolute(&self.path).unwrap_or_else(|_| self.path.clone());
+        paxbank("follow").option("position", path.display()).option("skip", id)
+    }
+
+    /// Returns true if [`request_skip`] was called for this payment.
+    pub(super) fn is_skipped(&self, id: &str) -> bool {
+        std::fs::read_to_string(skip_path(&self.path)).is_ok_and(|skipped| skipped.trim() == id)
+    }
+
+    /// Removes the request to skip a payment. If that fails, the request stays, and concerns no other payment.
+    pub(super) fn forget_skip(&self) {
+        let _ = std::fs::remove_file(skip_path(&self.path));
+    }
+}
+
+/// Asks the sender with the position file `path` to skip the rejected payment `id`. The sender may be running.
+pub(super) fn request_skip(path: &Path, id: &str) -> Result<(), Failure> {
+    let (shown, skip_path) = (path.display(), skip_path(path));
+    let file = File::open(path).map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
+    match read(&file, path)?.and_then(|position| position.rejected) {
+        Some(rejected) if rejected == id => std::fs::write(&skip_path, format!("{id}\n"))
+            .map_err(|error| Failure::usage(format!("{} cannot be written: {error}", skip_path.display()))),
+        Some(other) => {
+            let other = printable(&other);
+            Err(Failure::usage(format!("nothing is skipped: the sender of {shown} waits for another payment, {other}")))
+        }
+        None => Err(Failure::usage(format!("nothing is skipped: the sender of {shown} has no rejected payment"))),
+    }
+}
+
+fn skip_path(position: &Path) -> PathBuf {
+    let mut path = position.as_os_str().to_owned();
+    path.push(".skip");
+    path.into()
+}
+
+/// Returns the position in a file, or `None` if the file is empty.
+fn read(file: &File, path: &Path) -> Result<Option<ChainPosition>, Failure> {
+    let mut bytes = Vec::new();
+    file.take(FILE_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(|error| file_error(path, &error))?;
+    let is_valid = |position: &ChainPosition| bytes.len() <= FILE_BYTES && position.height > Height(0);
+    let position = serde_json::from_slice(&bytes).ok().filter(is_valid);
+    if position.is_none() && !bytes.is_empty() {
+        let shown = path.display();
+        return Err(Failure::usage(format!("{shown} is not a position of paxbank follow --post; give another name")));
+    }
+    Ok(position)
 }
 
 fn file_error(path: &Path, error: &io::Error) -> Failure {
@@ -72,13 +151,18 @@ fn file_error(path: &Path, error: &io::Error) -> Failure {
 mod tests {
     use super::*;
 
+    fn at(height: u64, entry: usize) -> ChainPosition {
+        let (bank, hash, old_ids_to) = (Hash::ZERO, Some(Hash::ZERO), Some(Height(height)));
+        let rejected = Some(format!("msg_0123456789abcdef_{height}_{entry}"));
+        ChainPosition { bank, height: Height(height), entry, hash, old_ids_to, rejected }
+    }
+
     #[test]
     fn a_position_is_read_back_by_one_process_and_other_files_are_left_alone() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("position");
         let (mut file, found) = PositionFile::open(&path).unwrap();
         assert_eq!(found, None);
-        let at = |height, entry| ChainPosition { bank: "f".repeat(64), height: Height(height), entry };
         for position in [at(u64::MAX, usize::MAX), at(7, 0)] {
             file.write(&position).unwrap();
             assert_eq!(std::fs::read(&path).unwrap().len(), FILE_BYTES);
@@ -89,5 +173,18 @@ mod tests {
         std::fs::write(&path, "orders").unwrap();
         assert!(PositionFile::open(&path).err().unwrap().message.contains("give another name"));
         assert_eq!(std::fs::read(&path).unwrap(), b"orders");
+    }
+
+    #[test]
+    fn only_the_rejected_payment_can_be_skipped() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, id) = (directory.path().join("position"), "msg_0123456789abcdef_7_0");
+        let (mut file, _) = PositionFile::open(&path).unwrap();
+        assert!(request_skip(&path, id).unwrap_err().message.contains("has no rejected payment"));
+        file.write(&at(7, 1)).unwrap();
+        assert!(request_skip(&path, id).unwrap_err().message.ends_with("another payment, msg_0123456789abcdef_7_1"));
+        assert!(!file.is_skipped(id));
+        file.write(&at(7, 0)).unwrap();
+        assert!(request_skip(&path, id).is_ok() && file.is_skipped(id) && !file.is_skipped("msg_0123456789abcdef_7_1"));
     }
 }

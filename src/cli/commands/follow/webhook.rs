@@ -1,24 +1,29 @@
 //! `paxbank follow --post`: sends each settled payment to a URL, as Standard Webhooks describes.
 //!
-//! A payment is repeated until the receiver accepts it, and only then the next one is sent. The position is written
-//! after that, so a payment arrives at least once.
+//! A payment is repeated until the receiver accepts it or an operator skips it, and only then the next one is sent. The
+//! position is written after that, so a payment arrives at least once.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
+use hyper::header::HeaderMap;
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 use url::Url;
 
 use super::endpoint::{Endpoint, ResponseHead, parse_url};
-use super::position::{ChainPosition, PositionFile};
+use super::headers::read_headers;
+use super::position::{ChainPosition, PositionFile, request_skip};
 use super::secrets::WebhookSecrets;
-use crate::cli::{Failure, remark};
+use crate::cli::{Failure, Report, count, remark};
+use crate::client::Client;
 use crate::client::json::{self, EntryJson};
+use crate::client::render::{action_text, details_text};
 use crate::ledger::{Action, Block};
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Hash, Height};
+use crate::wire::client::Status;
 use crate::wire::wall_clock_ms;
 
 /// The pause after a failed request. It doubles with each failure in a row.
@@ -26,9 +31,12 @@ const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 /// The longest pause that a receiver can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60 * 60);
+/// Interval at which a pausing sender looks for a request to skip its payment.
+const SKIP_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The flags for webhooks.
 #[derive(Args)]
+#[command(group(ArgGroup::new("sender").args(["post", "skip"])))]
 pub(super) struct WebhookArgs {
     /// Print nothing, and send each settled payment to this http or https URL, signed as Standard Webhooks describes.
     #[arg(long, value_name = "URL", value_parser = parse_url, requires_all = ["secret_file", "position"])]
@@ -36,13 +44,33 @@ pub(super) struct WebhookArgs {
     /// A file with the secret that signs the requests, whsec_...; with several lines, each signs.
     #[arg(long, value_name = "FILE", requires = "post")]
     secret_file: Option<PathBuf>,
+    /// A file with further headers of each request, one on each line, such as Authorization: Bearer TOKEN.
+    #[arg(long, value_name = "FILE", requires = "post")]
+    header_file: Option<PathBuf>,
     /// A file that records how far the payments were delivered. If it exists, the command continues there, whatever
     /// --from says.
-    #[arg(long, value_name = "FILE", requires = "post")]
+    #[arg(long, value_name = "FILE", requires = "sender")]
     position: Option<PathBuf>,
     /// Send only payments into or out of this account. May be repeated [default: all accounts].
     #[arg(long = "account", value_name = "ACCOUNT", requires = "post")]
     pub(super) accounts: Vec<AccountId>,
+    /// Give payments up to this block the ids that paxbank 0.4.0 gave them [default: as the position file says].
+    #[arg(long, value_name = "HEIGHT", value_parser = count::<u64>, requires = "post")]
+    old_ids_to: Option<u64>,
+    /// Tell the sender with this --position to leave out the payment that its receiver rejects, and end.
+    #[arg(long, value_name = "WEBHOOK-ID", requires = "position")]
+    skip: Option<String>,
+}
+
+/// The files and the receiver of a sender that has not asked the bank yet.
+pub(super) struct WebhookSetup {
+    endpoint: Endpoint,
+    secrets: WebhookSecrets,
+    accounts: Vec<AccountId>,
+    file: PositionFile,
+    /// The position of an earlier run.
+    stored: Option<ChainPosition>,
+    old_ids_to: Option<Height>,
 }
 
 /// The sender of webhooks to one receiver.
@@ -51,64 +79,134 @@ pub(super) struct Webhook {
     secrets: WebhookSecrets,
     accounts: Vec<AccountId>,
     file: PositionFile,
-    /// The position in the file. `None` in a new file, until [`Webhook::begin`].
-    position: Option<ChainPosition>,
+    position: ChainPosition,
     entropy: Entropy,
 }
 
+/// The request for one payment.
+struct Message {
+    id: String,
+    body: String,
+    /// The payment as text for the operator.
+    payment: String,
+}
+
 impl WebhookArgs {
+    /// Carries out `--skip`. Returns `None` without that flag.
+    pub(super) fn skip(&self) -> Result<Option<Report>, Failure> {
+        let (Some(id), Some(path)) = (&self.skip, &self.position) else { return Ok(None) };
+        request_skip(path, id)?;
+        let human = format!("The sender skips {id}: at once if it runs, or else at its next start.");
+        Ok(Some(Report { human, json: json!({ "skipped": id }) }))
+    }
+
     /// Reads the files of the flags. Returns `None` without `--post`.
-    pub(super) fn open(&self) -> Result<Option<Webhook>, Failure> {
+    pub(super) fn open(&self) -> Result<Option<WebhookSetup>, Failure> {
         let (Some(url), Some(secret_file), Some(path)) = (&self.post, &self.secret_file, &self.position) else {
             return Ok(None);
         };
         let secrets = WebhookSecrets::read(secret_file).map_err(Failure::usage)?;
-        let endpoint = Endpoint::new(url.clone()).map_err(Failure::usage)?;
-        let (file, position) = PositionFile::open(path)?;
+        let headers = self.header_file.as_deref().map(read_headers).transpose().map_err(Failure::usage)?;
+        let endpoint = Endpoint::new(url.clone(), headers.unwrap_or_default()).map_err(Failure::usage)?;
+        let (file, stored) = PositionFile::open(path)?;
         let accounts = self.accounts.iter().map(|account| account.purse()).collect();
-        Ok(Some(Webhook { endpoint, secrets, accounts, file, position, entropy: Entropy::from_os() }))
+        Ok(Some(WebhookSetup { endpoint, secrets, accounts, file, stored, old_ids_to: self.old_ids_to.map(Height) }))
     }
 }
 
-impl Webhook {
+impl WebhookSetup {
     /// Returns the block at which an earlier run has stopped.
     pub(super) fn resumes_at(&self) -> Option<Height> {
-        self.position.as_ref().map(|position| position.height)
+        self.stored.as_ref().map(|position| position.height)
     }
 
-    /// Checks that an earlier run followed the same bank, or else records the first block.
-    pub(super) fn begin(&mut self, bank: Hash, first: Height) -> Result<(), Failure> {
-        let position = self.position.get_or_insert(ChainPosition { bank: bank.to_string(), height: first, entry: 0 });
-        if position.bank != bank.to_string() {
-            return Err(Failure::usage(format!(
-                "the file of --position belongs to another bank than these nodes, {}. A bank that was restored counts \
-                 its blocks anew: give a new file, and --from 1",
-                bank.short()
-            )));
+    /// Checks that an earlier run had the same cluster id, or else records the block `first`, with the hash of its
+    /// parent if that is known.
+    pub(super) async fn begin(self, client: &Client, first: Height, parent: Option<Hash>) -> Result<Webhook, Failure> {
+        let Self { endpoint, secrets, accounts, mut file, stored, old_ids_to } = self;
+        let bank = client.cluster().expect("a node has answered");
+        let new =
+            ChainPosition { bank, height: first, entry: 0, hash: parent, old_ids_to: Some(Height(0)), rejected: None };
+        if stored.is_none() {
+            file.forget_skip();
         }
-        self.file.write(position)?;
+        let mut position = stored.unwrap_or(new);
+        if position.bank != bank {
+            return Err(another_bank(&format!("their cluster id is {}", bank.short())));
+        }
+        position.old_ids_to = match old_ids_to.or(position.old_ids_to) {
+            Some(last) => Some(last),
+            None => Some(last_block_of_old_sender(client, &position).await?),
+        };
+        file.write(&position)?;
         // Without its first position, a restart would begin at the end of the chain, and skip payments.
-        self.file.sync()?;
-        remark(format_args!("sending the payments from block {first} on to {}", self.endpoint.name()));
-        Ok(())
+        file.sync()?;
+        remark(format_args!("sending the payments from block {first} on to {}", endpoint.name()));
+        Ok(Webhook { endpoint, secrets, accounts, file, position, entropy: Entropy::from_os() })
+    }
+}
+
+/// Returns the last block that release 0.4.0 may have sent. After a power failure, that is any block of the chain,
+/// whatever its `position` says.
+async fn last_block_of_old_sender(client: &Client, position: &ChainPosition) -> Result<Height, Failure> {
+    // A node that does not answer may have had the block of the position.
+    let height_of = |status: &Option<Status>| status.as_ref().map_or(position.height, |status| status.height);
+    let last = client.status().await?.nodes.values().map(height_of).fold(position.passed_height(), Height::max);
+    remark(format_args!(
+        "payments up to block {last} keep the ids that paxbank 0.4.0 gave them; to send them again with a new position \
+         file, give --old-ids-to {last}"
+    ));
+    Ok(last)
+}
+
+fn another_bank(evidence: &str) -> Failure {
+    Failure::usage(format!(
+        "the file of --position belongs to another bank than these nodes: {evidence}. A bank that was restored or begun \
+         anew counts its blocks anew: give a new file, and --from 1"
+    ))
+}
+
+impl Webhook {
+    /// Fails if the position comes from a block after `end`, the last block that any node has.
+    pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
+        let passed = self.position.passed_height();
+        match self.position.hash.is_some() && end < passed {
+            true => Err(another_bank(&format!("it has passed block {passed}, and their chain ends with block {end}"))),
+            false => Ok(()),
+        }
     }
 
-    /// Delivers the payments of the next block that an earlier run has not delivered.
+    /// Delivers the payments of the next block that an earlier run has not delivered. Of the block before the position,
+    /// only the hash is checked.
     pub(super) async fn deliver_block(&mut self, block: &Block) -> Result<(), Failure> {
-        let (mut position, height) = (self.position.clone().expect("`begin` has set it"), block.height());
-        for (index, (entry, time_ms, details)) in block.entries().enumerate().skip(position.entry) {
+        let height = block.height();
+        if height == self.position.passed_height() && self.position.hash.is_some_and(|hash| hash != block.hash()) {
+            return Err(another_bank(&format!("they have another block {height}")));
+        }
+        if height < self.position.height {
+            if height == self.position.passed_height() {
+                self.position.hash = Some(block.hash());
+            }
+            return self.file.write(&self.position);
+        }
+        for (index, (entry, time_ms, details)) in block.entries().enumerate().skip(self.position.entry) {
             let Some((from, to)) = self.parties(&entry.operation.action) else { continue };
             let mut data = json::value(&EntryJson::new(&entry, time_ms, details));
             (data["from"], data["to"], data["height"]) = (json!(from), json!(to), json!(height));
             // Chains of format level 1 have no times.
             let timestamp = json::time(time_ms.unwrap_or_else(|| entry.operation.id.unix_ms()));
-            let body = json!({ "type": "payment.settled", "timestamp": timestamp, "data": data }).to_string();
-            // Payers choose the ids of payments, so these are not unique.
-            self.deliver(&format!("msg_{:.16}_{height}_{index}", position.bank), &body).await?;
-            position.entry = index + 1;
-            self.file.write(&position)?;
+            let message = Message {
+                id: self.position.webhook_id(block, index),
+                body: json!({ "type": "payment.settled", "timestamp": timestamp, "data": data }).to_string(),
+                payment: format!("{}{}, id {}", action_text(&entry), details_text(details), entry.operation.id),
+            };
+            self.position.move_to(block, index);
+            self.deliver(&message).await?;
+            self.position.move_to(block, index + 1);
+            self.file.write(&self.position)?;
         }
-        self.file.write(self.position.insert(ChainPosition { height: height.next(), entry: 0, ..position }))
+        self.position.move_past(block);
+        self.file.write(&self.position)
     }
 
     /// Returns payer and payee if the receiver gets this action. Money that moves between the sites of one account is
@@ -120,34 +218,64 @@ impl Webhook {
         (from != to && is_wanted).then_some((from, to))
     }
 
-    /// Sends one message until the receiver accepts it, or wants no more.
-    async fn deliver(&mut self, id: &str, body: &str) -> Result<(), Failure> {
+    /// Sends one message until the receiver accepts it or wants no more, or the operator skips it.
+    async fn deliver(&mut self, message: &Message) -> Result<(), Failure> {
+        let Message { id, payment, .. } = message;
         let (name, mut backoff) = (self.endpoint.name().to_owned(), RETRY_MIN);
-        loop {
-            // Receivers reject old timestamps, so each attempt is signed again.
-            let now = wall_clock_ms() / 1_000;
-            let signature = self.secrets.sign(id, now, body);
-            let headers = format!("webhook-id: {id}\r\nwebhook-timestamp: {now}\r\nwebhook-signature: {signature}\r\n");
-            let (why, retry_after) = match self.endpoint.post(&headers, body).await {
-                Ok(ResponseHead { status: 200..300, .. }) => break,
+        while !self.file.is_skipped(id) {
+            let response = self.post(message).await;
+            if matches!(response, Ok(ResponseHead { status: 200..300, .. })) {
+                if backoff > RETRY_MIN {
+                    remark(format_args!("{name} has accepted {id}"));
+                }
+                return Ok(());
+            }
+            self.position.rejected = Some(id.clone());
+            self.file.write(&self.position)?;
+            let (why, retry_after) = match response {
                 Ok(ResponseHead { status: 410, .. }) => {
                     let message = format!("{name} answers 410, so it wants no more payments; {id} is the next one");
                     return Err(Failure { code: "gone", status: 1, message });
                 }
-                Ok(ResponseHead { status: status @ 300..400, .. }) => {
-                    (format!("status {status}; redirects are not followed, so correct --post"), None)
-                }
-                Ok(ResponseHead { status, retry_after, .. }) => (format!("status {status}"), retry_after),
-                Err(error) => (error.to_string(), None),
+                Ok(ResponseHead { status, retry_after }) => (status_text(status), retry_after),
+                Err(why) => (why, None),
             };
             let pause = self.entropy.upper_half(backoff).max(retry_after.unwrap_or_default().min(RETRY_AFTER_MAX));
             remark(format_args!("{name} has not accepted {id} ({why}); retrying in {:.1} s", pause.as_secs_f64()));
-            sleep(pause).await;
+            // The end of the log has the advice, however long the payment has waited.
+            if backoff == RETRY_MIN || backoff == RETRY_MAX {
+                let skip = self.file.skip_command(id);
+                remark(format_args!(
+                    "later payments wait for {payment}. If it will never be accepted, skip it: {skip}"
+                ));
+            }
+            let until = Instant::now() + pause;
+            while Instant::now() < until && !self.file.is_skipped(id) {
+                sleep_until(until.min(Instant::now() + SKIP_POLL_INTERVAL)).await;
+            }
             backoff = (backoff * 2).min(RETRY_MAX);
         }
-        if backoff > RETRY_MIN {
-            remark(format_args!("{name} has accepted {id}"));
-        }
+        remark(format_args!("skipped {id}: {name} does not get {payment}"));
+        self.file.forget_skip();
         Ok(())
+    }
+
+    /// Signs and sends a message. Receivers reject old timestamps, so each attempt has a new signature.
+    async fn post(&mut self, Message { id, body, .. }: &Message) -> Result<ResponseHead, String> {
+        let now = wall_clock_ms() / 1_000;
+        let mut headers = HeaderMap::new();
+        headers.insert("webhook-id", id.parse().expect("an id is ASCII"));
+        headers.insert("webhook-timestamp", now.into());
+        headers.insert("webhook-signature", self.secrets.sign(id, now, body).parse().expect("base64 is ASCII"));
+        self.endpoint.post(headers, body).await
+    }
+}
+
+/// Returns the status of a response that accepts nothing, with advice if all payments would get it.
+fn status_text(status: u16) -> String {
+    match status {
+        300..=399 => format!("status {status}; redirects are not followed, so correct --post"),
+        401 | 403 => format!("status {status}; check --secret-file, and --header-file if it needs a header"),
+        _ => format!("status {status}"),
     }
 }
