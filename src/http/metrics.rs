@@ -183,6 +183,11 @@ fn counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: O
     encoder.encode_counter::<NoLabelSet, _, u64>(&value, None)
 }
 
+/// Escapes a text as OpenMetrics demands, which the encoder does not do. Names of nodes and units need no escapes.
+fn label_value(text: &str) -> String {
+    text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
+}
+
 #[expect(clippy::cast_precision_loss, reason = "graphs do not need exact values")]
 fn to_f64(number: impl Into<u128>) -> f64 {
     number.into() as f64
@@ -242,7 +247,7 @@ impl Numbers {
         if let Some(reason) = &status.reason {
             let help = "1 for the reason why this node does not do all of its work, as paxbank status shows it";
             let mut reasons = encoder.encode_descriptor("reason", help, None, MetricType::Gauge)?;
-            reasons.encode_family(&[("reason", reason.as_str())])?.encode_gauge(&1_i64)?;
+            reasons.encode_family(&[("reason", label_value(reason))])?.encode_gauge(&1_i64)?;
         }
         let mut links =
             encoder.encode_descriptor("peer_up", "Whether the link to a peer is up", None, MetricType::Gauge)?;
@@ -285,7 +290,7 @@ impl Numbers {
         let help = "Free space in the directories with this node's durable data";
         let mut disks = encoder.encode_descriptor("disk_free_bytes", help, None, MetricType::Gauge)?;
         for (path, free) in &self.disks {
-            disks.encode_family(&[("path", path.as_str())])?.encode_gauge(&to_f64(*free))?;
+            disks.encode_family(&[("path", label_value(path))])?.encode_gauge(&to_f64(*free))?;
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::bank::{Bank, NAMES};
+use crate::bank::{Bank, NAMES, Stores};
 use crate::http::{Http, bank, transfer};
 use crate::process::PATIENCE;
 
@@ -69,4 +69,17 @@ async fn a_node_that_was_drained_and_not_stopped_is_not_ready_and_says_why() {
     let arguments = [bank.arguments("A"), ["--http-listen", "127.0.0.1:0"].map(str::to_owned).to_vec()].concat();
     bank.run_with("A", &arguments).await;
     Http::of(&bank, "A").await.until_state("ready").await;
+}
+
+#[tokio::test]
+async fn quotes_backslashes_and_line_breaks_in_a_label_are_escaped() {
+    let (mut bank, directory) = (Bank::prepared(Stores::Redb, 100).await, tempfile::tempdir().unwrap());
+    let mut arguments = bank.arguments("A");
+    let store = arguments.iter().position(|argument| argument == "--store").unwrap() + 1;
+    arguments[store] = format!("redb:{}/\"a\"\\b\nc", directory.path().display());
+    arguments.extend(["--http-listen", "127.0.0.1:0"].map(str::to_owned));
+    bank.run_with("A", &arguments).await;
+    let metrics = Http::of(&bank, "A").await.get("/metrics").await.1;
+    let expected = format!(r#"paxbank_disk_free_bytes{{path="{}/\"a\"\\b\nc"}} "#, directory.path().display());
+    assert!(metrics.as_str().unwrap().lines().any(|line| line.starts_with(&expected)), "{metrics}");
 }
