@@ -1,5 +1,8 @@
 //! The body of a request: a JSON object.
 
+mod mistake;
+
+use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -41,14 +44,13 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
             let late = || format!("the body did not come within {BODY_WITHIN:?}; nothing was done: send it again");
             let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, "timed_out", late());
             let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
-            let wrong = |error: serde_json::Error| Problem::usage(error.to_string());
-            let Object(value) = match &bytes[..] {
-                [0xef, 0xbb, 0xbf, text @ ..] => serde_json::from_slice(text),
-                [0xff, 0xfe, text @ ..] => serde_json::from_str(&utf_16(text, u16::from_le_bytes)?),
-                [0xfe, 0xff, text @ ..] => serde_json::from_str(&utf_16(text, u16::from_be_bytes)?),
-                text => serde_json::from_slice(text),
-            }
-            .map_err(wrong)?;
+            let text: Cow<'_, [u8]> = match &bytes[..] {
+                [0xff, 0xfe, text @ ..] => utf_16(text, u16::from_le_bytes)?.into_bytes().into(),
+                [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into_bytes().into(),
+                text => text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).into(),
+            };
+            let wrong = |error| Problem::usage(mistake::describe(&error, &text));
+            let Object(value) = serde_json::from_slice(&text).map_err(wrong)?;
             Ok(Self(value))
         }
         .boxed_local()

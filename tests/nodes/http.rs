@@ -322,7 +322,11 @@ async fn cross_origin_and_malformed_requests_are_rejected() {
     ] {
         let (status, reply) = http.post("/v1/transfers", &wrong).await;
         assert_eq!((status, &reply["error"]["code"]), (400, &json!("usage")), "{wrong}");
+        assert!(!reply.to_string().contains("column"), "{reply}");
     }
+    let batch = json!({ "transfers": [transfer("A", "B", 1), { "from": "A", "amount": 1 }] });
+    let (_, reply) = http.post("/v1/batches", &batch).await;
+    assert_eq!(reply["error"]["message"], "missing field `to` (in `transfers[1]`)");
     assert_eq!(http.get("/v1/accounts/B").await.1["spendable"], 100, "nobody paid");
     assert_eq!(http.ask("/v1/transfers", &["--request", "DELETE"]).await.0, 405);
 }

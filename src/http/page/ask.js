@@ -32,7 +32,7 @@ export async function ask(path, body) {
     } catch {
         throw new Failed(0, 'This node does not answer.');
     }
-    if (told.error) throw new Failed(response.status, told.error.message.replace(/ at line \d+ column \d+$/, ''));
+    if (told.error) throw new Failed(response.status, told.error.message);
     return told;
 }
 

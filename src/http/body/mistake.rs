@@ -1,0 +1,107 @@
+//! Describes why a body cannot be read, in the terms of its author: fields, and not columns.
+
+use crate::types::text::brief;
+
+/// Returns the message for an `error` in the JSON `text`.
+pub(super) fn describe(error: &serde_json::Error, text: &[u8]) -> String {
+    let (line, column, message) = (error.line(), error.column(), error.to_string());
+    let what = message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
+    if text.trim_ascii().is_empty() {
+        return "the body is empty; send a JSON object".to_owned();
+    }
+    if error.is_eof() {
+        return "the body ends in the middle of its JSON; send all of it".to_owned();
+    }
+    if !error.is_data() {
+        return format!("the body is not valid JSON (byte {column} of line {line}): {what}");
+    }
+    let lines_before = text.split_inclusive(|byte| *byte == b'\n').take(line.saturating_sub(1));
+    let read = lines_before.map(<[u8]>::len).sum::<usize>() + column;
+    match path_at_end(text.get(..read).unwrap_or(text)) {
+        path if path.is_empty() => what.to_owned(),
+        path => format!("{what} (in `{}`)", brief(&path, 80)),
+    }
+}
+
+/// A step into a JSON value.
+enum Step {
+    Item(usize),
+    /// A field of an object, or `None` between two fields.
+    Field(Option<String>),
+}
+
+/// Returns the path of the value in which the beginning of a JSON text ends, such as `transfers[2].amount`.
+fn path_at_end(text: &[u8]) -> String {
+    let (mut steps, mut string, mut is_in_string, mut is_escaped) = (Vec::new(), Vec::new(), false, false);
+    for &byte in text {
+        match (byte, steps.last_mut()) {
+            (b'"', _) if !is_escaped => {
+                is_in_string = !is_in_string;
+                if is_in_string {
+                    string.clear();
+                }
+            }
+            _ if is_in_string => string.push(byte),
+            (b'[', _) => steps.push(Step::Item(0)),
+            (b'{', _) => steps.push(Step::Field(None)),
+            (b']' | b'}', _) => _ = steps.pop(),
+            (b':', Some(Step::Field(name))) => *name = Some(String::from_utf8_lossy(&string).into_owned()),
+            (b',', Some(Step::Field(name))) => *name = None,
+            (b',', Some(Step::Item(index))) => *index += 1,
+            _ => {}
+        }
+        is_escaped = byte == b'\\' && !is_escaped;
+    }
+    let text_of = |step| match step {
+        Step::Item(index) => Some(format!("[{index}]")),
+        Step::Field(name) => name.map(|name| format!(".{name}")),
+    };
+    steps.into_iter().filter_map(text_of).collect::<String>().trim_start_matches('.').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde::Deserialize;
+
+    use super::*;
+
+    #[derive(Debug, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    #[expect(dead_code, reason = "only errors are read")]
+    struct Order {
+        count: u8,
+        note: Option<String>,
+        parts: Option<Vec<Order>>,
+    }
+
+    fn message(text: &[u8]) -> Option<String> {
+        serde_json::from_slice::<Order>(text).err().map(|error| describe(&error, text))
+    }
+
+    const NESTED: &str = "{\"count\":1,\n\"parts\":[{\"count\":1,\"note\":\"é\\\":[{,\\\\\"},\n{\"count\":300}]}";
+
+    #[test]
+    fn a_mistake_is_named_by_its_field() {
+        for (text, expected) in [
+            (r#"{"count":"1"}"#, "invalid type: string \"1\", expected u8 (in `count`)"),
+            (r#"{"note":"a"}"#, "missing field `count`"),
+            (r#"{"count":1,"nite":2}"#, "unknown field `nite`, expected one of `count`, `note`, `parts`"),
+            (r#"{"parts":[{"count":1},{}]}"#, "missing field `count` (in `parts[1]`)"),
+            (NESTED, "invalid value: integer `300`, expected u8 (in `parts[1].count`)"),
+            (r#"{"count":1,}"#, "the body is not valid JSON (byte 12 of line 1): trailing comma"),
+            (r#"{"count":1"#, "the body ends in the middle of its JSON; send all of it"),
+            ("\n", "the body is empty; send a JSON object"),
+        ] {
+            assert_eq!(message(text.as_bytes()).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn no_change_of_one_byte_brings_a_panic_or_the_position_of_the_parser() {
+        for (place, byte) in (0..NESTED.len()).flat_map(|place| (0..=u8::MAX).map(move |byte| (place, byte))) {
+            let mut text = NESTED.as_bytes().to_vec();
+            text[place] = byte;
+            assert!(message(&text).is_none_or(|message| !message.contains(" at line ")), "{text:?}");
+        }
+    }
+}
