@@ -344,3 +344,40 @@ test('a token shows and lets do what it grants, and no more', async (test) => {
     assert.equal(await page.locator('.chain li').count(), 0, 'who may not read all sees no payments of others');
     await shoot(page, 'clerk');
 });
+
+test('the writing direction of a reference or a note has no effect on other text', async (test) => {
+    const { at } = await demo(test);
+    const references = ['\u202eR-1', 'R-2\u2069\u202e', 'R-3\u2029\u202e', 'R-4\u200f', 'שלום'];
+    for (const reference of references) {
+        await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 1, reference, note: '12 cups' });
+    }
+    const page = await open(test, `${at}/#/accounts/B`);
+    const cells = page.getByRole('cell', { name: /12 cups/ });
+    await cells.nth(references.length - 1).waitFor();
+    // The dot and the note run from left to right, as they were written.
+    const inOrder = await cells.evaluateAll((all) => all.map((cell) => {
+        const [texts, lefts] = [document.createTreeWalker(cell, NodeFilter.SHOW_TEXT), []];
+        while (texts.nextNode()) {
+            for (const { index } of texts.currentNode.data.matchAll(/·|1(?=2 cups)|[cups]/g)) {
+                const range = new Range();
+                range.setStart(texts.currentNode, index);
+                range.setEnd(texts.currentNode, index + 1);
+                lefts.push(range.getBoundingClientRect().left);
+            }
+        }
+        return lefts.length === 6 && lefts.every((left, place) => place === 0 || left > lefts[place - 1]);
+    }));
+    assert.deepEqual(inOrder, references.map(() => true));
+});
+
+test('a hold lasts to the end of its day, also if the last hour of that day comes twice', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, `${at}/#/accounts/A`, { timezoneId: 'America/Santiago' });
+    await page.getByText('Hold money for somebody').click();
+    await page.getByLabel('For', { exact: true }).fill('B');
+    await page.getByLabel('Amount').fill('5');
+    await page.getByLabel('Until the end of').evaluate((field) => Object.assign(field, { min: '', value: '2025-04-05' }) && null);
+    const sent = page.waitForRequest('**/v1/holds?*');
+    await page.getByRole('button', { name: 'Hold', exact: true }).click();
+    assert.equal((await sent).postDataJSON().until_ms, Date.parse('2025-04-06T03:59:59Z'));
+});

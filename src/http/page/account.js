@@ -1,7 +1,7 @@
 // The page of an account: its balance and its settled entries.
 
 import { ask, order } from './ask.js';
-import { accountLink, digitsOf, el, list, moment, put, sleep, sum } from './dom.js';
+import { accountLink, digitsOf, el, isolated, list, moment, put, sleep, sum } from './dom.js';
 import { has, holdsOf } from './holds.js';
 
 /** How often the newest entries are read again. */
@@ -109,7 +109,8 @@ function summary({ account: name, total_text: total, held_text: held, can_spend_
 function row(entry, name) {
     const some = (text) => (text === '0' ? '' : digitsOf(text, name));
     const alone = entry.height === 0 ? '' : entry.credit_text === '0' ? 'opened' : 'new money';
-    const said = [entry.other ? '' : alone, entry.at && `at ${entry.at}`, entry.reference, entry.note].filter(Boolean).join(' · ');
+    const said = [entry.other ? '' : alone, entry.at && `at ${entry.at}`, isolated(entry.reference), isolated(entry.note)]
+        .filter(Boolean).flatMap((part) => [' · ', part]).slice(1);
     const when = entry.time_ms ? moment(entry.time_ms) : entry.height === 0 ? 'the beginning' : '';
     return el('tr', {},
         el('td', {}, entry.id ? el('a', { href: `#/payments/${entry.id}` }, when || entry.id) : when),

@@ -10,6 +10,12 @@ export function svg(tag, attributes = {}, ...children) {
     return fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
 }
 
+/**
+ * A text that somebody wrote, such as a reference. Its writing direction has no effect on the text around it.
+ * Characters that force a direction are left out, and so is the end of a paragraph: both can break out of the element.
+ */
+export const isolated = (text) => text && el('bdi', {}, text.replace(/[\u202a-\u202e\u2066-\u2069]/g, '').replace(/\u2029/g, ' '));
+
 function fill(element, attributes, children) {
     for (const [name, value] of Object.entries(attributes)) {
         if (typeof value === 'function') element.addEventListener(name, value);

@@ -1,13 +1,19 @@
 // The holds of an account, and forms that create, charge and release them.
 
 import { ask, learnClock, newId, order } from './ask.js';
-import { accountLink, digitsOf, el, moment, released, smallest, sum, typed, unitName } from './dom.js';
+import { accountLink, digitsOf, el, isolated, moment, released, smallest, sum, typed, unitName } from './dom.js';
 
 /** How long money is held unless the reader chooses another day. */
 const USUAL_MS = 7 * 24 * 3600 * 1000;
 
 /** The day after so many milliseconds, as a field for days has it. */
 const day = (ms) => new Date(Date.now() + ms).toLocaleDateString('sv');
+
+/** The last second of a day. It is counted from the next day, because 23:59:59 comes twice if the clocks go back at midnight. */
+function lastSecondOf(day) {
+    const [year, month, date] = day.split('-').map(Number);
+    return new Date(year, month - 1, date + 1).getTime() - 1000;
+}
 
 /** `alice@A`, as grants name it: of what a site can spend, the account; of a node's own, both names. */
 const parts = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, '$1@$2').replace(/^[^@]+$/, '$&@$&').split('@');
@@ -76,7 +82,7 @@ export function holdsOf(account, rights) {
                 (payment) => act('/v1/transfers?within_ms=4000', payment, `${sum(charged, from)} is paid. The rest is free.`));
         } }, amountField(digitsOf(amount, from), from), el('button', {}, 'Charge'),
         maySpend(to) && el('button', { type: 'button', click: () => act(`/v1/holds/${id}/release`, { from, to }, 'The hold has ended. Nothing is paid.') }, 'Release'));
-        return el('li', {}, el('a', { href: `#/payments/${id}` }, sum(amount, from)), ' of ', accountLink(from), ' for ', accountLink(to), `, until ${moment(until)}`, note && ` (${note})`,
+        return el('li', {}, el('a', { href: `#/payments/${id}` }, sum(amount, from)), ' of ', accountLink(from), ' for ', accountLink(to), `, until ${moment(until)}`, note && [' (', isolated(note), ')'],
             (maySpend(from) || maySpend(to)) && charge);
     };
 
@@ -86,7 +92,7 @@ export function holdsOf(account, rights) {
         const { to, amount, until } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and creates no hold.
         form.elements.amount.value = '';
-        const hold = { from: account, to: to.trim(), amount: smallest(amount, account), unit: unitName(account), until_ms: new Date(`${until}T23:59:59`).getTime() };
+        const hold = { from: account, to: to.trim(), amount: smallest(amount, account), unit: unitName(account), until_ms: lastSecondOf(until) };
         const outcome = await keep(hold, (one) => act('/v1/holds?within_ms=4000', one, `${sum(hold.amount, account)} is held for ${hold.to}.`));
         if (outcome !== 'approved') form.elements.amount.value = amount;
     } },

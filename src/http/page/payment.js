@@ -1,7 +1,7 @@
 // The page with the outcome of a payment, by its id or its reference, and its refund.
 
 import { ask, timeOf } from './ask.js';
-import { accountLink, count, el, moment, put, sum } from './dom.js';
+import { accountLink, count, el, isolated, moment, put, sum } from './dom.js';
 import { refundForm } from './refund.js';
 
 export function payment(root, { rest: name, rights }) {
@@ -20,7 +20,7 @@ export function payment(root, { rest: name, rights }) {
         : ask(`/v1/transfers?reference=${encodeURIComponent(name)}`));
     const withRefund = (one) => card(one, refundForm(one, rights, said, look));
     const look = () => search().then(({ payments, not_heard: missing }) => put(found,
-        payments.length ? payments.map(withRefund) : el('p', {}, `No payment with the reference ${name} was found.`),
+        payments.length ? payments.map(withRefund) : el('p', {}, 'No payment with the reference ', isolated(name), ' was found.'),
         missing.length > 0 && el('p', { role: 'alert' }, `Not asked: ${missing.join(', ')}. What was approved there and is not settled may be missing.`)),
         (error) => put(found, el('p', { role: 'alert' }, error.message)));
     look();
@@ -33,7 +33,7 @@ function card(one, refund) {
             fact('From', one.from && accountLink(one.from)), fact('To', one.to && accountLink(one.to)),
             fact('Time', (one.amount_text || one.hold_text || one.state) && moment(one.time_ms ?? timeOf(one.id))), fact('Held until', one.until_ms && moment(one.until_ms)),
             fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, one.from_hold)),
-            fact('Made together with', one.together && count(one.together - 1, 'more payment')), fact('Reference', one.reference), fact('Note', one.note),
+            fact('Made together with', one.together && count(one.together - 1, 'more payment')), fact('Reference', isolated(one.reference)), fact('Note', isolated(one.note)),
             fact('Gives back', one.refund_of && el('a', { href: `#/payments/${one.refund_of}` }, one.refund_of)), fact('Id', el('code', {}, one.id))),
         refund);
 }
