@@ -257,3 +257,23 @@ async fn wrong_files_are_named_with_what_to_do_and_nothing_is_started() {
     assert_eq!(code, Some(2), "{log}");
     assert!(log.contains("/nowhere/a.toml cannot be read"), "{log}");
 }
+
+#[tokio::test]
+async fn config_rejects_the_http_addresses_that_a_node_rejects() {
+    let listens = ["--id", "A", "--peer-listen", "127.0.0.1:7001", "--client-listen", "127.0.0.1:8001"];
+    let with_http = |expected| if cfg!(feature = "http") { expected } else { Some("built without HTTP") };
+    for (at, expected) in [
+        ("127.0.0.1:8080", with_http(None)),
+        ("localhost:0", with_http(None)),
+        ("[::1]:8001", with_http(None)),
+        ("0.0.0.0:8080", with_http(Some("whoever reached it could do everything"))),
+        ("[::]:8080", with_http(Some("whoever reached it could do everything"))),
+        ("127.0.0.1:8001", Some("--client-listen and --http-listen are both 127.0.0.1:8001")),
+        ("localhost:7001", Some("--peer-listen and --http-listen overlap")),
+    ] {
+        let output = config(&[&listens[..], &["--http-listen", at]].concat(), &[]).await;
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(output.status.code(), Some(if expected.is_some() { 2 } else { 0 }), "{text}");
+        assert!(text.contains(expected.unwrap_or_default()), "{text}");
+    }
+}

@@ -182,10 +182,9 @@ impl NodeFlags {
 
     /// Checks the node's own addresses without using them.
     pub(in crate::cli) fn check_addresses(&self) -> Result<(), Failure> {
-        if self.peer_listen == self.client_listen && !self.peer_listen.ends_with(":0") {
-            let message = format!("--peer-listen and --client-listen are both {}; give each its own", self.peer_listen);
-            return Err(Failure::usage(message));
-        }
+        let mut listens = vec![("--peer-listen", &*self.peer_listen), ("--client-listen", &*self.client_listen)];
+        listens.extend(self.http_listen.as_deref().map(|at| ("--http-listen", at)));
+        super::sockets::check_apart(&listens)?;
         let configured = self.client_advertise.as_ref().unwrap_or(&self.client_listen);
         match configured.parse::<SocketAddr>() {
             Ok(at) if at.ip().is_unspecified() => Err(not_reachable(at)),

@@ -10,6 +10,7 @@ use crate::wire::access::Access;
 
 #[cfg(feature = "http")]
 mod served {
+    use std::net::ToSocketAddrs as _;
     use std::path::Path;
     use std::sync::{Arc, PoisonError};
 
@@ -23,7 +24,22 @@ mod served {
     /// Sockets for HTTP.
     pub(in crate::cli) struct Sockets(Vec<std::net::TcpListener>);
 
+    /// Returns the error for an address that other machines reach, in a bank without access control.
+    fn exposed(at: &str) -> Failure {
+        Failure::usage(format!(
+            "--http-listen {at}: whoever reached it could do everything; give an address that only this machine \
+             reaches, such as 127.0.0.1:8080, or --identity and --access (paxbank certs makes both)"
+        ))
+    }
+
     impl NodeFlags {
+        /// Checks that a node would serve HTTP at the configured address, without listening there.
+        pub(in crate::cli) fn check_http(&self) -> Result<(), Failure> {
+            let Some(at) = self.http_listen.as_ref().filter(|_| self.access.is_none()) else { return Ok(()) };
+            let is_local = at.to_socket_addrs().is_ok_and(|mut all| all.all(|address| address.ip().is_loopback()));
+            if is_local { Ok(()) } else { Err(exposed(at)) }
+        }
+
         /// Listens at the configured address, if there is one.
         pub(in crate::cli::node) async fn http_sockets(
             &self,
@@ -33,10 +49,7 @@ mod served {
             let mut sockets = Vec::new();
             for listener in listen(at, "--http-listen").await? {
                 if access.is_none() && !local_address(&listener)?.ip().is_loopback() {
-                    return Err(Failure::usage(format!(
-                        "--http-listen {at}: whoever reached it could do everything; give an address that only this machine \
-                         reaches, such as 127.0.0.1:8080, or --identity and --access (paxbank certs makes both)"
-                    )));
+                    return Err(exposed(at));
                 }
                 sockets.push(listener.into_std().map_err(|error| Failure::usage(error.to_string()))?);
             }
@@ -113,12 +126,16 @@ mod served {
     impl NodeFlags {
         #[expect(clippy::unused_async, reason = "as with HTTP")]
         pub(in crate::cli::node) async fn http_sockets(&self, _: Option<&Access>) -> Result<Option<Sockets>, Failure> {
+            self.check_http().map(|()| None)
+        }
+
+        pub(in crate::cli) fn check_http(&self) -> Result<(), Failure> {
             match self.http_listen {
                 Some(_) => Err(Failure::usage(
                     "--http-listen: this paxbank was built without HTTP; cargo install --path . --features http builds it \
                      with that",
                 )),
-                None => Ok(None),
+                None => Ok(()),
             }
         }
     }

@@ -58,6 +58,25 @@ async fn listen_at_all(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>>
     if listeners.is_empty() { Err(not_here) } else { Ok(listeners) }
 }
 
+/// Checks that one process can listen at all these addresses, each of which comes with its flag. Looks up no names.
+pub(super) fn check_apart(listens: &[(&str, &str)]) -> Result<(), Failure> {
+    for (index, (flag, at)) in listens.iter().enumerate() {
+        if let Some((other, there)) = listens[..index].iter().find(|(_, there)| are_overlapping(at, there)) {
+            let what = if at == there { format!("are both {at}") } else { format!("overlap: {there} and {at}") };
+            return Err(Failure::usage(format!("{other} and {flag} {what}; give each its own")));
+        }
+    }
+    Ok(())
+}
+
+fn are_overlapping(one: &str, other: &str) -> bool {
+    let parse = |at: &str| at.replace("localhost:", "127.0.0.1:").parse::<SocketAddr>();
+    let (Ok(a), Ok(b)) = (parse(one), parse(other)) else { return one == other && !one.ends_with(":0") };
+    // Other systems let a socket take one address away from a socket that has all of them.
+    let has_all = cfg!(target_os = "linux") && (a.ip().is_unspecified() || b.ip().is_unspecified());
+    a.port() == b.port() && a.port() != 0 && (a.ip() == b.ip() || has_all && a.is_ipv4() == b.is_ipv4())
+}
+
 pub(super) fn warn_if_exposed(listeners: &[TcpListener]) -> Result<(), Failure> {
     for listener in listeners {
         let at = local_address(listener)?;
