@@ -228,6 +228,23 @@ mod tests {
     }
 
     #[test]
+    fn a_day_ends_when_the_clocks_first_show_the_next_one() {
+        for (zone, day, end) in [
+            // The clocks skip midnight.
+            ("America/Havana", "2026-03-07", "2026-03-08T05:00:00Z"),
+            ("America/Havana", "2028-03-11", "2028-03-12T05:00:00Z"),
+            ("America/Santiago", "2026-09-05", "2026-09-06T04:00:00Z"),
+            ("Pacific/Apia", "2011-12-29", "2011-12-30T10:00:00Z"),
+            // The hour before midnight comes twice.
+            ("America/Santiago", "2026-04-04", "2026-04-05T04:00:00Z"),
+            // Cuba keeps its summer time through this winter (tzdb 2026f). Older tables skip this midnight.
+            ("America/Havana", "2027-03-13", "2027-03-14T04:00:00Z"),
+        ] {
+            assert_eq!(of(zone, day).1, of("UTC", end).0, "{zone} {day}");
+        }
+    }
+
+    #[test]
     fn a_time_with_its_zone_in_brackets_is_of_that_zone() {
         let noon = of("UTC", "2026-11-30T11:00:00Z");
         for text in ["2026-11-30T12:00:00[Europe/Berlin]", "2026-11-30T12:00:00+01:00[Europe/Berlin]"] {
