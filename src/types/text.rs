@@ -1,6 +1,7 @@
-//! Makes untrusted texts safe for terminals, logs and clients.
+//! Makes untrusted texts safe for terminals, logs and clients, and searches in them.
 
 use serde::{Deserialize as _, Deserializer};
+use unicode_normalization::UnicodeNormalization as _;
 
 /// Escapes all characters that are invisible, or that control a terminal, a line or the reading direction. Texts in any script
 /// stay as they are, and so do escape sequences.
@@ -31,6 +32,39 @@ pub(super) fn is_visible(c: char, before: Option<char>) -> bool {
 pub fn brief(text: &str, characters: usize) -> String {
     let cut: String = text.chars().take(characters).collect();
     printable(&cut).chars().take(characters).collect()
+}
+
+/// A text to search for, whatever its case and its encoding in Unicode. Accents count.
+pub(crate) struct SearchText<'a> {
+    literal: &'a str,
+    folded: String,
+}
+
+impl<'a> SearchText<'a> {
+    pub(crate) fn new(literal: &'a str) -> Self {
+        Self { literal, folded: folded(literal) }
+    }
+
+    /// Returns true if `text` contains the search text.
+    pub(crate) fn is_in(&self, text: &str) -> bool {
+        // A literal part may end between a letter and its accent.
+        text.contains(self.literal) || folded(text).contains(&self.folded)
+    }
+}
+
+/// Returns the form that all spellings of a text share. Unlike `str::to_lowercase`, it treats a letter the same at the
+/// end of a text.
+fn folded(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
+    // The way through capitals joins ß with ss, ς with σ, and ı with i.
+    let letters = text.nfkd().flat_map(char::to_lowercase).flat_map(char::to_uppercase).flat_map(char::to_lowercase);
+    let mut before = ' ';
+    // These marks exist in only one case: the dot of the Turkish İ, and the accent that Greek capitals leave out.
+    let is_kept =
+        |c: &char| !matches!((std::mem::replace(&mut before, *c), c), ('i', '\u{307}') | ('α'..='ω', '\u{301}'));
+    letters.filter(is_kept).nfc().collect()
 }
 
 /// Deserializes an untrusted text, escaped like [`printable`].
@@ -65,6 +99,29 @@ mod tests {
         for (text, expected) in shown {
             assert_eq!(printable(text), expected);
             assert_eq!(printable(expected), expected, "once is enough");
+        }
+    }
+
+    #[test]
+    fn a_search_ignores_case_and_encoding_but_not_accents() {
+        for (text, search) in [
+            ("ΔΩΡΟ ΠΑΣΧΑ", "ΠΑΣ"),
+            ("ΟΔΟΣ", "σ"),
+            ("Πάσχα", "ΠΑΣΧΑ"),
+            ("İZMİR şubesi", "izmir"),
+            ("ışık", "IŞIK"),
+            ("Große Tasse", "GROSSE"),
+            ("GROẞE", "große"),
+            ("Cre\u{300}me", "CRÈME"),
+            ("Crème", "cre\u{300}"),
+            ("Cafe\u{301}", "Cafe"),
+            ("\u{1112}\u{1161}\u{11ab}글", "한"),
+            ("ＲＯＯＭ\u{a0}１２", "room 12"),
+        ] {
+            assert!(SearchText::new(search).is_in(text), "{search} in {text}");
+        }
+        for (text, search) in [("Ärmel", "armel"), ("Café", "cafe"), ("한글", "하"), ("room 12", "room 13")] {
+            assert!(!SearchText::new(search).is_in(text), "{search} in {text}");
         }
     }
 

@@ -16,6 +16,7 @@ use super::row::{DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, S
 use super::zones::ZONE_ROWS;
 use crate::ledger::Details;
 use crate::ledger::details::canonical;
+use crate::types::text::SearchText;
 use crate::types::{AccountId, Height};
 use crate::wire::client::{ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery};
 use crate::wire::lists::page_len;
@@ -28,9 +29,9 @@ struct Search<'a> {
     index: &'a ChainIndex,
     query: &'a PaymentsQuery,
     access: &'a dyn ReadAccess,
-    /// The wanted reference in its canonical form, and the wanted note in small letters.
+    /// The wanted reference in its canonical form.
     reference: Option<Cow<'a, str>>,
-    note: Option<String>,
+    note: Option<SearchText<'a>>,
     /// The page has only rows before this position.
     end: u64,
     reads_left: u64,
@@ -65,8 +66,7 @@ impl ChainIndex {
             }
             None => self.rows.len(),
         };
-        let (reference, note) =
-            (query.reference.as_deref().map(canonical), query.note.as_deref().map(str::to_lowercase));
+        let (reference, note) = (query.reference.as_deref().map(canonical), query.note.as_deref().map(SearchText::new));
         let (found, examined) = Default::default();
         let mut search =
             Search { index: self, query, access, reference, note, end, reads_left: reads, found, examined };
@@ -216,8 +216,8 @@ impl Search<'_> {
         }
         let details = details().unwrap_or_default();
         let has_reference = |wanted: &str| details.reference_key().as_deref() == Some(wanted);
-        let has_note = |wanted: &str| details.note.as_deref().is_some_and(|note| note.to_lowercase().contains(wanted));
-        if !self.reference.as_deref().is_none_or(has_reference) || !self.note.as_deref().is_none_or(has_note) {
+        let has_note = |wanted: &SearchText<'_>| details.note.as_deref().is_some_and(|note| wanted.is_in(note));
+        if !self.reference.as_deref().is_none_or(has_reference) || !self.note.as_ref().is_none_or(has_note) {
             return None;
         }
         let [debited, credited] =
