@@ -28,7 +28,7 @@ fn example() -> &'static Path {
             return program;
         }
         let built = Command::new(env!("CARGO"))
-            .args(["build", "--quiet", "--locked", "--example", "three_nodes", "--target-dir"])
+            .args(["build", "--quiet", "--locked", "--profile=test", "--example", "three_nodes", "--target-dir"])
             .arg(target)
             .args(cfg!(feature = "http").then_some("--features=http"))
             .current_dir(env!("CARGO_MANIFEST_DIR"))
