@@ -111,7 +111,7 @@ impl Interactive {
             let mut replay = Replay::new(&self.genesis);
             for block in self.bank.chain(node, Height(0)).await.map_err(broken)? {
                 let faulty = |what| Failure::damage(format!("block {} of node {node}: {what}", block.height()));
-                replay.apply(&block).map_err(faulty)?;
+                replay.advance(&block).map_err(|error| faulty(error.to_string()))?;
             }
             if let Some(different) = two_histories(node, &replay, &replays) {
                 return Err(Failure::damage(different));

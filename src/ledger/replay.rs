@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Bank, Block, Genesis};
+use super::{Bank, Block, BlockFault, Genesis};
 use crate::types::{Amount, Hash, Height};
 
 /// A chain that was computed from its genesis up to some height.
@@ -10,6 +10,18 @@ use crate::types::{Amount, Hash, Height};
 pub struct Replay {
     bank: Bank,
     hashes: Vec<Hash>,
+}
+
+/// The reason why a block does not continue a chain.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReplayError {
+    /// A node would reject the block.
+    #[error(transparent)]
+    Block(#[from] BlockFault),
+    /// The block makes or destroys money.
+    #[error("after it, the balances do not add up to the bank's total")]
+    NotConserved,
 }
 
 impl Replay {
@@ -22,11 +34,11 @@ impl Replay {
     ///
     /// # Errors
     /// The fault of the block. Nothing after it can be trusted.
-    pub fn apply(&mut self, block: &Arc<Block>) -> Result<(), String> {
-        let delta = self.bank.check(block).map_err(|fault| fault.to_string())?;
+    pub fn advance(&mut self, block: &Arc<Block>) -> Result<(), ReplayError> {
+        let delta = self.bank.check(block)?;
         self.bank.advance(delta);
         if !self.bank.is_conserved() {
-            return Err("after it, the balances do not add up to the bank's total".to_owned());
+            return Err(ReplayError::NotConserved);
         }
         self.hashes.push(block.hash());
         Ok(())
@@ -87,7 +99,7 @@ mod tests {
     fn chain(amounts: &[u64]) -> Replay {
         let mut replay = Replay::new(&genesis());
         for amount in amounts {
-            replay.apply(&block(&replay, *amount)).unwrap();
+            replay.advance(&block(&replay, *amount)).unwrap();
         }
         replay
     }
@@ -96,10 +108,10 @@ mod tests {
     fn r5_a_replay_rejects_invalid_blocks_and_keeps_the_valid_prefix() {
         let mut replay = Replay::new(&genesis());
         let (first, foreign) = (block(&replay, 30), block(&replay, 40));
-        assert_eq!(replay.apply(&first), Ok(()));
+        assert_eq!(replay.advance(&first), Ok(()));
         let overdraft = block(&replay, 71);
         for wrong in [&first, &foreign, &overdraft] {
-            replay.apply(wrong).unwrap_err();
+            replay.advance(wrong).unwrap_err();
         }
         assert_eq!((replay.height(), replay.tip(), replay.total()), (Height(1), first.hash(), Amount::new(300)));
         assert_eq!(replay.hashes(), [genesis().id(), first.hash()]);

@@ -72,7 +72,7 @@ impl Archive {
                 return Err(line.damage(&format!("the first line says that block {height} is the last")));
             }
             let block = Arc::new(block.block().map_err(|what| line.damage(&what))?);
-            replay.apply(&block).map_err(|what| line.damage(&format!("block {}: {what}", block.height())))?;
+            replay.advance(&block).map_err(|what| line.damage(&format!("block {}: {what}", block.height())))?;
             entries += block.entry_count();
             each(&genesis, &block).map_err(|what| line.damage(&what))?;
         }

@@ -165,7 +165,7 @@ impl Export {
             (last_progress, pause) = (Instant::now(), PAUSE_MIN);
             for block in &blocks {
                 feed.step(block)?;
-                replay.apply(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
+                replay.advance(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
                 approved.observe(replay.bank());
                 entries += block.entry_count();
                 write(&block_line(block))?;

@@ -94,7 +94,7 @@ async fn verify(
     while let Some(page) = pages.next().await.map_err(|error| VerifyError::of(node, error))? {
         for block in page {
             let fault = |what| VerifyError::damage(format!("block {} of node {node}: {what}", block.height()));
-            replay.apply(&block).map_err(fault)?;
+            replay.advance(&block).map_err(|error| fault(error.to_string()))?;
             approved.observe(replay.bank());
         }
     }

@@ -285,7 +285,7 @@ fn u2_a_new_store_and_an_heir_keep_the_units_apart() {
     ];
     for next in blocks {
         let block = next(replay.bank());
-        replay.apply(&block).unwrap();
+        replay.advance(&block).unwrap();
         apply(&mut new, &block);
     }
     new.admit();
@@ -293,7 +293,7 @@ fn u2_a_new_store_and_an_heir_keep_the_units_apart() {
     assert_keeps_units_apart(&mut new);
 
     let removal = Removal::new(node("B"), node("A"), 0.into(), Default::default());
-    replay.apply(&block_of(replay.bank(), Change::Remove(removal))).unwrap();
+    replay.advance(&block_of(replay.bank(), Change::Remove(removal))).unwrap();
     let mut heir = home_with(replay.bank().clone());
     assert_keeps_units_apart(&mut heir);
     assert_eq!(causes(&pay(&mut heir, 1, "pts-bob@B", "bob@B")), [Cause::OtherUnit]);

@@ -135,7 +135,7 @@ impl<'a> GrowingFile<'a> {
         let mut lines = Vec::with_capacity(blocks.len());
         for block in blocks {
             feed.step(block)?;
-            self.replay.apply(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
+            self.replay.advance(block).map_err(|what| Failure::damage(format!("block {}: {what}", block.height())))?;
             self.entries += block.entry_count();
             lines.push(block_line(block));
         }
