@@ -176,10 +176,27 @@ fn r16_a_horizon_is_a_little_ahead_of_the_clock_of_the_lost_store_and_never_fall
     home.hear_clocks(c, &[(c, NOW_MS), (b, NOW_MS - HOUR_MS)].into());
     home.hear_clocks(b, &[(b, NOW_MS + HOUR_MS), (c, 0)].into());
     assert_eq!(home.clocks()[&c], NOW_MS, "it is passed on, also once C is silent");
-    assert_eq!(horizon_of_new_store(&mut home, "C", NEW).unix_ms(), NOW_MS + 3_000, "other clocks do not matter");
+    assert_eq!(
+        horizon_of_new_store(&mut home, "C", NEW).unix_ms(),
+        NOW_MS + 3_000,
+        "one clock that is far ahead does not matter"
+    );
     // The clock of the new machine is an hour behind, so it accepts ids for a minute behind the horizon.
     home.hear_clocks(c, &[(c, NOW_MS - HOUR_MS)].into());
     assert_eq!(horizon_of_new_store(&mut home, "C", Incarnation(3)).unix_ms(), NOW_MS + 63_000);
+}
+
+#[test]
+fn r16_a_horizon_covers_the_ids_of_right_clocks_if_the_clock_of_the_lost_store_was_slow() {
+    // The clocks of the proposer, of B, and of the lost node.
+    for slow_ms in [[0, 0, 50_000], [50_000, 0, 50_000], [0, 50_000, 50_000], [0, 0, HOUR_MS]] {
+        let [a_ms, b_ms, c_ms] = slow_ms.map(|slow| NOW_MS - slow);
+        let mut home = proposer_at(a_ms);
+        home.hear_clocks(node("B"), &[(node("B"), b_ms), (node("C"), c_ms)].into());
+        assert_eq!(horizon_of_new_store(&mut home.clone(), "C", NEW).unix_ms(), NOW_MS + 3_000, "{slow_ms:?}");
+        let _ = home.remove(ticket(0), (node("C"), node("A")), BTreeMap::new());
+        assert_eq!(horizon(&proposed(&mut home)).unix_ms(), NOW_MS + 3_000, "R18: {slow_ms:?}");
+    }
 }
 
 #[test]
