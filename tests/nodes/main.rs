@@ -31,6 +31,7 @@ mod http_holds;
 #[cfg(feature = "http")]
 mod http_payments;
 mod lost_disks;
+mod lost_holds;
 #[cfg(feature = "http")]
 mod monitored;
 mod names;

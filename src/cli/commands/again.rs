@@ -2,13 +2,22 @@
 
 use crate::client::json;
 use crate::ledger::{Details, Held};
-use crate::types::shell::paxbank;
+use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::{AccountId, Amount, TransferId, Unit};
 
 /// Returns the command that holds money again.
-pub(super) fn hold_command(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> String {
+pub(super) fn hold_command(from: AccountId, held: &Held) -> String {
+    hold(from, held).to_string()
+}
+
+/// Returns the command that changes the hold `old` again. It finds the site of that hold by itself.
+pub(super) fn change_command(from: AccountId, held: &Held, old: TransferId) -> String {
+    hold(from.purse(), held).option("instead-of", old).to_string()
+}
+
+fn hold(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> ShellCommand {
     let hold = paxbank("hold").arg(from).arg(to).arg(Unit::of(from).digits(*amount));
-    hold.option("until", json::time(*until_ms)).option_if("note", note.as_deref()).to_string()
+    hold.option("until", json::time(*until_ms)).option_if("note", note.as_deref())
 }
 
 /// Returns the command that charges a hold again.

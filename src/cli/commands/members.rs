@@ -1,23 +1,21 @@
 //! `paxbank members`: lists, adds, replaces and removes the nodes of a bank.
 
+mod lost;
+
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use humantime::format_duration;
 use serde_json::json;
 
-use super::again::{charge_command, hold_command};
 use super::confirm::confirm;
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::check::audits;
-use crate::cli::csv::{Dialect, to_read_back};
-use crate::cli::{Failure, Finished, RedisLogin, Report};
+use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
-use crate::client::{Client, ClientError, FromNode};
-use crate::ledger::{self, Action, Bank, Details, Entry, Held, Run};
-use crate::store::StoreAddress;
-use crate::types::{Amount, Height, Incarnation, NodeId, Seq, Unit};
+use crate::client::{Client, FromNode};
+use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
+use lost::Lost;
 
 const EXAMPLES: &str = "Examples:
   paxbank members
@@ -256,128 +254,5 @@ impl Replace {
         }
         let json = json!({ "replaced": lost, "height": told, "lost_after": lost_after, "node": node });
         Ok(Report { human, json }.into())
-    }
-}
-
-const LOST_EXAMPLES: &str = "Examples:
-  paxbank members lost --store redb:old > lost.csv
-  paxbank run lost.csv";
-
-const LOST_NOTES: &str = "\
-Nothing is paid. Look through the file before you run it: a customer may have paid again meanwhile. Each row has a
-reference, so that the file can be run again: no row is paid twice.
-
-Exit status: 0 answered, 2 wrong use, or the node still uses that store, 3 no node could answer, 5 the store is
-damaged.";
-
-/// Lists the lost approvals in the old store of a node that was replaced or removed, as a file that `run` can pay.
-#[derive(Args)]
-#[command(before_long_help = LOST_EXAMPLES, after_long_help = LOST_NOTES)]
-struct Lost {
-    /// The old store: redb:DIR, redis://HOST:PORT/DATABASE (rediss:// behind TLS) or unix:SOCKET.
-    #[arg(long, value_name = "STORE")]
-    store: StoreAddress,
-    #[command(flatten)]
-    redis: RedisLogin,
-    #[command(flatten)]
-    deadline: DeadlineArgs,
-    #[command(flatten)]
-    nodes: NodesArgs,
-}
-
-impl Lost {
-    async fn run(self) -> Result<Finished, Failure> {
-        let client = self.nodes.client()?;
-        let store = self.redis.log_in(self.store).map_err(Failure::usage)?;
-        client.members(self.deadline.deadline).await?;
-        let (mut human, mut lost) =
-            (Dialect::Programs.header(["from", "to", "amount", "reference", "note", "for"]), Vec::new());
-        for audit in audits(store)? {
-            if Some(audit.genesis.id()) != client.cluster() {
-                return Err(Failure::usage(format!("this store of {} belongs to another bank", audit.node)));
-            }
-            let store = (audit.node, audit.incarnation);
-            let Some(lost_after) = lost_after(&client, store, &audit.home.bank, self.deadline.deadline).await? else {
-                let why = format!("the bank still uses this store of {}: start the node with it", audit.node);
-                return Err(Failure::usage(why));
-            };
-            let first = audit.home.bank.watermark(audit.node).next();
-            for (operation, seq) in audit.home.log.iter().zip(first.0..).filter(|(_, seq)| *seq > lost_after.0) {
-                // Homes move money between the shares of an account by themselves. Such a loss needs no repetition: the
-                // money is still on the account.
-                if audit.home.bank.is_within_a_purse(&operation.action) {
-                    continue;
-                }
-                let details = audit.extras.details(Seq(seq));
-                let entry = Entry { origin: audit.node, seq: Seq(seq), operation: *operation };
-                human += "\n";
-                human += &line_of(&entry, details);
-                lost.push(json::EntryJson::new(&entry, None, details));
-            }
-        }
-        Ok(Report { human, json: json!({ "lost": lost }) }.into())
-    }
-}
-
-/// Returns the last entry of this node that was settled before another store took the place of this one, or before the
-/// node left. Later approvals in the store are lost. `None` if the bank still uses the store, which has the chain of
-/// `bank`.
-async fn lost_after(
-    client: &Client,
-    (node, store): (NodeId, Incarnation),
-    bank: &Bank,
-    page_within: Duration,
-) -> Result<Option<Seq>, ClientError> {
-    let mut last = bank.watermark(node);
-    if bank.members().heirs().contains_key(&node) {
-        return Ok(Some(last));
-    }
-    let mut pages = client.chain(None, bank.height().next(), None, page_within);
-    while let Some(blocks) = pages.next().await? {
-        for block in blocks {
-            let is_over = match block.change() {
-                Some(ledger::Change::Replace(change)) => change.node == node && change.incarnation != store,
-                Some(ledger::Change::Remove(change)) => change.node == node,
-                _ => false,
-            };
-            if is_over {
-                return Ok(Some(last));
-            }
-            last = block.run_of(node).map_or(last, Run::last);
-        }
-    }
-    Ok(None)
-}
-
-/// Formats an entry as a row of a file of payments. An opening is no payment, so it becomes a comment.
-fn line_of(entry: &Entry, details: Option<&Details>) -> String {
-    let details = details.cloned().unwrap_or_default();
-    match (entry.operation.action, details.from_hold) {
-        // `paxbank run` would pay with other money, and the hold could then be charged a second time.
-        (Action::Transfer { from, to, amount }, Some(hold)) => {
-            format!("# {}", charge_command((from, to, amount), hold, &details))
-        }
-        (Action::Transfer { from, to, amount }, None) => {
-            let Details { reference, note, refund_of, .. } = details;
-            let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
-            let own = || format!("lost {}:{}", entry.origin, entry.seq).into();
-            let texts = [reference.unwrap_or_else(own), note.unwrap_or_default()];
-            let [reference, note] = to_read_back(&texts[0], &texts[1]);
-            Dialect::Programs.row([
-                from.to_string().into(),
-                to.to_string().into(),
-                Dialect::Programs.sum(Unit::of(from), amount.units().into()),
-                reference,
-                note,
-                refund_of.into(),
-            ])
-        }
-        (Action::Open { account }, _) => format!("# paxbank open {account}"),
-        (Action::Hold { from, to, amount: Amount::ZERO }, _) => format!("# the end of a hold of {from} for {to}"),
-        (Action::Hold { from, to, amount }, _) => {
-            let Details { until_ms, note, .. } = details;
-            format!("# {}", hold_command(from, &Held { to, amount, until_ms: until_ms.unwrap_or_default(), note }))
-        }
-        (Action::Set { account, state }, _) => format!("# {account} was {}", state.name()),
     }
 }
