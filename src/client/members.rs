@@ -17,7 +17,7 @@ use super::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, PeerStatus, ReplyBody, State, Status};
-use crate::wire::members::{NO_ROOM, name_is_used_up};
+use crate::wire::members::name_is_used_up;
 
 /// The largest difference between clocks with which nodes can be replaced or removed.
 const CLOCKS_APART_MAX_MS: i64 = 24 * 3_600 * 1_000;
@@ -27,6 +27,9 @@ const NO_STORE: Incarnation = Incarnation(0);
 
 /// The interval at which the state of the nodes is read while a change waits for them.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Prefix of the failure with which nodes up to release 0.4.0 reject a change that needs a higher format level.
+const NO_ROOM: &str = "the chain has no room for that yet";
 
 /// Progress of [`Client::add`].
 enum Addition {
@@ -354,7 +357,7 @@ impl Client {
     }
 
     /// Asks `contact` for a change of the bank's nodes. If it answers that the format level of the chain is too low
-    /// (`NO_ROOM`), upgrades the bank and asks again. The upgrade does not wait for the nodes in `without`.
+    /// (`NO_ROOM`), raises the level and asks again. The nodes in `without` need not read the level.
     async fn change(
         &self,
         contact: NodeId,
@@ -371,7 +374,7 @@ impl Client {
             Some(NodeError::Failed { failure, .. }) if failure.message.starts_with(NO_ROOM) => {
                 let homes = self.directory.homes();
                 let without = without.iter().copied().filter(|node| homes.contains_key(node)).collect();
-                self.upgrade(&without, left()).await?;
+                self.upgrade_for_all(&without, left()).await?;
             }
             _ if matches!(error, ClientError::Failed(_)) => return Err(error),
             _ => {}

@@ -32,8 +32,42 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<(u8, Height)>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
+        let newest = self.nodes_by_level(without).await?.last().copied();
+        let FromNode { node, told: (level, height) } = self.upgrade_at(newest, without, deadline).await?;
+        if level < LEVEL_NEWEST {
+            let program = program_for(LEVEL_NEWEST);
+            let message = format!(
+                "the format level stays {level}: {node} runs too old a program; run paxbank {program} or later there"
+            );
+            let failure = Failure { code: FailureCode::Version, message };
+            return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
+        }
+        self.wait_for_level(level, without, until).await;
+        Ok(FromNode { node, told: (level, height) })
+    }
+
+    /// Raises the chain to a level that all nodes read, except for those in `without`. A node raises it to the newest
+    /// level that it reads itself, so the node with the oldest program is asked.
+    pub(super) async fn upgrade_for_all(
+        &self,
+        without: &BTreeSet<NodeId>,
+        deadline: Duration,
+    ) -> Result<(), ClientError> {
+        let oldest = self.nodes_by_level(without).await?.first().copied();
+        let FromNode { told: (level, _), .. } = self.upgrade_at(oldest, without, deadline).await?;
+        self.wait_for_level(level, without, moment_after(Instant::now(), deadline)).await;
+        Ok(())
+    }
+
+    /// Asks a node to raise the chain to the newest level that it reads. Returns that level with the height.
+    async fn upgrade_at(
+        &self,
+        wanted: Option<NodeId>,
+        without: &BTreeSet<NodeId>,
+        deadline: Duration,
+    ) -> Result<FromNode<(u8, Height)>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
         let ask = |within| CallBody::Upgrade { without: without.clone(), within_ms: millis(within) };
-        let wanted = self.node_for_upgrade(without).await?;
         let connection =
             self.directory.connection(wanted, until).await.map_err(|missing| ClientError::of(missing.error))?;
         if connection.protocol_version() < ask(deadline).version() {
@@ -48,28 +82,25 @@ impl Client {
         let ReplyBody::Upgraded { level, height } = response else {
             return Err(self.unexpected_response(node, "a format level"));
         };
-        if level < LEVEL_NEWEST {
-            let program = program_for(LEVEL_NEWEST);
-            let message = format!(
-                "the format level stays {level}: {node} runs too old a program; run paxbank {program} or later there"
-            );
-            let failure = Failure { code: FailureCode::Version, message };
-            return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
-        }
         self.record_height(height);
-        let others = homes.into_keys().filter(|other| *other != node && !without.contains(other));
-        let has_level = |levels: &Levels| levels.chain >= level;
-        self.ask_each(others, until, |node| self.check_levels(node, until, has_level), |_, ()| Ok(MoreAnswers::Needed))
-            .await;
         Ok(FromNode { node, told: (level, height) })
     }
 
-    /// Returns the node that can raise the chain furthest: it serves clients, and reads the newest level.
-    async fn node_for_upgrade(&self, without: &BTreeSet<NodeId>) -> Result<Option<NodeId>, ClientError> {
+    /// Waits until all reachable nodes have this level, except for those in `without`.
+    async fn wait_for_level(&self, level: u8, without: &BTreeSet<NodeId>, until: Instant) {
+        let nodes = self.directory.homes().into_keys().filter(|node| !without.contains(node));
+        let has_level = |levels: &Levels| levels.chain >= level;
+        self.ask_each(nodes, until, |node| self.check_levels(node, until, has_level), |_, ()| Ok(MoreAnswers::Needed))
+            .await;
+    }
+
+    /// Returns the nodes that serve clients, except for those in `without`, by the newest level that they read.
+    async fn nodes_by_level(&self, without: &BTreeSet<NodeId>) -> Result<Vec<NodeId>, ClientError> {
         let report = self.status().await?;
-        let serving = report.nodes.values().flatten().filter(|status| status.state == State::Ready);
-        let reads = |status: &&Status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied());
-        Ok(serving.filter(|status| !without.contains(&status.node)).max_by_key(reads).map(|status| status.node))
+        let is_serving = |status: &&Status| status.state == State::Ready && !without.contains(&status.node);
+        let mut serving: Vec<_> = report.nodes.values().flatten().filter(is_serving).collect();
+        serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));
+        Ok(serving.into_iter().map(|status| status.node).collect())
     }
 
     /// Returns the currency unit of the bank, if it has one. Until then, each call asks the nodes again.

@@ -394,6 +394,7 @@ impl Node {
             collect: self.ledger.clone().recipient(),
             change: self.ledger.clone().recipient(),
             add_unit: self.ledger.clone().recipient(),
+            use_level: self.ledger.clone().recipient(),
             ordinary: Default::default(),
             members: self.ledger.clone().recipient(),
             store: self.incarnation,

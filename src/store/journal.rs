@@ -343,8 +343,11 @@ impl Journal {
         // Entries and refusals that the same write would trim are not written.
         if let (Some((first, groups)), Some(id)) = (log, self.head.last_log_record()) {
             extras.push(groups.iter().map(Vec::len).sum(), 0, 0);
-            let (after, bytes) = (before.last_log_record(), Payload::Log(first, groups, extras));
-            appends.push(Append { stream: Stream::Log, after, id, bytes });
+            let bytes = match record::is_log_ahead(&groups, &extras, self.head.level) {
+                true => Payload::Encoded(record::log_ahead(&Stream::Log.key(id), first, &groups, &extras)),
+                false => Payload::Log(first, groups, extras),
+            };
+            appends.push(Append { stream: Stream::Log, after: before.last_log_record(), id, bytes });
         }
         let mut after = before.last_refused_record();
         for (id, refusals) in refused {

@@ -65,6 +65,21 @@ fn waiting_entries_become_one_record_and_each_group_of_refusals_its_own() {
 }
 
 #[test]
+fn l12_entries_that_are_ahead_of_the_chain_have_a_format_that_0_4_0_rejects() {
+    let format = |level| {
+        let head = Head { level, ..Head::at_genesis(&genesis()) };
+        let mut journal = Journal::resume(node("A"), Epoch { number: 1, token: 7 }, head, [].into(), [].into());
+        let mut extras = crate::ledger::Extras::default();
+        extras.push(0, 1, 7);
+        let write = journal.write(vec![log(1, 1), Record::Extras { first: Seq(1), extras: extras.clone() }]);
+        let batch: LogBatch = record::decode("log/1", Kind::Log, &write.appends[0].bytes).unwrap();
+        assert_eq!(batch.extras, extras);
+        write.appends[0].bytes[record::HEADER_BYTES - 2]
+    };
+    assert_eq!([1, 2, 3].map(format), [5, 2, 2]);
+}
+
+#[test]
 fn every_write_names_the_head_before_it_and_has_the_next_number() {
     let mut journal = journal();
     let first = journal.write(vec![Record::Admitted]);

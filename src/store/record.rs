@@ -31,6 +31,10 @@ pub const WAL_VERSION: u8 = 2;
 /// the database reject the store because of this number, before they change anything.
 const BLOCKS_FILE_VERSION: u8 = 2;
 
+/// The lowest format of a [`LogBatch`] that needs a higher level than the chain has (L12). Programs up to 0.4.0 would put
+/// its entries into invalid blocks, so they must reject the store.
+const LOG_AHEAD_VERSION: u8 = LEVEL_FIFTH;
+
 const CHECKSUM_BYTES: usize = 16;
 
 /// Length of checksum, version and kind, which precede the payload.
@@ -269,6 +273,31 @@ pub fn checkpoint(key: &str, part: &Checkpoint) -> Vec<u8> {
 
 /// Encodes a [`LogBatch`]. The operations stay in the groups in which they arrived, and are not copied.
 pub fn log(key: &str, first: Seq, groups: &[Vec<Operation>], extras: &Extras) -> Vec<u8> {
+    log_as(key, log_level(groups, extras), first, groups, extras)
+}
+
+/// Returns true if a [`LogBatch`] needs a higher level than the chain has, and its format would not stop release 0.4.0.
+pub(super) fn is_log_ahead(groups: &[Vec<Operation>], extras: &Extras, chain: u8) -> bool {
+    // The first two conditions spare nearly all writes the look at each entry.
+    chain < LEVEL_WITH_UNIT && !extras.is_blank() && (chain + 1..LOG_AHEAD_VERSION).contains(&log_level(groups, extras))
+}
+
+/// Encodes a [`LogBatch`] for which [`is_log_ahead`] is true.
+pub(super) fn log_ahead(key: &str, first: Seq, groups: &[Vec<Operation>], extras: &Extras) -> Vec<u8> {
+    log_as(key, LOG_AHEAD_VERSION, first, groups, extras)
+}
+
+/// Returns the format level that a reader of these entries must know.
+fn log_level(groups: &[Vec<Operation>], extras: &Extras) -> u8 {
+    let of_extras = match extras.has_terms() {
+        true => LEVEL_WITH_UNIT,
+        false if extras.is_blank() => VERSION,
+        false => LEVEL_WITH_EXTRAS,
+    };
+    groups.iter().flatten().map(|operation| operation.action.level()).fold(of_extras, u8::max)
+}
+
+fn log_as(key: &str, version: u8, first: Seq, groups: &[Vec<Operation>], extras: &Extras) -> Vec<u8> {
     #[derive(Serialize)]
     struct JoinedLogBatch<'a> {
         first: Seq,
@@ -276,12 +305,6 @@ pub fn log(key: &str, first: Seq, groups: &[Vec<Operation>], extras: &Extras) ->
         #[serde(skip_serializing_if = "Extras::is_blank")]
         extras: &'a Extras,
     }
-    let of_extras = match extras.has_terms() {
-        true => LEVEL_WITH_UNIT,
-        false if extras.is_blank() => VERSION,
-        false => LEVEL_WITH_EXTRAS,
-    };
-    let version = groups.iter().flatten().map(|operation| operation.action.level()).fold(of_extras, u8::max);
     encode_as(key, version, Kind::Log, |bytes| {
         let operations = Joined { groups, count: groups.iter().map(Vec::len).sum() };
         bytes.reserve(operations.count * TYPICAL_OPERATION_BYTES);

@@ -55,10 +55,6 @@ impl MemberStatus {
     }
 }
 
-/// Prefix of the failure message for a change that needs a higher format level of the chain. Clients of all releases
-/// match this prefix, to upgrade the bank and ask again. So these words must never change.
-pub(crate) const NO_ROOM: &str = "the chain has no room for that yet";
-
 /// Returns the message for an attempt to add a node again that has left.
 pub(crate) fn name_is_used_up(node: NodeId) -> String {
     format!("{node} has left the bank, and its name is not used again: give the new node another name, and add that")

@@ -20,6 +20,7 @@ mod crashes;
 mod deadlines;
 mod demo;
 mod disasters;
+mod first_uses;
 mod followers;
 mod growing;
 mod holds;

@@ -163,13 +163,13 @@ async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
     }
     let (status, reply) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
     assert_eq!((status, &reply["outcome"]), (0, &json!("approved")), "{reply}");
-    assert_eq!(bank.until("A", |status| status.levels.is_some()).await.levels.unwrap().chain, 4);
+    bank.until("A", |status| status.levels.as_ref().is_some_and(|levels| levels.chain == 4)).await;
     bank.run("C").await;
     bank.until("C", |status| status.levels.as_ref().is_some_and(|levels| levels.chain == 4)).await;
     bank.all_ready().await;
-    let (status, reply) = bank.json(&["upgrade"]).await;
-    assert_eq!((status, &reply["level"]), (0, &json!(4)), "{reply}");
     assert_eq!(bank.settled().await, Height(2), "the level is raised once");
+    let (status, reply) = bank.json(&["upgrade"]).await;
+    assert_eq!((status, &reply["level"]), (0, &json!(5)), "an operator raises it further: {reply}");
     tokio::time::timeout(Duration::from_secs(60), bank.json(&["verify"])).await.unwrap();
 }
 

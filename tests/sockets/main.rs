@@ -9,6 +9,7 @@ mod bank;
 mod certificates;
 mod clients;
 mod levels;
+mod mixed;
 mod names;
 mod peers;
 mod runs;

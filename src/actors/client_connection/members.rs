@@ -10,13 +10,13 @@ use tokio::time::{Instant, sleep};
 use super::questions::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
 use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
+use crate::ledger::Members;
 use crate::ledger::block::NODES_MAX;
 use crate::ledger::members::{Objection, View};
-use crate::ledger::{LEVEL_WITH_EXTRAS, Members};
 use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
-use crate::wire::members::{NO_ROOM, name_is_used_up};
+use crate::wire::members::name_is_used_up;
 
 /// Pause between two checks whether a change has been made.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -65,8 +65,14 @@ impl Service {
     }
 
     /// Adds a node to the bank, if that is possible.
-    pub(super) async fn add(&self, node: NodeId, store: Incarnation, within: Duration) -> Result<ReplyBody, Failure> {
-        Ok(ReplyBody::Added { height: self.admit_store(node, store, within, false).await? })
+    pub(super) async fn add(
+        &self,
+        node: NodeId,
+        store: Incarnation,
+        within: Duration,
+        client_version: u32,
+    ) -> Result<ReplyBody, Failure> {
+        Ok(ReplyBody::Added { height: self.admit_store((node, store), within, client_version, false).await? })
     }
 
     /// Gives a node this new store in place of its lost one, if that is possible.
@@ -75,17 +81,19 @@ impl Service {
         node: NodeId,
         store: Incarnation,
         within: Duration,
+        client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        Ok(ReplyBody::Replaced { height: self.admit_store(node, store, within, true).await? })
+        Ok(ReplyBody::Replaced { height: self.admit_store((node, store), within, client_version, true).await? })
     }
 
     async fn admit_store(
         &self,
-        node: NodeId,
-        incarnation: Incarnation,
+        (node, incarnation): (NodeId, Incarnation),
         within: Duration,
+        client_version: u32,
         replaces: bool,
     ) -> Result<Height, Failure> {
+        let until = Instant::now() + within;
         self.check_ready().await?;
         let (members, status) = (self.read_members().await?, self.status().await?);
         if members.store_of(node) == Some(incarnation) {
@@ -97,7 +105,8 @@ impl Service {
             false => (view.may_add(node, incarnation), AdminCommand::Node { node, incarnation, known }),
         };
         allowed.map_err(|objection| refusal(&view, node, objection))?;
-        let height = self.change(wish, within).await?;
+        self.make_room_for_members(&[node].into(), within, client_version).await?;
+        let height = self.change(wish, until.saturating_duration_since(Instant::now())).await?;
         match self.read_members().await?.store_of(node) == Some(incarnation) {
             true => Ok(height),
             false => Err(changed_by_another(node)),
@@ -107,7 +116,13 @@ impl Service {
     /// Removes a node, and makes `heir` the home of its accounts, if that is possible.
     ///
     /// The node is this one, or is off for good.
-    pub(super) async fn remove(&self, node: NodeId, heir: NodeId, within: Duration) -> Result<ReplyBody, Failure> {
+    pub(super) async fn remove(
+        &self,
+        node: NodeId,
+        heir: NodeId,
+        within: Duration,
+        client_version: u32,
+    ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         let (members, status) = (self.read_members().await?, self.status().await?);
         if members.heirs().contains_key(&node) {
@@ -116,6 +131,7 @@ impl Service {
         let view = self.view(&members, &status);
         view.may_remove(node, heir).map_err(|objection| refusal(&view, node, objection))?;
         let (until, known) = (Instant::now() + within, self.known_stores(&status));
+        self.make_room_for_members(&[node].into(), within, client_version).await?;
         loop {
             let left = until.saturating_duration_since(Instant::now());
             let height = self.change(AdminCommand::Leave { node, heir, known: known.clone() }, left).await?;
@@ -130,8 +146,7 @@ impl Service {
 
     fn view<'a>(&self, members: &'a Members, status: &'a Status) -> View<'a> {
         let newcomers = status.peers.iter().filter_map(|(node, peer)| Some((*node, peer.newcomer?))).collect();
-        let has_room = status.levels.as_ref().is_some_and(|levels| levels.chain >= LEVEL_WITH_EXTRAS);
-        View { me: self.node, nodes: self.nodes(members), members, up: &status.peers_up, newcomers, has_room }
+        View { me: self.node, nodes: self.nodes(members), members, up: &status.peers_up, newcomers }
     }
 
     /// Returns the stores of all nodes, as far as this node knows them.
@@ -156,8 +171,7 @@ impl Service {
 
 /// Returns the failure for a change of `node` that is not possible, with advice for the operator.
 fn refusal(View { me, nodes, .. }: &View<'_>, node: NodeId, objection: Objection) -> Failure {
-    let is_temporary =
-        matches!(objection, Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_) | Objection::NoRoom);
+    let is_temporary = matches!(objection, Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_));
     let text = match objection {
         Objection::Belongs => {
             let replace = paxbank("members replace").arg(node);
@@ -166,11 +180,6 @@ fn refusal(View { me, nodes, .. }: &View<'_>, node: NodeId, objection: Objection
         Objection::HasLeft => name_is_used_up(node),
         Objection::Full => format!("a bank has at most {NODES_MAX} nodes"),
         Objection::NotSeen => format!("{me} has not seen {node} recently; start it, and ask again"),
-        // `node` must be down, because the operator has asked another node for the change.
-        Objection::NoRoom if node != *me && nodes.contains(&node) => {
-            format!("{NO_ROOM}; run {} first", paxbank("upgrade").option("without", node))
-        }
-        Objection::NoRoom => format!("{NO_ROOM}; run paxbank upgrade first"),
         Objection::Unknown(stranger) => format!("the bank has no node {stranger}; it has {}", nodes_text(nodes)),
         Objection::OwnHeir => format!("{node} cannot serve its own customers once it has left; name another heir"),
         Objection::Runs => {

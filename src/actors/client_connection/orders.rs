@@ -1,6 +1,6 @@
 //! Turns a call into an [`Order`], and sends it to the Ledger.
 //!
-//! Some orders are prepared first: the chain must have the format level for them, and the index reports earlier
+//! Some orders are prepared first: the home must be allowed the format level for them, and the index reports earlier
 //! payments with the same reference, and earlier refunds.
 
 use std::time::Duration;
@@ -181,7 +181,7 @@ impl Service {
     async fn prepare(&self, index: &Statements, mut order: Order, client_version: u32) -> Result<Order, Failure> {
         order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
         if !self.has_room_for_names(&order) {
-            self.ensure_level(LEVEL_FIFTH, EXTENDED_NAMES).await?;
+            self.allow_level(LEVEL_FIFTH, EXTENDED_NAMES).await?;
         }
         match &mut order {
             Order::Payments(payments) => {
@@ -198,7 +198,7 @@ impl Service {
                 self.look_up(index, payments).await?;
             }
             Order::Set { state, .. } => {
-                self.ensure_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
+                self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
                 // Payments from other homes must arrive before the account is closed.
                 if *state == AccountState::Closed {
                     self.collect(SETTLED_WITHIN).await?;
@@ -221,7 +221,7 @@ impl Service {
             // Otherwise the payer is an ordinary account with the name of a share (S1).
             if self.account(request.from.purse()).await?.settled.is_some() {
                 let what = "references at other sites than the account's own node";
-                return self.ensure_level(LEVEL_FOURTH, what).await;
+                return self.allow_level(LEVEL_FOURTH, what).await;
             }
         }
         Ok(())
@@ -230,8 +230,8 @@ impl Service {
     /// Adds what the index knows of earlier payments.
     async fn look_up(&self, index: &Statements, transfers: &mut [Described]) -> Result<(), Failure> {
         match transfers.iter().any(|transfer| transfer.details.has_terms()) {
-            true => self.ensure_level(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
-            false => self.ensure_level(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
+            true => self.allow_level(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
+            false => self.allow_level(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
         }
         let refunds = transfers.iter().any(|transfer| transfer.details.refund_of.is_some());
         // The payment to refund may be in the last block.

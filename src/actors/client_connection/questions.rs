@@ -89,18 +89,12 @@ impl Answerer {
                 CallBody::Payments(query) => self.payments(query, reads.clone()).await,
                 CallBody::Trace { id } => self.trace(id, &reads, client_version).await,
                 ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
-                    match self.service.check_client_reads(&ask, client_version).await {
-                        Ok(()) => self.service.answer(ask).await,
-                        Err(failure) => Err(failure),
-                    }
-                }
-                CallBody::Upgrade { without, within_ms } => {
-                    self.service.upgrade(&without, within(within_ms), client_version).await
+                    self.service.answer_if_readable(ask, client_version).await
                 }
                 CallBody::Supply { to, total, within_ms } => {
                     self.service.supply(to, total, known_units, within(within_ms)).await
                 }
-                ask => self.service.answer(ask).await,
+                ask => self.service.answer_client(ask, client_version).await,
             };
             // The unit and the account may have arrived since the call was admitted.
             let checked = subject.map(|account| known_units.check(&self.service.ports.ordinary.units(), account));
@@ -186,6 +180,11 @@ impl Service {
     /// The reason why there is no answer. Transfers and openings get [`FailureCode::BadCall`], because the Ledger
     /// decides them.
     pub async fn answer(&self, ask: CallBody) -> Result<ReplyBody, Failure> {
+        self.answer_client(ask, CLIENT_PROTOCOL_NEWEST).await
+    }
+
+    /// Answers a question. No change of the bank raises the format level beyond what the client reads.
+    async fn answer_client(&self, ask: CallBody, client_version: u32) -> Result<ReplyBody, Failure> {
         match ask {
             CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
             CallBody::Status => self.status().await.map(ReplyBody::Status),
@@ -214,9 +213,7 @@ impl Service {
                     self.change_or_drain(AdminCommand::Drain, within(within_ms)).await?;
                 Ok(ReplyBody::Settled { height, not_heard })
             }
-            CallBody::Upgrade { without, within_ms } => {
-                self.upgrade(&without, within(within_ms), CLIENT_PROTOCOL_NEWEST).await
-            }
+            CallBody::Upgrade { without, within_ms } => self.upgrade(&without, within(within_ms), client_version).await,
             CallBody::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
             CallBody::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
             CallBody::Supply { to, total, within_ms } => {
@@ -227,9 +224,13 @@ impl Service {
                 Some(network) => network.send(ReadSent { after }).await.map(ReplyBody::Sent).map_err(|_| stopped()),
                 None => Ok(ReplyBody::Sent(Vec::new())),
             },
-            CallBody::Replace { node, store, within_ms } => self.replace(node, store, within(within_ms)).await,
-            CallBody::Add { node, store, within_ms } => self.add(node, store, within(within_ms)).await,
-            CallBody::Remove { node, heir, within_ms } => self.remove(node, heir, within(within_ms)).await,
+            CallBody::Replace { node, store, within_ms } => {
+                self.replace(node, store, within(within_ms), client_version).await
+            }
+            CallBody::Add { node, store, within_ms } => self.add(node, store, within(within_ms), client_version).await,
+            CallBody::Remove { node, heir, within_ms } => {
+                self.remove(node, heir, within(within_ms), client_version).await
+            }
             CallBody::Statement(_) | CallBody::Refer { .. } | CallBody::Accounts(_) | CallBody::Payments(_) => {
                 Err(failure(FailureCode::Store, NO_INDEX))
             }

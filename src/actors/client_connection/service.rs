@@ -6,7 +6,7 @@ use actix::Recipient;
 
 use super::ChainSearches;
 use crate::actors::board::ReadStatus;
-use crate::actors::ledger::{AddUnit, SubmitChecked};
+use crate::actors::ledger::{AddUnit, SubmitChecked, UseLevel};
 use crate::actors::message::{
     ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
     ReadMembers, ReadTrace, ReadWholeBalance, StopWaiting,
@@ -32,6 +32,7 @@ pub struct ClientPorts {
     pub collect: Recipient<Collect>,
     pub change: Recipient<ChangeBank>,
     pub add_unit: Recipient<AddUnit>,
+    pub use_level: Recipient<UseLevel>,
     /// The units of the bank, which the Ledger keeps up to date.
     pub ordinary: OrdinaryAccounts,
     /// The Ledger, which knows the nodes of the bank.

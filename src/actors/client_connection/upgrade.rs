@@ -12,16 +12,20 @@ use super::members::POLL_INTERVAL;
 use super::questions::await_reply;
 use super::units::KnownUnits;
 use super::{Service, failure, stopped};
-use crate::actors::ledger::AddUnit;
+use crate::actors::ledger::{AddUnit, UseLevel};
 use crate::actors::message::{AccountView, AdminCommand, Collected};
+use crate::ledger::block::level_of;
 use crate::ledger::level::program_for;
-use crate::ledger::{AccountState, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_UNIT};
+use crate::ledger::{AccountState, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Run};
 use crate::types::shell::paxbank;
-use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit, UnitTableError};
-use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, Status, client_protocol_for};
+use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Seq, Unit, UnitTableError};
+use crate::wire::client::{CallBody, Failure, FailureCode, Levels, LogEntry, ReplyBody, Status, client_protocol_for};
 
-/// Time limit for raising the format level at the first use of a feature.
+/// Time limit for raising the format level before the first change of the bank that needs it.
 const RAISED_WITHIN: Duration = Duration::from_secs(5);
+
+/// Time for which the first order that needs a higher level waits for its block, if a majority is connected.
+const ORDER_WAITS_FOR_LEVEL: Duration = Duration::from_millis(500);
 
 /// Time for which the first use waits for nodes that are just starting. Clients repeat a call after three seconds.
 const LEVELS_REPORTED_WITHIN: Duration = Duration::from_secs(2);
@@ -36,8 +40,7 @@ impl Service {
         within: Duration,
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
-        self.raise((LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST), without, within).await
+        self.raise(level_of_client(client_version), without, within).await
     }
 
     async fn raise(&self, level: u8, without: &BTreeSet<NodeId>, within: Duration) -> Result<ReplyBody, Failure> {
@@ -73,34 +76,72 @@ impl Service {
         }
     }
 
-    /// Raises the chain to a level for the first use of `what`, if the bank began with programs that know the level.
-    ///
-    /// In any other bank only an operator raises the level, because the operator may want to go back to an older
-    /// program.
+    /// Raises the chain to a level for the first use of `what`, which is a change of the bank.
     pub(super) async fn ensure_level(&self, level: u8, what: &str) -> Result<(), Failure> {
+        let Some(level) = self.level_for_first_use(level, what).await? else { return Ok(()) };
+        self.raise(level, &BTreeSet::new(), RAISED_WITHIN).await.map(drop)
+    }
+
+    /// Lets the home use a level for the first use of `what`, which is an order. That needs no other node (L12).
+    pub(super) async fn allow_level(&self, level: u8, what: &str) -> Result<(), Failure> {
+        let Some(level) = self.level_for_first_use(level, what).await? else { return Ok(()) };
+        let is_first = self.ports.use_level.send(UseLevel(level)).await.map_err(|_| stopped())?;
+        let status = self.board_status().await?;
+        if is_first && status.are_a_majority(status.peers_up.iter().chain([&self.node])) {
+            // Other nodes cannot settle a log that is ahead of the chain, so the block comes first if it comes soon.
+            drop(self.collect(ORDER_WAITS_FOR_LEVEL).await);
+        }
+        Ok(())
+    }
+
+    /// Raises the chain to the level that a change of the bank's nodes needs. The nodes in `without` need not read it.
+    pub(super) async fn make_room_for_members(
+        &self,
+        without: &BTreeSet<NodeId>,
+        within: Duration,
+        client_version: u32,
+    ) -> Result<(), Failure> {
+        let status = self.status().await?;
+        if levels(&status)?.chain >= LEVEL_WITH_EXTRAS {
+            return Ok(());
+        }
+        let level = self.level_to_rise_to(LEVEL_WITH_EXTRAS, level_of_client(client_version)).await?;
+        self.raise(level, without, within).await.map(drop)
+    }
+
+    /// Returns the level to which the chain must rise for `what`, or `None` if it has the needed one.
+    ///
+    /// Fails unless the bank began with programs that know the level. In any other bank only an operator raises it,
+    /// because the operator may want to go back to an older program.
+    async fn level_for_first_use(&self, needed: u8, what: &str) -> Result<Option<u8>, Failure> {
         let status = self.status().await?;
         let levels = levels(&status)?;
-        if levels.chain >= level {
-            return Ok(());
+        if levels.chain >= needed {
+            return Ok(None);
         }
         // The level may have been raised by a block that this node lacks.
         self.check_ready().await?;
-        if levels.may_hold(level) {
-            self.wait_until_nodes_read(level, what).await?;
-            // Prefers the newest level. Nodes that join later do not know how the bank began, and never raise it
-            // themselves.
-            let (nodes, none) = (self.nodes(&self.read_members().await?), BTreeSet::new());
-            let newest = (level..=levels.rises_to)
-                .rev()
-                .find(|level| self.check_nodes_read(*level, &nodes, levels, &none).is_ok());
-            return self.raise(newest.unwrap_or(level), &none, RAISED_WITHIN).await.map(drop);
+        if levels.may_hold(needed) {
+            self.wait_until_nodes_read(needed, what).await?;
+            return self.level_to_rise_to(needed, LEVEL_NEWEST).await.map(Some);
         }
-        let program = program_for(level);
+        let program = program_for(needed);
         let message = format!(
             "this bank's chain has no room for {what} yet: once all nodes run paxbank {program} or later, run \
              `paxbank upgrade`"
         );
         Err(failure(FailureCode::Version, message))
+    }
+
+    /// Returns the needed level, or a higher one up to `most` that the bank began with and that all nodes read.
+    ///
+    /// Nodes that join later do not know how the bank began, and never raise the level for an order. So the levels up
+    /// to 4 come together. A higher one comes only if it is needed, because clients of release 0.4.0 cannot read it.
+    async fn level_to_rise_to(&self, needed: u8, most: u8) -> Result<u8, Failure> {
+        let (nodes, status) = (self.nodes(&self.read_members().await?), self.status().await?);
+        let levels = levels(&status)?;
+        let read_by_all = nodes.iter().map(|node| levels.read.get(node).copied().unwrap_or(LEVEL_FIRST));
+        Ok(read_by_all.chain([most, levels.rises_to]).fold(LEVEL_FOURTH, Ord::min).max(needed))
     }
 
     /// Waits until all nodes have reported the levels that they read. If one is missing, the failure names it and is
@@ -249,26 +290,41 @@ impl Service {
         })
     }
 
-    /// Checks that the client can read the genesis, or all entries of the chain. An older program would take what it
-    /// does not know for damage.
-    pub(super) async fn check_client_reads(&self, ask: &CallBody, client_version: u32) -> Result<(), Failure> {
-        if client_version >= client_protocol_for(LEVEL_NEWEST) {
-            return Ok(());
+    /// Answers a call for the genesis, the chain or the log, if the client can read all their entries. An older program
+    /// would take what it does not know for damage.
+    pub(super) async fn answer_if_readable(&self, ask: CallBody, client_version: u32) -> Result<ReplyBody, Failure> {
+        let is_plain_genesis = matches!(ask, CallBody::Genesis { .. }) && self.genesis.units().further().is_empty();
+        if is_plain_genesis || client_version >= client_protocol_for(LEVEL_NEWEST) {
+            return self.answer(ask).await;
         }
-        let chain = match ask {
-            CallBody::Genesis { .. } if self.genesis.units().further().is_empty() => return Ok(()),
-            _ => levels(&self.status().await?)?.chain,
-        };
-        if client_version >= client_protocol_for(chain) {
-            return Ok(());
+        check_client_reads("this bank's chain", levels(&self.status().await?)?.chain, client_version)?;
+        let reply = self.answer(ask).await?;
+        // The log may be ahead of the chain (L12).
+        if let ReplyBody::Entries { entries, extras } = &reply {
+            let (first, operations) = (Seq(1), entries.iter().map(|LogEntry(_, operation)| *operation).collect());
+            let level = level_of(Run { origin: self.node, first, operations }, extras.clone());
+            check_client_reads("this node's log", level, client_version)?;
         }
-        let program = program_for(chain);
-        let message = format!(
-            "this bank's chain has the format level {chain}; to read it, use paxbank {program} or later. Payments and balances \
-             work with this version, too"
-        );
-        Err(failure(FailureCode::Version, message))
+        Ok(reply)
     }
+}
+
+/// Returns the newest format level that this node and a client can read.
+fn level_of_client(client_version: u32) -> u8 {
+    let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
+    (LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST)
+}
+
+fn check_client_reads(what: &str, level: u8, client_version: u32) -> Result<(), Failure> {
+    if client_version >= client_protocol_for(level) {
+        return Ok(());
+    }
+    let program = program_for(level);
+    let message = format!(
+        "{what} has the format level {level}; to read it, use paxbank {program} or later. Payments and balances work \
+         with this version, too"
+    );
+    Err(failure(FailureCode::Version, message))
 }
 
 fn impossible_unit(error: &UnitTableError) -> Failure {

@@ -29,9 +29,9 @@ impl Handler<ToLedger> for LedgerActor {
             ToLedger::Witness(peer, known) => self.on_witness(peer, &known, ctx),
             ToLedger::Admitted => self.core.admit(),
             ToLedger::Ready => {
-                self.core.set_ready();
                 self.keep_time();
-                self.watch_deadlines(ctx);
+                let effects = self.core.begin_serving();
+                self.run(effects, ctx);
             }
             ToLedger::Distance(distance) => self.far.distances.learn(distance),
         }

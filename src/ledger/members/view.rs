@@ -19,8 +19,6 @@ pub(crate) struct View<'a> {
     pub(crate) up: &'a BTreeSet<NodeId>,
     /// Nodes that recently connected with a store that the bank does not know.
     pub(crate) newcomers: BTreeMap<NodeId, Incarnation>,
-    /// True if the format level of the chain allows the change.
-    pub(crate) has_room: bool,
 }
 
 /// Why a node cannot be added, removed or given a new store.
@@ -33,8 +31,6 @@ pub(crate) enum Objection {
     Full,
     /// The new node has not connected with this store recently.
     NotSeen,
-    /// The chain's format level is too low.
-    NoRoom,
     /// The bank does not have this node.
     Unknown(NodeId),
     OwnHeir,
@@ -65,7 +61,6 @@ impl View<'_> {
             (self.members.heirs().contains_key(&node), Objection::HasLeft),
             (self.nodes.len() >= NODES_MAX, Objection::Full),
             (self.newcomers.get(&node) != Some(&store), Objection::NotSeen),
-            (!self.has_room, Objection::NoRoom),
         ])
     }
 
@@ -80,7 +75,6 @@ impl View<'_> {
             (self.up.contains(&node), Objection::Runs),
             (heir != self.me && !self.up.contains(&heir), Objection::HeirAway(heir)),
             (lost.is_some(), Objection::MajorityLost(lost.unwrap_or_default())),
-            (!self.has_room, Objection::NoRoom),
         ])
     }
 
@@ -94,7 +88,6 @@ impl View<'_> {
             (self.members.nodes().values().any(|member| member.before.contains(&store)), Objection::OldStore),
             (self.newcomers.get(&node) != Some(&store), Objection::NoNewStore),
             (lost.is_some(), Objection::MajorityLost(lost.unwrap_or_default())),
-            (!self.has_room, Objection::NoRoom),
         ])
     }
 
@@ -124,7 +117,7 @@ mod tests {
         let members =
             Members::default().after_removal(&Removal::new(node("E"), node("A"), 7.into(), BTreeMap::new()), Height(1));
         let newcomers = each(newcomers).into_iter().map(|node| (node, Incarnation(9))).collect();
-        ask(&View { me: node("A"), nodes: each(nodes), members: &members, up: &each(up), newcomers, has_room: true })
+        ask(&View { me: node("A"), nodes: each(nodes), members: &members, up: &each(up), newcomers })
     }
 
     #[test]
@@ -165,19 +158,5 @@ mod tests {
         assert_eq!(ask_view("A B C", "B", "", replace("C")), Err(Objection::NoNewStore));
         let lost = Objection::MajorityLost(vec![node("B"), node("C")]);
         assert_eq!(ask_view("A B C", "", "B C", replace("C")), Err(lost));
-    }
-
-    #[test]
-    fn a_too_low_format_level_is_the_last_objection() {
-        let without_room = |view: &View<'_>| {
-            let view = View { has_room: false, nodes: view.nodes.clone(), newcomers: view.newcomers.clone(), ..*view };
-            [
-                view.may_add(node("D"), Incarnation(9)),
-                view.may_remove(node("A"), node("B")),
-                view.may_add(node("B"), Incarnation(9)),
-            ]
-        };
-        let expected = [Objection::NoRoom, Objection::NoRoom, Objection::Belongs].map(Err);
-        assert_eq!(ask_view("A B C", "B", "D", without_room), expected);
     }
 }

@@ -1,0 +1,75 @@
+//! A log that is ahead of the chain's format level (R14, L12).
+//!
+//! Raising the level takes a block, but a home approves alone. So it uses a level from the moment at which it begins to
+//! *raise* the chain to it. Until the chain has that level, the home offers nothing of its log, and proposes the block
+//! that raises it.
+
+use super::{Home, HomeAction, Step};
+use crate::ledger::block::level_of;
+use crate::ledger::effect::Effect;
+use crate::ledger::entry::Run;
+use crate::ledger::level::{LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use crate::ledger::request::Request;
+use crate::types::AccountId;
+
+impl Home {
+    /// Begins to raise the chain to a level that all nodes can read. Entries may use the level at once.
+    pub(crate) fn raise_level(&mut self, level: u8) -> Vec<Effect<HomeAction>> {
+        if level <= self.level() {
+            return Vec::new();
+        }
+        self.raises_to = Some(level);
+        self.finish(Step { settle: true, ..Step::default() })
+    }
+
+    /// Returns the format level that new entries may use.
+    pub(crate) fn level(&self) -> u8 {
+        self.missing_level().unwrap_or(self.bank.level())
+    }
+
+    /// Returns the level that the chain must reach before it can take the log of this home.
+    pub(super) fn missing_level(&self) -> Option<u8> {
+        self.raises_to.filter(|level| *level > self.bank.level())
+    }
+
+    /// Returns true if entries may have a time and details.
+    pub(super) fn has_extras(&self) -> bool {
+        self.level() >= LEVEL_WITH_EXTRAS
+    }
+
+    /// Returns true if entries may be holds, groups, and states of accounts.
+    pub(super) fn has_terms(&self) -> bool {
+        self.level() >= LEVEL_WITH_UNIT
+    }
+
+    /// Returns true if the format level has room for the name of an account. Without room, the home must not even
+    /// record a refusal with it (N2).
+    #[inline]
+    pub(super) fn can_name(&self, account: &AccountId) -> bool {
+        self.level() >= LEVEL_FIFTH || !account.is_extended()
+    }
+
+    /// Returns true if the format level has room for both accounts of a request.
+    #[inline]
+    pub(super) fn can_name_both(&self, request: &Request) -> bool {
+        self.can_name(&request.from) && self.can_name(&request.to)
+    }
+
+    /// Continues a raise that an earlier process has begun, if the stored log needs it.
+    pub(super) fn resume_raise(&mut self) {
+        if self.bank.level() < LEVEL_NEWEST {
+            let run = Run { origin: self.me, first: self.log_first(), operations: self.log().copied().collect() };
+            let level = level_of(run, self.book.extras().clone());
+            self.raises_to = (level > self.bank.level()).then_some(level);
+        }
+    }
+
+    /// Returns true if a raise needs a further settlement: for its block, or once more for the entries that waited.
+    pub(super) fn raise_needs_settlement(&mut self) -> bool {
+        self.missing_level().is_some() || (self.raises_to.take().is_some() && self.book.len() > 0)
+    }
+}
+
+#[cfg(test)]
+#[path = "level_tests.rs"]
+mod tests;

@@ -1,0 +1,149 @@
+//! Tests of the format level in a bank whose node B runs an older program (R14, L12). The tests play B, which never
+//! votes.
+
+use std::collections::BTreeMap;
+
+use paxos_banking::ledger::{AccountState, Answer, Change, Wait};
+use paxos_banking::node::server::Server;
+use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileAck};
+use paxos_banking::types::{Height, Incarnation, Seq};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReplyBody};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use crate::bank::{Client, PATIENCE, Plan, Sockets, account, id, node};
+use crate::peers::{Stranger, cluster, hello};
+
+/// The newest protocol versions of releases.
+const OF_0_2_0: u32 = 4;
+const OF_0_3_0: u32 = 5;
+const OF_0_4_0: u32 = 6;
+
+/// Plays a node without blocks that greets with this HELLO. It reports the changes for which it is asked to vote.
+fn play(address: String, own: Hello, proposed: mpsc::UnboundedSender<Change>) -> JoinHandle<()> {
+    actix_rt::spawn(async move {
+        let mut link = Stranger::at(address).await;
+        link.send(&Message::from(own.clone())).await;
+        while let Some(message) = link.receive().await {
+            match message {
+                Message::Hello(theirs) => {
+                    let known = KnownOfYou { incarnation: Some(theirs.incarnation), ..KnownOfYou::default() };
+                    link.send(&Message::from(Hello { known, ..own.clone() })).await;
+                }
+                Message::ReconcileRequest(_) => {
+                    let held = vec![(Height(0), Height(0))];
+                    link.send(&Message::ReconcileAck(ReconcileAck { held, tip: cluster() })).await;
+                }
+                Message::Accept(accept) => drop(accept.block.change().map(|change| proposed.send(change.clone()))),
+                _ => {}
+            }
+        }
+    })
+}
+
+struct MixedBank {
+    servers: BTreeMap<&'static str, Server>,
+    peer_addresses: BTreeMap<&'static str, String>,
+    /// The connections of B.
+    links: Vec<JoinHandle<()>>,
+    /// The changes that were proposed to B.
+    proposed: mpsc::UnboundedReceiver<Change>,
+}
+
+impl MixedBank {
+    /// Starts A and C. B speaks the peer protocol up to `newest`.
+    async fn start(newest: u32) -> Self {
+        let sockets = [("A", Sockets::new().await), ("C", Sockets::new().await)];
+        let peer_addresses: BTreeMap<_, _> = sockets.iter().map(|(name, own)| (*name, own.peer_address())).collect();
+        let (mut servers, mut links) = (BTreeMap::new(), Vec::new());
+        let (report, proposed) = mpsc::unbounded_channel();
+        for ((name, sockets), other) in sockets.into_iter().zip(["C", "A"]) {
+            let peers = [("B", "127.0.0.1:1".to_owned()), (other, peer_addresses[other].clone())];
+            servers.insert(name, Plan::new(name, &["A", "B", "C"]).start(sockets, &peers).await);
+            links.push(play(peer_addresses[name].clone(), Hello { newest, ..hello("B", name, 1, 1) }, report.clone()));
+        }
+        let bank = Self { servers, peer_addresses, links, proposed };
+        for name in ["A", "C"] {
+            let mut client = bank.client(name, OF_0_4_0).await;
+            client.until_ready().await;
+            client.until(|status| status.peers_up.len() == 2).await;
+        }
+        bank
+    }
+
+    async fn client(&self, name: &str, newest: u32) -> Client {
+        let mut client = Client::connect(self.servers[name].client_address()).await;
+        let greeting = CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest, token: None };
+        assert!(matches!(client.ask(greeting).await, ReplyBody::Welcome(_)));
+        client
+    }
+
+    /// Lets a node show the new store 9 to C. Returns a client of C.
+    async fn show_new_store(&self, name: &str, newest: u32) -> Client {
+        let mut client = self.client("C", newest).await;
+        client.until(|status| !status.peers_up.contains(&node(name))).await;
+        play(
+            self.peer_addresses["C"].clone(),
+            Hello { votes: false, ..hello(name, "C", 9, 1) },
+            mpsc::unbounded_channel().0,
+        );
+        client.until(|status| status.peers.get(&node(name)).is_some_and(|peer| peer.newcomer.is_some())).await;
+        client
+    }
+
+    /// Waits until B is asked to vote for a change of the nodes. Returns the level that was proposed to it before.
+    async fn level_before_change(&mut self) -> Option<u8> {
+        let mut level = None;
+        while let Change::Level(raised) = timeout(PATIENCE, self.proposed.recv()).await.unwrap().unwrap() {
+            level = Some(raised);
+        }
+        level
+    }
+}
+
+#[actix_rt::test]
+async fn a_node_is_added_at_a_level_that_the_oldest_node_reads() {
+    let mut bank = MixedBank::start(OF_0_2_0).await;
+    let mut client = bank.show_new_store("D", OF_0_4_0).await;
+    client.send(CallBody::Add { node: node("D"), store: Incarnation(9), within_ms: 20_000 }).await;
+    assert_eq!(bank.level_before_change().await, Some(2));
+}
+
+#[actix_rt::test]
+async fn a_node_leaves_at_a_level_that_the_oldest_node_reads() {
+    let mut bank = MixedBank::start(OF_0_3_0).await;
+    let mut client = bank.client("C", OF_0_4_0).await;
+    client.send(CallBody::Remove { node: node("C"), heir: node("A"), within_ms: 20_000 }).await;
+    assert_eq!(bank.level_before_change().await, Some(3));
+}
+
+#[actix_rt::test]
+async fn a_store_is_replaced_at_a_level_that_the_client_reads() {
+    let bank = MixedBank::start(OF_0_4_0).await;
+    bank.links.iter().for_each(JoinHandle::abort);
+    let mut client = bank.show_new_store("B", OF_0_2_0).await;
+    let replace = CallBody::Replace { node: node("B"), store: Incarnation(9), within_ms: 20_000 };
+    assert_eq!(client.ask(replace).await, ReplyBody::Replaced { height: Height(2) });
+    assert_eq!(client.status().await.levels.unwrap().chain, 2);
+}
+
+#[actix_rt::test]
+async fn an_older_client_reads_the_chain_but_not_a_log_that_is_ahead_of_it() {
+    let sockets = Sockets::new().await;
+    let (address, nowhere) = (sockets.peer_address(), || "127.0.0.1:1".to_owned());
+    let server = Plan::new("C", &["A", "B", "C"]).start(sockets, &[("A", nowhere()), ("B", nowhere())]).await;
+    let (report, proposed) = mpsc::unbounded_channel();
+    let links = ["A", "B"].map(|name| play(address.clone(), hello(name, "C", 1, 1), report.clone())).into();
+    let bank = MixedBank { servers: [("C", server)].into(), peer_addresses: BTreeMap::new(), links, proposed };
+    let mut client = Client::greeted(bank.servers["C"].client_address()).await;
+    client.until_ready().await;
+    let (account, state) = (account("C"), AccountState::Frozen);
+    let tag = client.send(CallBody::Set { id: id(1), account, state, wait: Wait::Local, within_ms: 20_000 }).await;
+    assert!(matches!(client.outcomes(tag, 1).await[&0], Answer::Approved(_)));
+    let (log, chain) = (CallBody::Log { from: Seq(1) }, CallBody::Chain { from: Height(1), to: Height(9) });
+    let mut old = bank.client("C", OF_0_2_0).await;
+    assert!(matches!(old.ask(chain).await, ReplyBody::Chain { .. }));
+    assert!(matches!(old.ask(log.clone()).await, ReplyBody::Failed(Failure { code: FailureCode::Version, .. })));
+    assert!(matches!(bank.client("C", OF_0_3_0).await.ask(log).await, ReplyBody::Entries { .. }));
+}
