@@ -9,7 +9,7 @@ use super::{Home, HomeAction, Step};
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::effect::Effect;
 use crate::ledger::entry::{AccountState, Action, Operation};
-use crate::ledger::{Answer, Reason, Ticket, Wait};
+use crate::ledger::{Answer, Block, LEVEL_WITH_UNIT, Reason, Ticket, Wait};
 use crate::types::{AccountId, Amount, TransferId};
 
 impl Home {
@@ -59,6 +59,41 @@ impl Home {
             }
         }
         self.finish(step)
+    }
+
+    /// Remembers the freezes of this home that a node of release 0.3.0 forgets with this block (L9). Such a node gives a
+    /// new share the state of the account's own part, and the whole purse the state of the last entry.
+    pub(super) fn find_freezes_to_repeat(&mut self, block: &Block) {
+        // No such node reads a higher level, and a lower one has no freezes.
+        if self.bank.level() != LEVEL_WITH_UNIT || self.holds.open().states().next().is_none() {
+            return;
+        }
+        for operation in block.runs().iter().filter(|run| run.origin != self.me).flat_map(|run| &run.operations) {
+            let account = match operation.action {
+                Action::Open { account } if self.holds.state(self.bank.purse_of(account)).is_open() => account,
+                Action::Set { account, state: AccountState::Open } => account,
+                _ => continue,
+            };
+            let mut parts = self.bank.parts_of(account).map(|(part, _)| part);
+            let frozen = parts.find(|part| self.is_home_of(*part) && self.is_frozen_part(*part));
+            self.freezes_to_repeat.extend(frozen);
+        }
+    }
+
+    /// Appends the freezes that have to be repeated, if they still hold.
+    pub(super) fn repeat_freezes(&mut self, step: &mut Step) {
+        while self.is_ready()
+            && !self.is_paused()
+            && self.has_room()
+            && let Some(account) = self.freezes_to_repeat.pop_first()
+        {
+            if self.is_frozen_part(account) {
+                let id = self.generated_id(TransferId::from_parts(self.clock.wall_ms(), 0), self.last_seq().next());
+                let operation = Operation { id, action: Action::Set { account, state: AccountState::Frozen } };
+                self.append_and_reply(step, (&operation, None), self.find_accounts(account, account), &[]);
+                step.settle = true;
+            }
+        }
     }
 
     /// Returns why an account cannot have this state.
