@@ -17,6 +17,13 @@ const IDS_MAX: usize = 4;
 const CLOCKS_WITHIN: Duration = Duration::from_secs(1);
 
 impl Client {
+    /// Generates an id like [`Client::new_id_for`], whose 80 bits after the time are made from random ones by `bits`.
+    #[cfg(feature = "cli")]
+    pub(crate) fn new_id_with(&self, home: NodeId, bits: impl FnOnce(u128) -> u128) -> TransferId {
+        let random = super::locked(&self.entropy).wide();
+        self.directory.clocks.generate_id(Some(home), bits(random))
+    }
+
     /// Sends a request with `send`, which gets its id and the remaining time, until its home accepts the id.
     ///
     /// If the home rejects the time in the id, the client reads the clocks of the nodes, passes them to
@@ -46,7 +53,8 @@ impl Client {
             let report = timeout(CLOCKS_WITHIN, self.status()).await;
             report_clocks(&report.map_or_else(|_| BTreeMap::new(), |report| report.unwrap_or_default().clocks));
             // By the clock of the home that rejected the id. For a payment out of a hold, that may be another site.
-            id.set(self.new_id());
+            // Only the time changes, because the other bits may have a meaning to the caller.
+            id.set(self.directory.clocks.generate_id(None, id.get().into()));
             left = within.saturating_sub(began.elapsed());
         }
     }
