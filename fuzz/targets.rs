@@ -23,7 +23,7 @@ use paxos_banking::store::record::{self, Horizon, Identity, Kind, LogBatch, Peer
 use paxos_banking::text::printable;
 use paxos_banking::text_file::TextReader;
 use paxos_banking::triplets::{self, Triplet};
-use paxos_banking::types::Epoch;
+use paxos_banking::types::{AccountId, Amount, Epoch};
 use paxos_banking::wire::client::{Call, Reply};
 use paxos_banking::wire::frame::{FrameLimits, read_value};
 use serde::Serialize;
@@ -161,7 +161,7 @@ impl Read for ByteByByte<'_> {
     }
 }
 
-/// Reads a table of customers. An accepted table must give a valid genesis file.
+/// Reads a table of customers. An accepted table must give a valid genesis file, and the same bank if a shop exports it.
 pub fn accounts(data: &[u8]) {
     let nodes = ["A", "B", "C"].map(|name| name.parse().expect("a name")).into();
     let table = match GenesisTable::read(data, &nodes, None) {
@@ -170,6 +170,12 @@ pub fn accounts(data: &[u8]) {
     };
     let written = table.toml(&nodes);
     assert_eq!(genesis_file::parse(Path::new("genesis.toml"), &written), Ok(table.genesis(&nodes).expect("a bank")));
+    let genesis = table.genesis(&nodes).expect("a bank");
+    let row = |(account, amount): (&AccountId, &Amount)| format!("card;'{account};\"two\nlines\";{amount};value\n");
+    let rows: String = genesis.opening().iter().map(row).collect();
+    let export = format!("Name;Gift card code;Message;Balance (cents);Amount\n{rows}");
+    let read = GenesisTable::read(export.as_bytes(), &nodes, None).expect("an export");
+    assert_eq!(read.genesis(&nodes), Ok(genesis));
 }
 
 /// Reads a history of requests and responses.

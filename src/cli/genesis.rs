@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Failure, Finished, Report, remark};
 use crate::cli::files::genesis_table::{GenesisTable, Renamed};
+use crate::cli::files::table::TableOptions;
 use crate::client::render::set_totals;
 use crate::types::text::printable;
 use crate::types::{FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
@@ -20,12 +21,13 @@ const EXAMPLES: &str = "Examples:
   paxbank node --genesis genesis.toml --id A ...           at every node, with the same file";
 
 const NOTES: &str = "\
-A row is an account and its balance, such as alice@A,250. A header may name the columns account, home, balance and note,
-in any order; then the account is alice, and the home A. Commas, semicolons or tabs separate cells. Balances are in
-the unit of the bank, such as 12.50; without --unit they are whole numbers.
+A row is an account and its balance, such as alice@A,250. A header may name the columns account, home and balance,
+in any order; then the account is alice, and the home A. Other columns are left out, and named on stderr. Commas,
+semicolons or tabs separate cells. Balances are in the unit of the bank, such as 12.50; without --unit they are whole
+numbers.
 
 A name that an account cannot have is written in ASCII letters, and reported on stderr. Ambiguous input is
-refused, with its line: two rows for one account, 50 where there are decimals, an account without a home.
+refused, with its line: two rows for one account, 50 where there are decimals, an account without a home, a row of sums.
 
 Exit status: 0 printed, 2 wrong use, or a row that cannot be read.";
 
@@ -50,6 +52,8 @@ pub(super) struct MakeGenesis {
     /// A further unit and its accounts, such as 'pts-*=PTS:0'. May be repeated.
     #[arg(long, value_name = "WORD-*=NAME:DECIMALS", value_parser = parse_further_unit)]
     further_unit: Vec<FurtherUnit>,
+    #[command(flatten)]
+    table: TableOptions,
 }
 
 fn parse_further_unit(text: &str) -> Result<FurtherUnit, String> {
@@ -74,10 +78,13 @@ impl MakeGenesis {
                 File::open(&self.file).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?,
             ),
         };
-        let table =
-            GenesisTable::read(input, &nodes, self.home).map_err(|error| Failure::usage(format!("{name}, {error}")))?;
+        let table = GenesisTable::read_with_options(input, &nodes, self.home, &self.table);
+        let table = table.map_err(|error| Failure::usage(format!("{name}, {error}")))?;
         let genesis = table.genesis(&nodes).map_err(|error| Failure::usage(format!("--nodes: {error}")))?;
-        report_renamed(&table, "the file has each old name in a comment");
+        report_reading(&table, "the file has each old name in a comment");
+        if !table.notes.is_empty() {
+            remark("the notes are left out, because an opening balance has none");
+        }
         let human = format!(
             "# The bank {}, out of {}.\n# What nobody owns yet needs an account, \
              too, such as \"treasury@{}\".\n{}",
@@ -95,8 +102,9 @@ impl MakeGenesis {
     }
 }
 
-/// Prints the first changed names on stderr. `hint` says where the others are.
-pub(super) fn report_renamed(table: &GenesisTable, hint: &str) {
+/// Prints the warnings about a table and its first changed names on stderr. `hint` says where the other names are.
+pub(super) fn report_reading(table: &GenesisTable, hint: &str) {
+    table.warnings().for_each(remark);
     let renamed = table.renamed();
     for renamed in renamed.iter().take(SHOWN) {
         let written = printable(&renamed.written);

@@ -1,5 +1,7 @@
 //! Tests of `paxbank open FILE`, which opens and loads the accounts of a table.
 
+mod spreadsheets;
+
 use std::collections::BTreeMap;
 use std::process::Stdio;
 

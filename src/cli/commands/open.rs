@@ -1,5 +1,8 @@
 //! `paxbank open`: opens an account, once. `table` does the same for all accounts of a file.
 
+mod customers;
+mod plan;
+mod spelling;
 mod table;
 
 use std::cell::RefCell;
@@ -13,6 +16,7 @@ use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use super::sending::{Sending, Typed};
 use super::transfer::finished;
 use super::{DeadlineArgs, NodesArgs, WaitArg};
+use crate::cli::files::table::TableOptions;
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished};
 use crate::client::Client;
@@ -25,7 +29,9 @@ const EXAMPLES: &str = "Examples:
   paxbank open alice@A                 at node A, with nothing on it
   paxbank open alice@A --id ID         retry with the printed id: it is opened once
   paxbank transfer A alice@A 250       from then on
-  paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it";
+  paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it
+  paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
+                                       shows how a shop's export is read, and sends nothing";
 
 const NOTES: &str = "\
 The opening's id is printed on stderr before anything is sent: whatever happens to this command, paxbank outcome ID
@@ -33,7 +39,8 @@ shows the outcome.
 
 A FILE is a table of accounts and balances, as for paxbank genesis. All rows are checked before the first is sent.
 Repeat the command after any failure: each account is loaded once, with the reference `load ACCOUNT`. An account that
-exists without such a payment is loaded, too. The exit status is the highest of all rows.
+exists without such a payment is loaded, too, unless it may belong to another customer whose name is the same in ASCII.
+The column note becomes the note of the payment. The exit status is the highest of all rows.
 
 Exit status: 0 opened, 1 refused (it exists), 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown,
 also after Ctrl-C once a node was reached, or not settled in time: retry with the same id, or use paxbank outcome.";
@@ -51,6 +58,14 @@ pub(in crate::cli) struct OpenAccount {
     /// With a FILE: the home of accounts without a home in the table.
     #[arg(long, value_name = "NODE")]
     home: Option<NodeId>,
+    /// With a FILE: shows how each column is read, the first rows and the sum, and sends nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// With a FILE: accounts that exist belong to the customers in the rows, however their names were spelled.
+    #[arg(long)]
+    same_customers: bool,
+    #[command(flatten)]
+    table: TableOptions,
     /// The id of the opening, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
@@ -81,10 +96,16 @@ fn account_or_table(text: &str) -> Result<AccountOrTable, NameError> {
 
 impl OpenAccount {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let Self { target, from, home, id, wait, deadline: DeadlineArgs { deadline: within }, nodes } = self;
+        let Self { target, from, home, dry_run, same_customers, table, id, wait, deadline, nodes } = self;
+        let within = deadline.deadline;
         match target {
             AccountOrTable::Account(_) if from.is_some() || home.is_some() => {
                 Err(Failure::usage("--from and --home are for a FILE; load one account with paxbank transfer"))
+            }
+            AccountOrTable::Account(_) if dry_run || same_customers || table != TableOptions::default() => {
+                Err(Failure::usage(
+                    "--dry-run, --same-customers and the flags for columns and amounts are for a FILE; nothing was sent",
+                ))
             }
             AccountOrTable::Account(account) => {
                 let (client, mut signals) = (nodes.client()?, Signals::new()?);
@@ -96,7 +117,11 @@ impl OpenAccount {
             AccountOrTable::Table(file) => {
                 let (client, silent_homes) = (nodes.client()?, RefCell::default());
                 let searches = Semaphore::new(SEARCHES_IN_FLIGHT);
-                TableOpener { client, from, home, wait: wait.into(), within, silent_homes, searches }.run(&file).await
+                let (wait, are_same_customers) = (wait.into(), same_customers);
+                let opener =
+                    TableOpener { client, from, home, wait, within, are_same_customers, silent_homes, searches };
+                let table = opener.read(&file, &table, dry_run).await?;
+                if dry_run { Ok(plan::preview(&table, from).into()) } else { Ok(opener.run(&table).await) }
             }
         }
     }

@@ -43,8 +43,7 @@ fn ambiguous_rows_are_refused() {
         ("alice@A;1.000", "write 1000"),
         ("alice@A;250.00", "line 1: alice@A: \"250.00\" is not an amount"),
         ("account,balance\nalice@A,", "line 2: the balance of \"alice@A\" is missing"),
-        ("name,email,balance\nalice@A,a@b.c,1", "line 1: unknown column \"email\""),
-        ("account,name,balance\n17@A,alice,1", "line 1: 2 columns are account"),
+        ("account,card,balance\n17@A,alice,1", "line 1: 2 columns are account"),
         ("alice@A,2\nbob@A,3\nTotal@A,5", "line 3: is this the sum of the rows above"),
         ("alice@A,2\nbob@B,3\nTotal,5", "line 3: is this the sum of the rows above"),
         ("alice@A,2\nbob@A,3\nGesamt@A,5", "line 3: is this the sum of the rows above"),
@@ -106,5 +105,91 @@ fn a_node_may_have_a_number_for_a_name() {
     }
     for table in ["alice@1,1,250", "alice@1,1,000", "alice,1,050"] {
         assert!(read(table).unwrap_err().to_string().contains("has a comma between its digits"), "{table}");
+    }
+}
+
+/// Reads a table whose accounts are at A, and whose lines are separated by `|`. Returns its rows in the same form.
+fn rows_at_a(table: &str) -> Result<String, String> {
+    let read = GenesisTable::read(table.replace('|', "\n").as_bytes(), &nodes(), Some("A".parse().unwrap()));
+    let accounts = read.map_err(|error| error.to_string())?.accounts;
+    Ok(accounts.iter().map(|(account, amount)| format!("{},{amount}", account.name())).collect::<Vec<_>>().join("|"))
+}
+
+#[test]
+fn rows_of_sums_are_rejected_wherever_they_stand_and_all_are_named() {
+    for (rows, first, others) in [
+        ("a-1,25|a-2,30|Subtotal,55|a-3,40|Subtotal,40", 4, "6"),
+        ("b-1,25|b-2,30|Berlin Total,55|b-3,40|Paris Total,40|Grand Total,95", 4, "6, 7"),
+        ("c-1,25|c-2,30|c-3,40|Total:,55", 5, ""),
+        ("TOTAL,95|d-1,25|d-2,70", 2, ""),
+        ("Summe Berlin,60|d-1,25|d-2,30|d-3,40", 2, ""),
+        ("Anna,25|Ben,30|Total Berlin,55|Carl,5", 4, ""),
+        ("Anna,25|Ben,30|Carl,5|Berlin Total,55|Dora,5", 5, ""),
+        ("Anna,25|Berlin Ergebnis,1|Ben,30|Gesamtergebnis,2", 3, "5"),
+        ("Anne,25|Sous-total,1|Total général,2|Totale complessivo,3|Общий итог,4|東京集計,5|Sum,6", 3, "4, 5, 6, 7, 8"),
+        ("Ana,25|Rui,30|Soma,55|Eva,5", 4, ""),
+        ("e-1,25|e-2,30|Berlin,55|e-3,1|e-4,2|Paris,3", 7, ""),
+        ("Amani,17|Baraka,43|Imani,12|Zuri,8|Jumla,80", 6, ""),
+    ] {
+        let message = rows_at_a(&format!("card,amount|{rows}")).expect_err(rows);
+        assert!(message.starts_with(&format!("line {first}: is this the sum of the rows")), "{rows}: {message}");
+        assert_eq!(message.split_once("further such lines: ").map_or("", |(_, lines)| lines), others, "{rows}");
+    }
+}
+
+#[test]
+fn an_amount_or_a_word_alone_makes_no_account_a_sum() {
+    for rows in [
+        "xmas-1,25|xmas-2,25|xmas-3,50",
+        "KX7F3HJQ,10|AB2C4DEF,15|ZZ9Y8XWV,25|QQ1R2STU,50|MNPLKJHG,100",
+        "gift-anna,25|gift-ben,25|gift-carl,50",
+        "Anna,25|Ben,25|Carl,50",
+        "card-1,25|card-2,25|shop,50|card-3,10",
+        "total-1,25|total-2,25|total-3,50",
+        "Anna,25|Total Fitness,25|Soma,100|Sum Ting,30|Summer,7|TotalEnergies,9|Gesamt Bau GmbH,8",
+        "card-1,25|card-2,30|Total Fitness,10|lump-sum,90",
+    ] {
+        assert_eq!(rows_at_a(&format!("card,amount|{rows}")), Ok(rows.replace(' ', "-")));
+    }
+    assert_eq!(rows_at_a("a-1,25|a-2,30|'Total,55").unwrap(), "a-1,25|a-2,30|Total,55");
+}
+
+#[test]
+fn card_numbers_that_were_rounded_to_the_same_number_are_no_duplicates_to_delete() {
+    let message = rows_at_a("card,amount|6035710000000000,5|6035710000000000,5").unwrap_err();
+    assert!(
+        message.starts_with("line 3: line 2 has the same number, so a spreadsheet kept only 15 digits"),
+        "{message}"
+    );
+}
+
+#[test]
+fn an_export_is_read_by_its_code_and_its_current_balance() {
+    for table in [
+        "Gift card code,Test mode card,Special terms,Currency,Current value,Created in order|X1,No,,EUR,25,Q7ZT3",
+        "ID;Code;Customer name;Amount;Balance;Redeemed by|7;X1;Anna;50;25;#N/A",
+        "#,GAN,Value,Uses|1,X1,25,3",
+        "Name,Phone number,Balance|X1,+49 30 1,25",
+        "code,type,kind,value|X1,card,amount,25",
+        "Code,Balance,Message|X1,25,\"Dear Anna,||all the best\"",
+    ] {
+        assert_eq!(rows_at_a(table), Ok("X1,25".to_owned()), "{table}");
+    }
+    for (table, expected) in [
+        (
+            "Id,Last Characters,Customer Name,Balance|1,a1b2,Anna,25",
+            "the account may be in any of \"Customer Name\", \"Id\",",
+        ),
+        (
+            "Code,Amount,Amount left|X1,50,25",
+            "line 1: the balance may be in any of \"Amount\", \"Amount left\"; name the",
+        ),
+        ("Code,Initial value|X1,50", "or give --column account=TITLE --column balance=TITLE"),
+        ("Code,Balance,Currency|X1,5,EUR|X2,5,USD", "line 3: X2@A: the currency is \"USD\", not \"EUR\""),
+        ("Code,Balance,Expires|X1,4,50,", "line 2: \"4,50\" has a comma between its digits"),
+        ("Code,Balance,Message|X1,25,\"5 inch|X2,30,x\"", "line 2: a quote opens a cell and none closes it"),
+    ] {
+        let message = rows_at_a(table).expect_err(table);
+        assert!(message.contains(expected), "{expected:?} is not in {message:?}");
     }
 }

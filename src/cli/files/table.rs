@@ -1,7 +1,9 @@
 //! Reads rows of tables as spreadsheets save them: CSV with commas or semicolons, TSV, or cells separated by blanks.
 //!
 //! - [`Separator::of`] finds the separator of a row, and [`cells`] splits the row into [`Cell`]s.
-//! - [`Header`] reads a first row that names [`Column`]s, and finds their cells in the other rows.
+//! - [`Header`] reads a first row that names the [`Column`]s of a [`Layout`], and finds their cells in the other rows.
+//!   [`TableOptions`] are the flags that name further ones.
+//! - [`Amounts`] reads a column of amounts, in the [`Denomination`] that its title or a flag names.
 //! - [`Identifiers`] notices values that a spreadsheet has changed, and [`is_misread`] those that it would change.
 
 use std::borrow::Cow;
@@ -10,13 +12,25 @@ use crate::types::Unit;
 use crate::types::currency::is_currency;
 
 mod amounts;
+mod columns;
+mod denomination;
 mod header;
 mod identifiers;
+mod long_numbers;
+mod options;
 
 pub(crate) use amounts::Amounts;
-pub(crate) use header::{CellContent, Column, ColumnCount, Header, heading};
+pub(crate) use columns::{CellContent, Column, ColumnCount, Fallback, Layout};
+pub(crate) use denomination::Denomination;
+pub(crate) use header::{ColumnUses, Header, heading};
 pub(crate) use identifiers::Identifiers;
 use identifiers::{is_changed, is_error};
+pub(crate) use long_numbers::{DIGITS_KEPT, RoundNumber, may_be_rounded};
+pub(crate) use options::TableOptions;
+
+/// The error for a row that ends within a cell.
+const OPEN_QUOTE: &str =
+    "a quote opens a cell and none closes it in this line; write each row on one line, and \"\" for a quote in a cell";
 
 /// The separator between the cells of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,13 +133,7 @@ fn quoted(row: &str, separator: Separator) -> Result<Option<(Cow<'_, str>, &str)
     let Some(inner) = row.strip_prefix('"') else { return Ok(None) };
     let mut from = 0;
     let end = loop {
-        let Some(at) = inner[from..].find('"') else {
-            return Err(
-                "a quote opens a cell and none closes it in this line; write each row on one line, and \"\" for \
-                        a quote in a cell"
-                    .to_owned(),
-            );
-        };
+        let Some(at) = inner[from..].find('"') else { return Err(OPEN_QUOTE.to_owned()) };
         // Two quotes stand for a single one in the text.
         match inner[from + at + 1..].starts_with('"') {
             true => from += at + 2,

@@ -2,13 +2,14 @@
 //! TSV, with or without a header. Blanks, empty rows and `#` comments are allowed.
 
 mod columns;
+mod rows;
 
 use std::io::Read;
 
-use self::columns::{COLUMNS, TransferColumnKind};
+use self::columns::LAYOUT;
+use self::rows::Table;
 use crate::cli::files::table::{
-    Amounts, Cell, Header, Identifiers, Separator, cells, heading, is_empty, note_without_mark, split_number,
-    without_margins, without_mark,
+    Cell, ColumnUses, RoundNumber, Separator, TableOptions, cells, heading, split_number, without_margins,
 };
 use crate::ledger::{Details, DetailsError};
 use crate::types::text_file::{TextError, TextReader};
@@ -99,20 +100,12 @@ pub struct Reader<R> {
     is_over: bool,
 }
 
-/// The facts about a file that its earlier rows have shown.
-#[derive(Debug)]
-struct Table {
-    header: Option<Header<TransferColumnKind>>,
-    references: Identifiers,
-    amounts: Amounts,
-}
-
 /// Reads the amount of a row in the unit of its payer.
-type ReadAmount<'a> = &'a mut dyn FnMut(Unit, &str) -> Result<Amount, SumError>;
+type ReadAmount<'a> = &'a mut dyn FnMut(Unit, &str) -> Result<Amount, TripletFault>;
 
 /// Reads an amount that has no column around it.
-fn amount_alone(unit: Unit, text: &str) -> Result<Amount, SumError> {
-    unit.read(text)
+fn amount_alone(unit: Unit, text: &str) -> Result<Amount, TripletFault> {
+    Ok(unit.read(text)?)
 }
 
 impl Triplet {
@@ -144,9 +137,21 @@ impl Line {
 impl<R: Read> Reader<R> {
     /// Returns a reader of `input`, which does not have to be buffered.
     pub fn new(input: R) -> Self {
-        let (references, amounts) = (Identifiers::new("reference"), Amounts::default());
-        let table = Table { header: None, references, amounts };
-        Self { lines: TextReader::new(input, ROW_BYTES_MAX), table, count: 0, is_over: false }
+        Self::with_options(input, TableOptions::default())
+    }
+
+    pub(crate) fn with_options(input: R, options: TableOptions) -> Self {
+        Self { lines: TextReader::new(input, ROW_BYTES_MAX), table: Table::new(options), count: 0, is_over: false }
+    }
+
+    /// Returns the columns of the headers that were read so far.
+    pub(crate) fn columns(&self) -> &ColumnUses {
+        &self.table.columns
+    }
+
+    /// Returns the first references that a spreadsheet may have rounded, although the lines so far do not prove it.
+    pub(crate) fn doubtful(&self) -> &[RoundNumber] {
+        self.table.references.doubtful()
     }
 
     fn line(&mut self) -> Result<Option<Line>, TripletError> {
@@ -154,7 +159,7 @@ impl<R: Read> Reader<R> {
             let number = line.number();
             // Invalid characters are harmless in a comment, because names and amounts are ASCII.
             let row = line.notes();
-            match read_row(number, &row, &mut self.table) {
+            match self.table.read_row(number, &row) {
                 Ok(None) => {}
                 Ok(Some((triplet, details))) => {
                     self.count += 1;
@@ -174,7 +179,7 @@ impl<R: Read> Reader<R> {
                     // A single transfer above this line may be a title of the same form, such as Payments November
                     // 2026.
                     let heading = (self.table.header.is_none() && self.count < 2)
-                        .then(|| heading(&row, &mut self.lines, &COLUMNS))
+                        .then(|| heading(&row, &mut self.lines, &LAYOUT, &self.table.options))
                         .flatten();
                     let fault = match heading {
                         Some(what) => TripletFault::Form(format!("{:?} is not a transfer; {what}", shown(row.trim()))),
@@ -184,8 +189,7 @@ impl<R: Read> Reader<R> {
                 }
             }
         }
-        let ambiguous = self.table.amounts.end().map(|(line, error)| (line, error.to_string()));
-        match ambiguous.or_else(|| self.table.references.changed()) {
+        match self.table.end() {
             Some((line, what)) => Err(TripletError { line: line_number(line), fault: TripletFault::Form(what) }),
             None => Ok(None),
         }
@@ -231,48 +235,6 @@ pub(crate) fn parse_line(content: &str) -> Result<Triplet, TripletFault> {
     in_brackets(content, &mut amount_alone)
 }
 
-/// A transfer and its details.
-type Row = (Triplet, Result<Details, DetailsError>);
-
-/// Reads a row of a file. Returns `None` for an empty row, a comment, or a header, which is kept for the rows below.
-fn read_row(line: u64, row: &str, table: &mut Table) -> Result<Option<Row>, TripletFault> {
-    let Table { header, references, amounts } = table;
-    if is_empty(row) {
-        return Ok(None);
-    }
-    // A header after a # is a comment. That is an error if its columns have another order than rows without a header.
-    if header.is_none()
-        && let Some(Ok(names)) = row.trim_start().strip_prefix('#').and_then(|names| Header::read(names, &COLUMNS))
-        && [TransferColumnKind::From, TransferColumnKind::To, TransferColumnKind::Amount]
-            .map(|kind| names.position(kind))
-            != [Some(0), Some(1), Some(2)]
-    {
-        return Err(TripletFault::Form("this header is a comment; delete the # before it".to_owned()));
-    }
-    let read_amount = &mut |unit, text: &str| amounts.read(line, unit, text);
-    let read = match header {
-        Some(header) => read_below_header(header, line, row, references, read_amount),
-        None => read_without_header(row, read_amount)
-            .map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default())))),
-    };
-    // A header cannot be a transfer, because it has no amount. A file that was joined from others has several headers.
-    read.or_else(|fault| match Header::read(row, &COLUMNS) {
-        Some(read) => {
-            *header = Some(read.map_err(|what| TripletFault::Form(what + advice_on_holds(row)))?);
-            amounts.next_table();
-            Ok(None)
-        }
-        None if is_title(row) => Ok(None),
-        None => Err(fault),
-    })
-}
-
-/// Returns true for a title that may stand above a column of triplets.
-fn is_title(row: &str) -> bool {
-    let title = row.trim_matches(|c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"')).to_lowercase();
-    matches!(title.as_str(), "transfers" | "transfer" | "triplets" | "triplet")
-}
-
 /// Reads a row of a file without a header: FROM, TO, AMOUNT.
 fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, TripletFault> {
     let margin = |c: char| c.is_whitespace() || matches!(c, ',' | ';');
@@ -300,56 +262,6 @@ fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<
             _ => Triplet::read([&from.text, &to.text, &amount.text], read_amount).map(Some),
         },
         cells => Err(no_transfer(row.trim(), &cells.iter().map(|cell| &*cell.text).collect::<Vec<_>>())),
-    }
-}
-
-/// Returns advice for a header with a column such as `until`. If a user only deleted that column, money that should be
-/// held would be paid at once.
-fn advice_on_holds(header: &str) -> &'static str {
-    let is_held = header.to_lowercase().contains("until");
-    if is_held { "; each line is paid at once, and money is held with paxbank hold" } else { "" }
-}
-
-/// Reads a row below a header.
-fn read_below_header(
-    header: &Header<TransferColumnKind>,
-    line: u64,
-    row: &str,
-    references: &mut Identifiers,
-    read_amount: ReadAmount<'_>,
-) -> Result<Option<Row>, TripletFault> {
-    let form = |what: String| TripletFault::Form(what);
-    let cells = header.cells(row).map_err(form)?;
-    if cells.iter().all(|cell| cell.text.is_empty()) {
-        return Ok(None);
-    }
-    let text = |kind| header.position(kind).and_then(|at| cells.get(at)).map_or("", |cell| cell.text.trim());
-    let needed = |kind, name: &str| match text(kind) {
-        "" => {
-            let row = shown(row.trim());
-            Err(form(format!("{row:?} is not a transfer; its cell {name} is empty: fill it, or delete the row")))
-        }
-        text => Ok(text),
-    };
-    let (from, to) = (needed(TransferColumnKind::From, "from")?, needed(TransferColumnKind::To, "to")?);
-    let triplet = Triplet::read([from, to, needed(TransferColumnKind::Amount, "amount")?], read_amount)?;
-    let refund_of = match text(TransferColumnKind::Refund) {
-        "" => None,
-        id => Some(id.parse().map_err(|error| form(format!("the cell in the column \"for\" is invalid: {error}")))?),
-    };
-    let reference = text(TransferColumnKind::Reference);
-    references.add(line, reference).map_err(form)?;
-    let details = Details::new(without_mark(reference), note_without_mark(text(TransferColumnKind::Note)), refund_of);
-    match (text(TransferColumnKind::At), &details) {
-        ("", _) | (_, Err(_)) => Ok(Some((triplet, details))),
-        (_, Ok(Details { reference: Some(_), .. })) => Err(form(
-            "in a file, the account's own node pays a reference; leave out the reference, or the site".to_owned(),
-        )),
-        (site, Ok(parsed)) => {
-            let from =
-                parsed.payer_at(triplet.from, triplet.to, site.parse()?).map_err(|error| form(error.to_string()))?;
-            Ok(Some((Triplet { from, ..triplet }, details)))
-        }
     }
 }
 

@@ -105,7 +105,12 @@ fn an_amount_that_could_mean_two_things_is_refused_with_the_remedy() {
 #[test]
 fn no_column_and_no_cell_is_ignored_silently() {
     for (text, expected) in [
-        ("from,to,amount,currency\nA,B,4,USD", "line 1: unknown column \"currency\"; delete it"),
+        ("from,to,amount,currency\nA,B,4,USD", "line 2: this row names a currency, and the bank has no unit"),
+        (
+            "from,to,amount,date,invoice\nA,B,4,,",
+            "line 1: unknown columns \"date\", \"invoice\"; delete them, or leave",
+        ),
+        ("from,to,amount (EUR)\nA,B,4", "line 2: the amounts are in EUR, and the bank has no unit"),
         ("from,to,amount,note\nA,B,€12,50", "€12,50"),
         ("from,to,amount,note\nA,B,EUR 1,250.00", "EUR 1,250.00"),
         ("from,to,amount,until\nA,B,4,2026-12-31", "each line is paid at once"),

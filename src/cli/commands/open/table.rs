@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::path::Path;
 use std::time::Duration;
 
@@ -13,10 +14,12 @@ use futures_util::stream::iter;
 use serde_json::json;
 use tokio::sync::Semaphore;
 
-use crate::cli::commands::run::{opened, progress, shown};
+use super::plan::{Card, cards, columns_json, note_warnings};
+use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::files::genesis_table::GenesisTable;
-use crate::cli::genesis::{renamed_json, report_renamed};
-use crate::cli::{Failure, Finished, Report};
+use crate::cli::files::table::TableOptions;
+use crate::cli::genesis::{renamed_json, report_reading};
+use crate::cli::{Failure, Finished, Report, remark};
 use crate::client::json::OutcomeJson;
 use crate::client::render::{outcome_text, set_amount, set_unit};
 use crate::client::{Client, ClientError, Details, Outcome, Payment, Receipt};
@@ -44,6 +47,8 @@ pub(super) struct TableOpener {
     pub(super) wait: Wait,
     /// Time limit for each request.
     pub(super) within: Duration,
+    /// True if the user has said that no account belongs to another customer with a similar name.
+    pub(super) are_same_customers: bool,
     /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
     pub(super) silent_homes: RefCell<BTreeSet<NodeId>>,
     /// Has [`SEARCHES_IN_FLIGHT`] permits.
@@ -67,18 +72,22 @@ struct RowResult {
 }
 
 impl TableOpener {
-    /// Checks the whole table, and then opens and loads its accounts.
-    pub(super) async fn run(self, file: &Path) -> Result<Finished, Failure> {
-        let table = self.read(file).await?;
-        report_renamed(&table, "--output json lists all");
+    /// Opens and loads the accounts of a table.
+    pub(super) async fn run(&self, table: &GenesisTable) -> Finished {
         let bar = progress(table.accounts().len() as u64, "accounts");
-        let rows = iter(table.accounts()).map(|(account, balance)| self.open_and_load(*account, *balance));
+        let rows = iter(cards(table)).map(|card| self.open_and_load(card));
         let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
-        Ok(summary(&rows, &table, self.from))
+        summary(&rows, table, self.from)
     }
 
-    async fn read(&self, file: &Path) -> Result<GenesisTable, Failure> {
+    /// Reads and checks a whole table, and prints the warnings about it. A preview needs no payer.
+    pub(super) async fn read(
+        &self,
+        file: &Path,
+        options: &TableOptions,
+        is_preview: bool,
+    ) -> Result<GenesisTable, Failure> {
         let (input, shown) = (opened(file)?, shown(file));
         // The units of the bank determine how the balances are read.
         self.client.units_for_parsing(self.within).await?;
@@ -89,10 +98,29 @@ impl TableOpener {
         if let Some(stranger) = given.find(|node| !nodes.contains(node)) {
             return Err(Failure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
         }
-        let table = GenesisTable::read(input, &nodes, self.home);
+        let table = GenesisTable::read_with_options(input, &nodes, self.home, options);
         let table = table.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
-        self.check_payer(&table, &shown)?;
+        if self.from.is_some() || !is_preview {
+            self.check_payer(&table, &shown)?;
+        }
+        self.check_round_numbers(&table, &shown).await?;
+        report_reading(&table, "--output json lists all");
+        note_warnings(&table).into_iter().for_each(remark);
         Ok(table)
+    }
+
+    /// Fails if a card was loaded whose number a spreadsheet would round to one of the table.
+    async fn check_round_numbers(&self, table: &GenesisTable, file: &str) -> Result<(), Failure> {
+        let Some(from) = self.from else { return Ok(()) };
+        for (number, card) in &table.doubtful {
+            let balance = table.accounts().iter().find(|(account, _)| account == card).map(|(_, balance)| *balance);
+            let reference = &|digits: &str| load_reference(format_args!("{digits}@{}", card.home()));
+            let is_alike = &|paid: &Referred| Some(paid.amount) == balance;
+            DoubtfulPayment { number, home: from.home(), reference, is_alike }
+                .check(&self.client, self.within, file)
+                .await?;
+        }
+        Ok(())
     }
 
     /// Checks that `--from` can pay all balances of the table.
@@ -109,13 +137,16 @@ impl TableOpener {
         }))
     }
 
-    async fn open_and_load(&self, account: AccountId, balance: Amount) -> RowResult {
+    async fn open_and_load(&self, card: Card<'_>) -> RowResult {
+        let Card { account, balance, .. } = card;
         let mut row = RowResult { account, balance, opened: None, loaded: None, failure: None };
         let steps = async {
-            let opened = self.open(account).await?;
+            let opened = self.open(&card).await?;
             row.opened = Some(opened);
-            if let Some(from) = self.from.filter(|_| balance > Amount::ZERO) {
-                row.loaded = Some(self.load(from, (account, balance), opened).await?);
+            match self.from.filter(|_| balance > Amount::ZERO) {
+                Some(from) => row.loaded = Some(self.load(from, &card, opened).await?),
+                None if opened == Done::Before => self.check_opening(&card).await?,
+                None => {}
             }
             Ok::<_, Failure>(())
         };
@@ -123,21 +154,27 @@ impl TableOpener {
         RowResult { failure, ..row }
     }
 
-    async fn open(&self, account: AccountId) -> Result<Done, Failure> {
+    async fn open(&self, card: &Card<'_>) -> Result<Done, Failure> {
+        let account = card.account;
         // Only a settled account can receive money.
         let send = |id, left| self.client.open_account(Opening { id, account, wait: Wait::Settled }, left);
-        let (id, receipt) = self.send(Action::Open { account }, send).await?;
+        let (id, receipt) = self.send(card, Action::Open { account }, send).await?;
         match receipt.outcome {
             Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),
             _ => check_approved((id, account), &receipt, Wait::Settled).map(|()| Done::Now),
         }
     }
 
-    async fn load(&self, from: AccountId, (to, amount): (AccountId, Amount), opened: Done) -> Result<Done, Failure> {
-        let reference = format!("load {to}");
+    async fn load(&self, from: AccountId, card: &Card<'_>, opened: Done) -> Result<Done, Failure> {
+        let (to, amount, reference) = (card.account, card.balance, load_reference(card.account));
         // References are unique per payer, and an earlier run may have had another payer.
         if opened == Done::Before {
-            match self.find_load(&reference, from.home(), to).await? {
+            let paid = self.find_load(&reference, from.home(), to).await?;
+            match &paid {
+                Some(paid) => self.check_customer(card, card.spelling.customer_of(paid.id))?,
+                None => self.check_opening(card).await?,
+            }
+            match paid {
                 Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
                 Some(paid) if paid.height.0 > 0 || self.wait == Wait::Local => return Ok(Done::Before),
                 Some(paid) if paid.from != from => {
@@ -148,12 +185,12 @@ impl TableOpener {
                 _ => {}
             }
         }
-        let details = Details { reference: Some(reference.into()), ..Details::default() };
+        let details = Details { reference: Some(reference.into()), note: card.note.clone(), ..Details::default() };
         let send = |id, left| {
             let payment = Payment::new(id, from, to, amount).with(details.clone());
             async move { self.client.pay(&payment, self.wait, left).await }
         };
-        let (id, receipt) = self.send(Action::Transfer { from, to, amount }, send).await?;
+        let (id, receipt) = self.send(card, Action::Transfer { from, to, amount }, send).await?;
         let with_payer =
             |failure: Failure| Failure { message: format!("load from {from}: {}", failure.message), ..failure };
         check_approved((id, from), &receipt, self.wait).map_err(with_payer)?;
@@ -183,6 +220,7 @@ impl TableOpener {
     /// Sends a request with a new id, unless its home has failed to answer another one.
     async fn send<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
+        card: &Card<'_>,
         action: Action,
         send: impl Fn(TransferId, Duration) -> F,
     ) -> Result<(TransferId, Receipt), Failure> {
@@ -191,7 +229,7 @@ impl TableOpener {
             let message = format!("not sent: node {home} has not finished an earlier request in time");
             return Err(Failure { code: "not_sent", status: 3, message });
         }
-        let id = Cell::new(self.client.new_id_for(action.account()));
+        let id = Cell::new(self.client.new_id_with(home, |random| card.spelling.id_bits(random)));
         let result = self.client.send_with_valid_id((&id, false), action, self.within, send, |_| {}).await;
         let result = result.map(|receipt| (id.get(), receipt)).map_err(Failure::from);
         let is_silent = match &result {
@@ -206,6 +244,10 @@ impl TableOpener {
         }
         result
     }
+}
+
+fn load_reference(account: impl Display) -> String {
+    format!("load {account}")
 }
 
 /// Fails unless a request is approved, and settled if `wait` asks for that.
@@ -266,7 +308,7 @@ fn summary(rows: &[RowResult], table: &GenesisTable, payer: Option<AccountId>) -
     }
     let mut json = json!({
         "accounts": rows.iter().map(RowResult::json).collect::<Vec<_>>(),
-        "renamed": renamed_json(table),
+        "columns": columns_json(table), "renamed": renamed_json(table),
         "opened": opened(Done::Now), "loaded": loaded(Done::Now).count(), "failed": failures.len(),
     });
     set_amount(&mut json, "paid", paid);

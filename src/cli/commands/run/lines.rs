@@ -5,19 +5,24 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write as _};
+use std::time::Duration;
 
 use tempfile::SpooledTempFile;
 
 use super::ids::{Ids, LineKey, content};
 use super::references::{LineReferences, use_of};
 use super::repeats::{LineNumbers, Repeats};
-use crate::cli::Failure;
+use super::rounded::DoubtfulPayment;
+use crate::cli::files::table::{RoundNumber, TableOptions};
 use crate::cli::files::triplets::{Reader, Triplet, TripletError, TripletFault};
+use crate::cli::{Failure, remark};
+use crate::client::Client;
 use crate::ledger::block::NODES_MAX;
 use crate::ledger::level::program_for;
 use crate::ledger::{Details, DetailsError, LEVEL_WITH_EXTRAS};
 use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, nodes_text};
+use crate::wire::client::Referred;
 
 /// Maximum size of the lines that are kept in memory, in bytes. Small files never reach a disk.
 const IN_MEMORY_MAX: usize = 1 << 20;
@@ -36,6 +41,8 @@ pub(super) struct Checked {
     /// First line that refunds a payment.
     refund: Option<u64>,
     references: LineReferences,
+    /// The first payments whose references a spreadsheet may have rounded.
+    doubtful: Vec<(RoundNumber, Triplet)>,
 }
 
 /// Checked lines, to be sent in their order.
@@ -58,19 +65,40 @@ pub(super) struct TransferLine {
 
 impl Checked {
     /// Reads and checks a whole file. Error messages call it `shown`.
-    pub(super) fn read(input: impl Read, shown: &str) -> Result<Self, Failure> {
+    pub(super) fn read(input: impl Read, shown: &str, options: TableOptions) -> Result<Self, Failure> {
         let (kept, repeats) = (BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX)), Repeats::new());
-        let (homes, unfit, refund, references) = Default::default();
-        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references };
-        for line in Reader::new(input) {
+        let (homes, unfit, refund, references, doubtful) = Default::default();
+        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful };
+        let mut reader = Reader::with_options(input, options);
+        while let Some(line) = reader.next() {
             let line = line.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
             let details = line.details.unwrap_or_else(|error| {
                 checked.unfit.get_or_insert((line.number, error));
                 Details::default()
             });
             checked.keep(line.number, &line.triplet, &details).map_err(|error| temp_file_error(&error))?;
+            if let Some(number) = reader.doubtful().last().filter(|number| number.line == line.number) {
+                checked.doubtful.push((number.clone(), line.triplet));
+            }
         }
+        checked.doubtful.truncate(reader.doubtful().len());
+        reader.columns().left_out().into_iter().for_each(remark);
         Ok(checked)
+    }
+
+    /// Fails if a line repeats a payment whose reference a spreadsheet would round to that of the line.
+    pub(super) async fn check_round_numbers(
+        &self,
+        client: &Client,
+        within: Duration,
+        shown: &str,
+    ) -> Result<(), Failure> {
+        for (number, Triplet { from, to, amount }) in &self.doubtful {
+            let is_alike = &|paid: &Referred| (paid.from.purse(), paid.to, paid.amount) == (from.purse(), *to, *amount);
+            let payment = DoubtfulPayment { number, home: from.home(), reference: &str::to_owned, is_alike };
+            payment.check(client, within, shown).await?;
+        }
+        Ok(())
     }
 
     fn keep(&mut self, number: u64, triplet: &Triplet, details: &Details) -> io::Result<()> {
@@ -233,7 +261,8 @@ mod tests {
 
     fn keys(text: &str) -> Vec<LineKey> {
         let ids = Ids::new("01ARZ3NDEKTSV4RRFFQ69G5FAV".parse().unwrap());
-        let lines = Checked::read(text.as_bytes(), "it").unwrap().into_lines(ids, true).unwrap();
+        let lines =
+            Checked::read(text.as_bytes(), "it", TableOptions::default()).unwrap().into_lines(ids, true).unwrap();
         lines.map(|line| line.unwrap().key).collect()
     }
 
@@ -253,8 +282,8 @@ mod tests {
     #[test]
     fn duplicate_and_unrecordable_references_are_reported_with_their_lines() {
         let refused = |text: &str, level_2| {
-            let checked =
-                Checked::read(text.as_bytes(), "it").and_then(|mut checked| checked.check_recordable(level_2, "it"));
+            let checked = Checked::read(text.as_bytes(), "it", TableOptions::default())
+                .and_then(|mut checked| checked.check_recordable(level_2, "it"));
             checked.err().map(|failure| failure.message)
         };
         let head = "from,to,amount,reference\n";
@@ -279,7 +308,12 @@ mod tests {
     #[test]
     fn the_first_line_with_an_unknown_home_is_named() {
         let many: String = (0..100).map(|n| format!("(A, x@N{n}, 1)\n")).collect();
-        let checked = Checked::read(format!("(A, B, 1)\n(A, y@Z, 1)\n(A, x@Q, 1)\n{many}").as_bytes(), "it").unwrap();
+        let checked = Checked::read(
+            format!("(A, B, 1)\n(A, y@Z, 1)\n(A, x@Q, 1)\n{many}").as_bytes(),
+            "it",
+            TableOptions::default(),
+        )
+        .unwrap();
         let nodes: BTreeMap<NodeId, ()> = ["A", "B"].map(|node| (node.parse().unwrap(), ())).into();
         let error = checked.check_homes(&nodes).unwrap_err().to_string();
         assert!(error.starts_with("line 2: there is no account y@Z; this bank has the nodes A, B"), "{error}");

@@ -1,7 +1,7 @@
 //! `paxbank run`: makes the transfers of a file.
 //!
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
-//! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file
+//! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so does [`DoubtfulPayment`]
 
 mod book;
 mod corrected;
@@ -15,6 +15,7 @@ mod past;
 mod references;
 mod repeats;
 mod results;
+mod rounded;
 mod sender;
 mod slice;
 mod together;
@@ -30,6 +31,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::files::table::TableOptions;
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Output, count, remark};
 use crate::client::{Client, ClockLead};
@@ -42,6 +44,7 @@ use ids::Ids;
 use kept_id::KeptId;
 use lines::Checked;
 use results::Results;
+pub(super) use rounded::DoubtfulPayment;
 use sender::Sender;
 use slice::Homes;
 
@@ -50,6 +53,7 @@ const EXAMPLES: &str = "Examples:
   printf '(A, B, 4)\\n(B, C, 12)   # comments are allowed\\n' | paxbank run -
   paxbank run transfers.txt --window 10000      fast: the order between them is not kept
   paxbank run transfers.txt --run-id RUN_ID     resume with the id of the first run: sends nothing twice
+  paxbank run invoices.csv --column reference=Invoice --ignore-column Date --amounts-in EUR
   paxbank run order.csv --together              an order that two cards pay: both, or none
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
@@ -93,6 +97,8 @@ pub(in crate::cli) struct RunFile {
     /// A new file for the history: all calls and answers, with their times, for paxbank check-history.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
+    #[command(flatten)]
+    table: TableOptions,
     /// How long to try for each transfer before giving up: 500ms, 10s, 2m.
     #[command(flatten)]
     deadline: DeadlineArgs,
@@ -114,13 +120,14 @@ impl RunFile {
         kept.as_ref().map_or(Ok(()), |kept| kept.check_can_begin(self.run_id))?;
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
-        let mut checked = Checked::read(opened(&self.file)?, &shown)?;
+        let mut checked = Checked::read(opened(&self.file)?, &shown, self.table)?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));
         checked.check_homes(&nodes).map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
         let records_details = may_hold_details(&client).await;
         checked.check_recordable(records_details, &shown)?;
+        checked.check_round_numbers(&client, within, &shown).await?;
         let book = self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
         let (run, before) = match self.run_id {
             Some(run) => (run, Height(0)),

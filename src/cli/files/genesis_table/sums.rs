@@ -1,49 +1,204 @@
 //! Detects rows with the sum of other rows, which are no accounts.
+//!
+//! The name of a row decides. Its amount only confirms a name that an account could have too, because a formula may
+//! miss a row, and cards of 25, 25 and 50 are common.
 
+use std::collections::BTreeSet;
+
+use super::sum_labels::SumLabel;
 use crate::types::Amount;
 
-/// Sums of the rows that were read so far.
+/// Number of different amounts whose sum is no coincidence.
+const DIFFERENT_AMOUNTS_MIN: usize = 4;
+
+/// Number of further lines that a message names.
+const LINES_SHOWN: usize = 20;
+
+/// The rows of a table that were read so far.
 #[derive(Default)]
-pub(super) struct RowSums {
-    pub(super) all: Amount,
-    rows: u64,
-    /// Number of rows with a balance above 0.
-    filled: u64,
-    /// Sum of the rows that are not subtotals themselves.
-    accounts: Amount,
-    subtotals: u64,
-    /// Sum of the rows after the last subtotal.
-    part: Amount,
-    part_rows: u64,
+pub(super) struct SumRows {
+    /// The rows whose names have a word for a sum.
+    labelled: Vec<LabelledRow>,
+    /// The other rows.
+    plain: Group,
+    /// The other rows after the last labelled one.
+    group: Group,
+    /// Number of plain rows whose names are codes.
+    codes: u64,
+    /// The first different amounts of plain rows.
+    amounts: BTreeSet<u128>,
+    /// All rows, the rows that do not add up those before them, and the rows after the last one that does.
+    running: [Group; 3],
+    previous: Option<NameForm>,
+    /// The last row, if its amount is the sum of the others.
+    last_sum: Option<LastRow>,
 }
 
-impl RowSums {
-    /// Returns true if a balance may be the sum of two or more rows above it.
-    ///
-    /// Only the last row of a table is certainly a sum: 100, 100 and 200 may also be three accounts. So may 100, 0 and
-    /// 100, if the last one names its home.
-    pub(super) fn is_sum(&self, balance: Amount, has_home: bool) -> bool {
-        let has_subtotals = self.subtotals > 0 && (self.is_subtotal(balance) || balance == self.accounts);
-        let has_parts = self.filled > 1 || self.rows > 1 && !has_home;
-        has_parts && balance > Amount::ZERO && (balance == self.all || has_subtotals)
-    }
+/// The number, the sum and the largest of some amounts.
+#[derive(Clone, Copy, Default)]
+struct Group {
+    rows: u64,
+    /// Number of rows with an amount above 0.
+    filled: u64,
+    sum: u128,
+    largest: u128,
+}
 
-    fn is_subtotal(&self, balance: Amount) -> bool {
-        self.part_rows > 1 && balance == self.part && balance > Amount::ZERO
-    }
+struct LabelledRow {
+    line: u64,
+    label: SumLabel,
+    amount: u128,
+    /// True if the name is written as that of an account: `total-fitness`, `Soma@A`.
+    is_typed: bool,
+    /// The plain rows between this row and the labelled one above it.
+    group: Group,
+    /// All plain rows above it.
+    above: Group,
+}
 
-    pub(super) fn add(&mut self, balance: Amount) -> Result<(), String> {
-        let is_subtotal = self.is_subtotal(balance);
-        let too_much = || format!("the balances add up to more than {}, the most that fits", u64::MAX);
-        self.all = self.all.checked_add(balance).ok_or_else(too_much)?;
-        self.rows += 1;
-        self.filled += u64::from(balance > Amount::ZERO);
-        if is_subtotal {
-            (self.subtotals, self.part, self.part_rows) = (self.subtotals + 1, Amount::ZERO, 0);
+struct LastRow {
+    line: u64,
+    verdict: Verdict,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Sum,
+    Unclear,
+}
+
+struct NameForm {
+    is_code: bool,
+    has_home: bool,
+    /// The text before the first hyphen, as in `gift-anna`.
+    prefix: Option<String>,
+}
+
+/// Returns the message for a row with a sum. `side` says where the rows are that it adds up.
+pub(super) fn sum_message(side: &str) -> String {
+    format!(
+        "is this the sum of the rows {side}, and no account? delete it, or write an apostrophe before its name if it is \
+         an account"
+    )
+}
+
+impl SumRows {
+    pub(super) fn add(&mut self, line: u64, name: &str, label: SumLabel, balance: Amount, has_home: bool) {
+        let (amount, form) = (u128::from(balance.units()), NameForm::of(name, has_home));
+        let verdict = self.is_sum_of_all(balance, has_home).then(|| self.judge_by_name(name, label, &form));
+        self.last_sum = verdict.flatten().map(|verdict| LastRow { line, verdict });
+        let [all, accounts, part] = &mut self.running;
+        all.add(amount);
+        if part.adds_up_to(amount) {
+            *part = Group::default();
         } else {
-            self.accounts = self.accounts.checked_add(balance).ok_or_else(too_much)?;
-            (self.part, self.part_rows) = (self.part.checked_add(balance).ok_or_else(too_much)?, self.part_rows + 1);
+            accounts.add(amount);
+            part.add(amount);
         }
-        Ok(())
+        if label.has_sum_word() {
+            let is_typed = name.contains('@') || !name.contains(char::is_whitespace) && name.contains(['-', '_', '.']);
+            let (group, above) = (std::mem::take(&mut self.group), self.plain);
+            self.labelled.push(LabelledRow { line, label, amount, is_typed, group, above });
+            return;
+        }
+        self.plain.add(amount);
+        self.group.add(amount);
+        self.codes += u64::from(form.is_code);
+        if self.amounts.len() < DIFFERENT_AMOUNTS_MIN && amount > 0 {
+            self.amounts.insert(amount);
+        }
+        self.previous = Some(form);
+    }
+
+    /// Returns true if a balance is the sum of two or more rows above it: of all, or of those between subtotals.
+    ///
+    /// 100, 0 and 100 are three accounts, if the last one names its home.
+    pub(super) fn is_sum_of_all(&self, balance: Amount, has_home: bool) -> bool {
+        let (amount, [all, accounts, part]) = (u128::from(balance.units()), &self.running);
+        let has_parts = all.filled > 1 || all.rows > 1 && !has_home;
+        has_parts && (all.adds_up_to(amount) || accounts.adds_up_to(amount) || part.adds_up_to(amount))
+    }
+
+    /// Judges a row whose amount is the sum of those above. Returns `None` if its name is that of an account.
+    fn judge_by_name(&self, name: &str, label: SumLabel, form: &NameForm) -> Option<Verdict> {
+        let previous = self.previous.as_ref()?;
+        let is_alike = form.is_code && self.codes > 0 || form.prefix.is_some() && form.prefix == previous.prefix;
+        let stands_out = self.are_codes() && !name.contains('@') || previous.has_home && !form.has_home;
+        match label {
+            SumLabel::Denied => None,
+            SumLabel::None if is_alike => None,
+            SumLabel::None if !stands_out && self.amounts.len() < DIFFERENT_AMOUNTS_MIN => Some(Verdict::Unclear),
+            _ => Some(Verdict::Sum),
+        }
+    }
+
+    /// Returns true if most accounts are known by codes, among which words stand out.
+    fn are_codes(&self) -> bool {
+        2 * self.codes > self.plain.rows
+    }
+
+    /// Returns true if a labelled row is a sum. `below` are the plain rows between it and the next labelled one.
+    fn is_sum(&self, row: &LabelledRow, below: Group) -> bool {
+        let LabelledRow { label, amount, group, above, .. } = *row;
+        let is_exact = [group, above, below].iter().any(|rows| rows.adds_up_to(amount));
+        let is_large = match group.rows {
+            0 => false,
+            1 => amount == group.sum && amount > 0,
+            _ => amount > group.largest,
+        };
+        let stands_out = self.are_codes() && !row.is_typed;
+        match label {
+            SumLabel::Certain => true,
+            SumLabel::Likely => is_exact || is_large || stands_out,
+            _ => is_exact || stands_out && (is_large || group.rows == 0 && amount > below.largest),
+        }
+    }
+
+    /// Returns the first row that is a sum, and a message that names all of them.
+    pub(super) fn mistake(&self) -> Option<(u64, String)> {
+        let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.group]);
+        let sums = self.labelled.iter().zip(below).filter(|(row, below)| self.is_sum(row, *below));
+        let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(self.last_line(Verdict::Sum)).collect();
+        let first = lines.pop_first()?;
+        let is_on_top = self.labelled.first().is_some_and(|row| row.line == first && row.above.rows == 0);
+        let mut message = sum_message(if is_on_top { "below" } else { "above" });
+        if !lines.is_empty() {
+            let shown: Vec<_> = lines.iter().take(LINES_SHOWN).map(u64::to_string).collect();
+            let more = if lines.len() > LINES_SHOWN { ", ..." } else { "" };
+            message.push_str(&format!("; further such lines: {}{more}", shown.join(", ")));
+        }
+        Some((first, message))
+    }
+
+    /// Returns the line of the last row, if only its amount suggests that it is a sum.
+    pub(super) fn possible_sum(&self) -> Option<u64> {
+        self.last_line(Verdict::Unclear)
+    }
+
+    fn last_line(&self, verdict: Verdict) -> Option<u64> {
+        self.last_sum.as_ref().filter(|last| last.verdict == verdict).map(|last| last.line)
+    }
+}
+
+impl Group {
+    fn add(&mut self, amount: u128) {
+        self.rows += 1;
+        self.filled += u64::from(amount > 0);
+        self.sum += amount;
+        self.largest = self.largest.max(amount);
+    }
+
+    fn adds_up_to(&self, amount: u128) -> bool {
+        self.rows > 1 && amount > 0 && amount == self.sum
+    }
+}
+
+impl NameForm {
+    fn of(written: &str, has_home: bool) -> Self {
+        let name = written.split('@').next().unwrap_or_default();
+        // A random code may happen to have no digit.
+        let is_random = name.len() >= 8 && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'-');
+        let is_code = is_random || name.contains(|c: char| c.is_ascii_digit());
+        Self { is_code, has_home, prefix: name.split_once('-').map(|(prefix, _)| prefix.to_owned()) }
     }
 }

@@ -1,33 +1,96 @@
 //! Reads a column of amounts. Alone, `50` could be 50.00 or 0.50. But spreadsheets save 50.00 and 12.50 as `50` and
-//! `12.5`, so the rest of the column can decide.
+//! `12.5`, so the rest of the column can decide. So can its title, or a flag.
 
-use crate::types::{Amount, SumError, Unit};
+use super::denomination::{Denomination, is_name_of};
+use crate::types::{Amount, AmountError, SumError, Unit};
 
 /// The amounts of a column, read from top to bottom. Only amounts of the same unit explain each other.
 #[derive(Debug, Default)]
-pub(crate) struct Amounts(Vec<AmountsInUnit>);
+pub(crate) struct Amounts {
+    by_unit: Vec<AmountsInUnit>,
+    /// The denomination that a flag names.
+    given: Option<Denomination>,
+    /// The denomination that the header of the current table names.
+    titled: Option<Denomination>,
+    /// The first currency of a row, in a bank without a unit.
+    currency: Option<String>,
+}
 
 impl Amounts {
-    /// Reads the next amount. A whole number counts as whole units, which holds only if [`Self::end`] confirms it.
-    pub(crate) fn read(&mut self, line: u64, unit: Unit, text: &str) -> Result<Amount, SumError> {
-        let position = self.0.iter().position(|amounts| amounts.unit == unit).unwrap_or_else(|| {
-            self.0.push(AmountsInUnit::new(unit));
-            self.0.len() - 1
-        });
-        self.0[position].read(line, text)
+    pub(crate) fn new(given: Option<Denomination>) -> Self {
+        Self { given, ..Self::default() }
     }
 
-    /// Begins another table of the same file. It may come from another program, and count in other units.
-    pub(crate) fn next_table(&mut self) {
-        for amounts in &mut self.0 {
-            *amounts = AmountsInUnit { ambiguous: amounts.end(), ..AmountsInUnit::new(amounts.unit) };
+    /// Fails if the flag, the header, or the `currency` in a row names another unit than that of the row's account.
+    pub(crate) fn check_unit(&mut self, unit: Unit, currency: &str) -> Result<(), String> {
+        self.given.iter().chain(&self.titled).try_for_each(|denomination| denomination.check(unit))?;
+        if currency.is_empty() || is_name_of(unit, currency) {
+            return Ok(());
+        }
+        let shown: String = currency.chars().take(40).collect();
+        let expected = match unit.is_none() {
+            true => self.currency.get_or_insert_with(|| shown.clone()).as_str(),
+            false => unit.name(),
+        };
+        match expected.eq_ignore_ascii_case(&shown) {
+            true => Ok(()),
+            false => Err(format!("the currency is {shown:?}, not {expected:?}; delete the row, or convert its amount")),
         }
     }
 
-    /// Returns the first whole number that could mean two sums, with its line.
-    pub(crate) fn end(&mut self) -> Option<(u64, SumError)> {
-        self.0.iter_mut().filter_map(AmountsInUnit::end).min_by_key(|(line, _)| *line)
+    /// Reads the next amount. Without a denomination, a whole number counts as whole units, which holds only if
+    /// [`Self::end`] confirms it.
+    pub(crate) fn read(&mut self, line: u64, unit: Unit, text: &str) -> Result<Amount, SumError> {
+        match self.given.as_ref().or(self.titled.as_ref()) {
+            Some(denomination) if denomination.is_cents => return read_cents(unit, text),
+            Some(_) => return read_units(unit, text),
+            None => {}
+        }
+        let position = self.by_unit.iter().position(|amounts| amounts.unit == unit).unwrap_or_else(|| {
+            self.by_unit.push(AmountsInUnit::new(unit));
+            self.by_unit.len() - 1
+        });
+        self.by_unit[position].read(line, text)
     }
+
+    /// Begins another table of the same file. It may come from another program, and count in other units.
+    ///
+    /// # Errors
+    /// The denomination in its header contradicts the flag.
+    pub(crate) fn next_table(&mut self, titled: Option<&Denomination>) -> Result<(), String> {
+        for amounts in &mut self.by_unit {
+            *amounts = AmountsInUnit { ambiguous: amounts.end(), ..AmountsInUnit::new(amounts.unit) };
+        }
+        self.titled = titled.cloned();
+        match self.given.as_ref().zip(titled) {
+            Some((given, titled)) if given.is_cents != titled.is_cents => {
+                Err(format!("the header says that the amounts are in {titled}, and --amounts-in {given}; correct one"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the line of the first whole number that could mean two sums, and advice.
+    pub(crate) fn end(&mut self) -> Option<(u64, String)> {
+        let ambiguous = self.by_unit.iter_mut().filter_map(|amounts| Some((amounts.end()?, amounts.unit)));
+        let ((line, error), unit) = ambiguous.min_by_key(|((line, _), _)| *line)?;
+        let name = unit.name();
+        let advice = format!("or say what the whole column counts: --amounts-in {name}, or the title amount ({name})");
+        Some((line, format!("{error}, {advice}")))
+    }
+}
+
+fn read_units(unit: Unit, text: &str) -> Result<Amount, SumError> {
+    match unit.read(text) {
+        Err(error @ SumError::Ambiguous { .. }) => unit.read(&format!("{text} {}", unit.name())).map_err(|_| error),
+        read => read,
+    }
+}
+
+fn read_cents(unit: Unit, text: &str) -> Result<Amount, SumError> {
+    let parts_per_cent = 10_u64.pow(unit.decimals().saturating_sub(2).into());
+    let parts = text.parse::<Amount>()?.units().checked_mul(parts_per_cent);
+    Ok(Amount::new(parts.ok_or_else(|| AmountError::TooLarge(text.to_owned()))?))
 }
 
 #[derive(Debug)]
@@ -84,7 +147,7 @@ mod tests {
         let (mut amounts, mut cents) = (Amounts::default(), Vec::new());
         for (line, text) in (1..).zip(column.split(' ')) {
             match text {
-                "|" => amounts.next_table(),
+                "|" => amounts.next_table(None).unwrap(),
                 text => cents.push(amounts.read(line, "EUR".parse().unwrap(), text).map_err(|_| line)?.units()),
             }
         }

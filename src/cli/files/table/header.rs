@@ -1,101 +1,127 @@
-//! The columns of a table, and the header that determines their order.
+//! The header of a table, which determines the order of its columns.
 
 use std::io::Read;
 
-use super::{Cell, Separator, cells, split_number};
+use super::columns::{Matches, listed};
+use super::{
+    Cell, CellContent, Column, ColumnCount, Denomination, Layout, OPEN_QUOTE, Separator, TableOptions, cells,
+    split_number,
+};
+use crate::types::Unit;
 use crate::types::currency::is_currency;
 use crate::types::text_file::TextReader;
 
 /// Number of lines below a possible title in which a header is searched.
 const TITLE_LINES_MAX: usize = 5;
 
-/// A column that a table may have.
-#[derive(Debug)]
-pub(crate) struct Column<K: 'static> {
-    pub kind: K,
-    /// Names of the column in headers, in lower case and without blanks. Messages use the first one.
-    pub names: &'static [&'static str],
-    pub number: ColumnCount,
-    pub content: CellContent,
-}
-
-/// The content of a column's cells.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CellContent {
-    /// A name or an id.
-    Name,
-    Amount,
-    /// Any text, in which a `#` does not begin a comment.
-    Text,
-}
-
-/// The allowed number of columns of a kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ColumnCount {
-    One,
-    AtMostOne,
-    /// Any number. Their cells are ignored.
-    Any,
-}
-
 /// The header of a table, with its columns in their order.
 #[derive(Debug)]
 pub(crate) struct Header<K: 'static> {
     separator: Separator,
-    /// The columns by position; `None` for an empty cell of the header.
+    titles: Vec<String>,
+    /// The columns by position; `None` for an empty cell of the header, and for a column that is left out.
     columns: Vec<Option<&'static Column<K>>>,
+    denomination: Option<Denomination>,
+}
+
+/// The titles in the headers of a file, each with the name of the column that it is read as, or `None`.
+#[derive(Debug, Default)]
+pub(crate) struct ColumnUses(pub Vec<(String, Option<&'static str>)>);
+
+impl ColumnUses {
+    /// Largest number of titles. A file that was joined from others may have any number of headers.
+    const MAX: usize = 200;
+
+    pub(crate) fn add<K: Copy + PartialEq>(&mut self, header: &Header<K>) {
+        for (at, title) in header.titles.iter().enumerate().filter(|(_, title)| !title.is_empty()) {
+            let is_read =
+                |column: &&Column<K>| column.number != ColumnCount::Ignored && header.position(column.kind) == Some(at);
+            let used = (title.clone(), header.column(at).filter(is_read).map(|column| column.names[0]));
+            if self.0.len() < Self::MAX && !self.0.contains(&used) {
+                self.0.push(used);
+            }
+        }
+    }
+
+    /// Returns a sentence that names the columns that are left out, if there are any.
+    pub(crate) fn left_out(&self) -> Option<String> {
+        let titles = listed(self.0.iter().filter(|(_, name)| name.is_none()).map(|(title, _)| title));
+        (!titles.is_empty()).then(|| format!("these columns are left out: {titles}"))
+    }
 }
 
 impl<K: Copy + PartialEq> Header<K> {
-    /// Reads a header. Returns `None` if the row is not a header: fewer than two of its cells name required columns.
+    /// Reads a header. Returns `None` if the row is not a header.
     ///
     /// # Errors
-    /// A column is unknown, missing or duplicated.
-    pub(crate) fn read(row: &str, known: &'static [Column<K>]) -> Option<Result<Self, String>> {
-        if row.trim_start().starts_with('#') {
+    /// A column is unknown, missing or ambiguous.
+    pub(crate) fn read(row: &str, layout: &'static Layout<K>, options: &TableOptions) -> Option<Result<Self, String>> {
+        // A # alone is the title of a column that numbers the rows.
+        if row.trim_start().strip_prefix('#').is_some_and(|rest| !rest.starts_with([',', ';'])) {
             return None;
         }
         // A # may belong to a name, as in "Reference #", or begin a comment after the last name. Try both.
-        let whole = Self::read_cells(row, known, true);
+        let whole = Self::read_cells(row, layout, options, true);
         if matches!(whole, Some(Ok(_))) || !row.contains('#') {
             return whole;
         }
-        Self::read_cells(row, known, false).filter(Result::is_ok).or(whole)
+        Self::read_cells(row, layout, options, false).filter(Result::is_ok).or(whole)
     }
 
-    fn read_cells(row: &str, known: &'static [Column<K>], is_text: bool) -> Option<Result<Self, String>> {
+    fn read_cells(
+        row: &str,
+        layout: &'static Layout<K>,
+        options: &TableOptions,
+        is_text: bool,
+    ) -> Option<Result<Self, String>> {
         let separator = Separator::of(&row.replace('#', ""));
-        let cells = cells(row, separator, |_| is_text).ok()?;
-        let find = |cell: &Cell<'_>| {
-            let name = cell.text.split('#').next().unwrap_or_default();
-            let name: String = name.chars().filter(|c| !matches!(c, ' ' | '_' | '-' | '.')).collect();
-            let name = name.to_lowercase();
-            known.iter().find(|column| column.names.contains(&name.as_str()))
-        };
-        let columns: Vec<_> = cells.iter().map(find).collect();
-        if columns.iter().flatten().filter(|column| column.number == ColumnCount::One).count() < 2 {
-            return None;
-        }
-        let names = || known.iter().map(|column| column.names[0]).collect::<Vec<_>>().join(", ");
-        let unknown = cells.iter().zip(&columns).find(|(cell, column)| column.is_none() && !cell.text.is_empty());
-        if let Some((cell, _)) = unknown {
-            let name: String = cell.text.chars().take(40).collect();
-            return Some(Err(format!("unknown column {name:?}; delete it, or rename it to one of {}", names())));
-        }
-        for column in known {
-            let name = column.names[0];
-            let count = columns.iter().flatten().filter(|found| found.kind == column.kind).count();
-            match (column.number, count) {
-                (ColumnCount::One, 0) => {
-                    return Some(Err(format!("there is no column {name}; the columns are {}", names())));
-                }
-                (ColumnCount::One | ColumnCount::AtMostOne, 2..) => {
-                    return Some(Err(format!("{count} columns are {name}; keep the one that counts")));
-                }
-                _ => {}
-            }
-        }
-        Some(Ok(Self { separator, columns }))
+        let titles: Vec<String> =
+            cells(row, separator, |_| is_text).ok()?.into_iter().map(|cell| cell.text.into_owned()).collect();
+        // Between blanks, unknown words are a title of the sheet, or parts of other names.
+        let allows_others = layout.allows_others && separator != Separator::Blanks;
+        let columns = Matches::of(&titles, layout, options)?.assign(allows_others);
+        Some(columns.map(|columns| {
+            let mut header = Self { separator, titles, columns, denomination: None };
+            header.denomination = header.amount_position().and_then(|at| Denomination::split(&header.titles[at]).1);
+            header
+        }))
+    }
+
+    /// Returns the denomination that the title of the amounts names.
+    pub(crate) fn denomination(&self) -> Option<&Denomination> {
+        self.denomination.as_ref()
+    }
+
+    /// Returns true if a row ends within a quoted cell, as one does whose text has a line break.
+    pub(crate) fn ends_within_cell(&self, row: &str) -> bool {
+        row.contains('"') && self.split(row).is_err_and(|error| error == OPEN_QUOTE)
+    }
+
+    /// Returns true if a row has a number in the column of the amounts. Then it is no header and no part of a text.
+    pub(crate) fn has_amount(&self, row: &str) -> bool {
+        let cells = self.split(row).unwrap_or_default();
+        let amount = self.amount_position().and_then(|at| cells.get(at));
+        amount.is_some_and(|cell| Unit::may_read(&cell.text) && !self.titles.iter().any(|title| *title == cell.text))
+    }
+
+    fn separator_of(&self, row: &str) -> Separator {
+        if self.separator == Separator::Blanks { Separator::of(row) } else { self.separator }
+    }
+
+    fn split<'a>(&self, row: &'a str) -> Result<Vec<Cell<'a>>, String> {
+        cells(row, self.separator_of(row), |at| self.is_text(at))
+    }
+
+    fn is_text(&self, at: usize) -> bool {
+        self.column(at).map_or_else(|| self.has_title(at), |column| column.content == CellContent::Text)
+    }
+
+    fn has_title(&self, at: usize) -> bool {
+        self.titles.get(at).is_some_and(|title| !title.is_empty())
+    }
+
+    fn amount_position(&self) -> Option<usize> {
+        self.columns.iter().position(|column| column.is_some_and(|column| column.content == CellContent::Amount))
     }
 
     /// Returns the cells of a row below the header, or none for a comment. If the names in the header are separated by
@@ -104,10 +130,8 @@ impl<K: Copy + PartialEq> Header<K> {
     /// # Errors
     /// A cell has no column, is malformed, or is ambiguous.
     pub(crate) fn cells<'a>(&self, row: &'a str) -> Result<Vec<Cell<'a>>, String> {
-        let separator = if self.separator == Separator::Blanks { Separator::of(row) } else { self.separator };
-        let is_text = |at| self.column(at).is_some_and(|column| column.content == CellContent::Text);
-        let cells = cells(row, separator, is_text)?;
-        if is_text(0) && row.trim_start().starts_with('#') {
+        let cells = self.split(row)?;
+        if self.is_text(0) && row.trim_start().starts_with('#') {
             let last =
                 self.columns.iter().rposition(|column| column.is_some_and(|column| column.number == ColumnCount::One));
             let is_whole = last.is_some_and(|last| cells.len() > last) && cells[1..].iter().any(|c| !c.text.is_empty());
@@ -120,8 +144,8 @@ impl<K: Copy + PartialEq> Header<K> {
                 false => Ok(Vec::new()),
             };
         }
-        self.check_amount(&cells, separator)?;
-        match (0..cells.len()).find(|at| !cells[*at].text.is_empty() && self.column(*at).is_none()) {
+        self.check_amount(&cells, self.separator_of(row))?;
+        match (0..cells.len()).find(|at| !cells[*at].text.is_empty() && !self.has_title(*at)) {
             None => Ok(cells),
             Some(at) => {
                 let text: String = cells[at].text.chars().take(40).collect();
@@ -132,9 +156,7 @@ impl<K: Copy + PartialEq> Header<K> {
 
     /// Returns an error if the amount may have been split into two cells, as 4,50 is between commas.
     fn check_amount(&self, cells: &[Cell<'_>], separator: Separator) -> Result<(), String> {
-        let is_amount =
-            |column: &Option<&Column<K>>| column.is_some_and(|column| column.content == CellContent::Amount);
-        let Some(at) = self.columns.iter().position(is_amount) else { return Ok(()) };
+        let Some(at) = self.amount_position() else { return Ok(()) };
         let Some([first, second]) = cells.get(at..at + 2) else { return Ok(()) };
         let Some((written, instead)) = split_number(first, second, separator) else { return Ok(()) };
         let (first, second) = (&first.text, &second.text);
@@ -145,6 +167,8 @@ impl<K: Copy + PartialEq> Header<K> {
                 column.names[0]
             )),
             Some(_) => Ok(()),
+            // A program writes every cell of a row, so a split amount would be one cell too many.
+            None if self.has_title(at + 1) && cells.len() == self.titles.len() => Ok(()),
             None => {
                 let between = if separator == Separator::Blanks { "blank" } else { "comma" };
                 Err(format!(
@@ -172,9 +196,11 @@ impl<K: Copy + PartialEq> Header<K> {
 pub(crate) fn heading<K: Copy + PartialEq>(
     row: &str,
     lines: &mut TextReader<impl Read>,
-    known: &'static [Column<K>],
+    layout: &'static Layout<K>,
+    options: &TableOptions,
 ) -> Option<String> {
-    let needed: Vec<_> = known.iter().filter(|column| column.number == ColumnCount::One).map(|c| c.names[0]).collect();
+    let needed = layout.columns.iter().filter(|column| column.number == ColumnCount::One);
+    let needed: Vec<_> = needed.map(|column| column.names[0]).collect();
     // A cell may name a column if it begins with a letter and is not an amount with a currency.
     let is_name = |cell: &Cell<'_>| {
         let letters = cell.text.trim_end_matches(|c: char| !c.is_alphabetic());
@@ -185,7 +211,7 @@ pub(crate) fn heading<K: Copy + PartialEq>(
     let (is_foreign, is_short) = (is_header(&found), found.len() < needed.len());
     let is_sentence = Separator::of(row) == Separator::Blanks && found.len() > needed.len();
     if row.trim_start().starts_with('#')
-        || Header::read(row, known).is_some()
+        || Header::read(row, layout, options).is_some()
         || !(is_foreign || is_short || is_sentence)
     {
         return None;
@@ -193,11 +219,12 @@ pub(crate) fn heading<K: Copy + PartialEq>(
     for _ in 0..TITLE_LINES_MAX {
         let Ok(Some(line)) = lines.next_line() else { break };
         let below = String::from_utf8_lossy(line.bytes());
-        if Header::read(&below, known).is_some() || !is_foreign && is_header(&filled(&below)) {
+        if Header::read(&below, layout, options).is_some() || !is_foreign && is_header(&filled(&below)) {
             return Some(format!("this stands above the header in line {}; delete it", line.number()));
         }
     }
-    is_foreign.then(|| format!("if it is the header, name its columns {}", needed.join(", ")))
+    let flags: String = needed.iter().map(|name| format!(" --column {name}=TITLE")).collect();
+    is_foreign.then(|| format!("if it is the header, name its columns {}, or give{flags}", needed.join(", ")))
 }
 
 /// Returns the cells of a row that are not empty.

@@ -5,10 +5,10 @@
 
 use deunicode::deunicode;
 
+use super::long_numbers::{DIGITS_KEPT, LongNumbers, RoundNumber, may_be_rounded};
+
 /// Maximum length of a changed identifier. Spreadsheets create no longer ones.
 const LENGTH_MAX: usize = 40;
-/// Number of digits that spreadsheets keep of a number. They replace the others by zeros.
-const DIGITS_KEPT: usize = 15;
 
 /// The beginnings of months as spreadsheets write them, without accents. Codes in capitals, such as DEC-26, are typed.
 /// `set` and `out` are missing, because codes begin with them.
@@ -37,6 +37,7 @@ pub(crate) struct Identifiers {
     day: Option<Suspect>,
     /// True if all days are the first of a month: read with the day first, and read with the month first.
     are_firsts: [bool; 2],
+    long_numbers: LongNumbers,
 }
 
 /// The line of a value that may be changed, and the message about it. The rest of the column decides.
@@ -72,9 +73,10 @@ impl SpreadsheetChange {
 
 impl Identifiers {
     pub(crate) fn new(noun: &'static str) -> Self {
-        let (decimal, grouped, day) = Default::default();
+        let (decimal, grouped, day, long_numbers) = Default::default();
+        let are_firsts = [true; 2];
         let (has_whole_numbers, has_empty_cells, has_others) = Default::default();
-        Self { noun, has_whole_numbers, has_empty_cells, has_others, decimal, grouped, day, are_firsts: [true; 2] }
+        Self { noun, has_whole_numbers, has_empty_cells, has_others, decimal, grouped, day, are_firsts, long_numbers }
     }
 
     /// Adds the next value of the column.
@@ -89,7 +91,10 @@ impl Identifiers {
         let suspect = |change: SpreadsheetChange| (line, change.message(self.noun, text));
         match form(text) {
             Form::Changed(change) => return Err(change.message(self.noun, text)),
-            Form::WholeNumber => self.has_whole_numbers = true,
+            Form::WholeNumber => {
+                self.has_whole_numbers = true;
+                self.long_numbers.add(line, text);
+            }
             Form::Decimal(change) => self.decimal = self.decimal.take().or_else(|| Some(suspect(change))),
             Form::Grouped(change) => self.grouped = self.grouped.take().or_else(|| Some(suspect(change))),
             Form::Day(is_first) => {
@@ -110,11 +115,23 @@ impl Identifiers {
         let grouped = self.grouped.take().filter(|_| are_numbers && self.has_whole_numbers);
         // A code such as 2026-12 becomes the first day of the month. A series of numbers also has other days.
         let day = self.day.take().filter(|_| self.are_firsts.contains(&true));
-        [decimal, grouped, day].into_iter().flatten().min()
+        let rounded = self.long_numbers.rounded().map(|number| (number.line, self.rounding_message(&number.digits)));
+        [decimal, grouped, day, rounded].into_iter().flatten().min()
+    }
+
+    /// Returns the message about a number that has lost its last digits.
+    pub(crate) fn rounding_message(&self, digits: &str) -> String {
+        ROUNDING.message(self.noun, digits)
+    }
+
+    /// Returns the first numbers that may have been rounded, although the column does not prove it.
+    pub(crate) fn doubtful(&self) -> &[RoundNumber] {
+        self.long_numbers.doubtful()
     }
 }
 
 const A_DAY: SpreadsheetChange = SpreadsheetChange("made a day of", None);
+const ROUNDING: SpreadsheetChange = SpreadsheetChange("kept only 15 digits of", None);
 
 /// Returns true if people never type such an identifier, but spreadsheets create it.
 pub(crate) fn is_changed(text: &str) -> bool {
@@ -127,8 +144,8 @@ fn form(text: &str) -> Form {
         return Form::Other;
     }
     if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        let is_rounded = text.len() > DIGITS_KEPT + 2 && text[DIGITS_KEPT..].bytes().all(|byte| byte == b'0');
-        return if is_rounded { changed("kept only 15 digits of") } else { Form::WholeNumber };
+        let is_rounded = text.len() > DIGITS_KEPT + 2 && may_be_rounded(text);
+        return if is_rounded { Form::Changed(ROUNDING) } else { Form::WholeNumber };
     }
     match text.strip_prefix('#') {
         Some(name) if is_error(name) => return changed("could not compute"),
@@ -345,6 +362,14 @@ mod tests {
             (&["1/12/2026", "2/12/2026", "3/12/2026"], None),
             (&["12/1/2026", "13/1/2026"], None),
             (&["1/12/2026", "45/12/2026"], None),
+            (&["6035710007919310", "6035710015838620", "6035710023757930"], Some(1)),
+            (&["R-1", "60357100079193100", "60357100158386200"], Some(2)),
+            (&["6035710007919310", "6035710015838620"], None),
+            (&["6035710007919310", "6035710015838620", "6035710023757930", "6035710031677244"], None),
+            (&["'6035710007919310", "'6035710015838620", "'6035710023757930"], None),
+            (&["0035710007919310", "0035710015838620", "0035710023757930"], None),
+            (&["1766733246123000", "1766733247456000", "1766733248789000"], None),
+            (&["5105105105105100", "4000000000000010", "5200828282828210"], None),
         ] {
             assert_eq!(rejected(column).map(|(line, _)| line), line, "{column:?}");
         }

@@ -1,6 +1,6 @@
 //! The columns that a table of transfers may have.
 
-use crate::cli::files::table::{CellContent, Column, ColumnCount};
+use crate::cli::files::table::{CellContent, Column, ColumnCount, Fallback, Layout};
 
 /// The kinds of columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -8,6 +8,7 @@ pub(super) enum TransferColumnKind {
     From,
     To,
     Amount,
+    Currency,
     Reference,
     Note,
     Refund,
@@ -15,49 +16,72 @@ pub(super) enum TransferColumnKind {
     Remark,
 }
 
-pub(super) const COLUMNS: [Column<TransferColumnKind>; 8] = [
+/// An unknown column is an error. It may hold the references, without which an invoice is paid at each run.
+pub(super) static LAYOUT: Layout<TransferColumnKind> = Layout { columns: &COLUMNS, allows_others: false };
+
+static COLUMNS: [Column<TransferColumnKind>; 9] = [
     Column {
         kind: TransferColumnKind::From,
         names: &["from", "fromaccount", "debit", "debitaccount", "sender", "payer", "source"],
+        fallback: Fallback::NONE,
         number: ColumnCount::One,
         content: CellContent::Name,
     },
     Column {
         kind: TransferColumnKind::To,
         names: &["to", "toaccount", "credit", "creditaccount", "receiver", "recipient", "payee", "destination"],
+        fallback: Fallback::NONE,
         number: ColumnCount::One,
         content: CellContent::Name,
     },
     Column {
         kind: TransferColumnKind::Amount,
-        names: &["amount", "sum"],
+        names: &["amount", "sum", "value"],
+        fallback: Fallback::NONE,
         number: ColumnCount::One,
         content: CellContent::Amount,
     },
     Column {
+        kind: TransferColumnKind::Currency,
+        names: &["currency", "currencycode"],
+        fallback: Fallback::NONE,
+        number: ColumnCount::AtMostOne,
+        content: CellContent::Name,
+    },
+    Column {
         kind: TransferColumnKind::Reference,
         names: &["reference"],
+        fallback: Fallback::NONE,
         number: ColumnCount::AtMostOne,
         content: CellContent::Text,
     },
     Column {
         kind: TransferColumnKind::Note,
         names: &["note", "notes"],
-        number: ColumnCount::Any,
+        fallback: Fallback::NONE,
+        number: ColumnCount::First,
         content: CellContent::Text,
     },
     Column {
         kind: TransferColumnKind::Refund,
         names: &["for", "refundof"],
+        fallback: Fallback::NONE,
         number: ColumnCount::AtMostOne,
         content: CellContent::Name,
     },
-    Column { kind: TransferColumnKind::At, names: &["at"], number: ColumnCount::AtMostOne, content: CellContent::Name },
+    Column {
+        kind: TransferColumnKind::At,
+        names: &["at"],
+        fallback: Fallback::NONE,
+        number: ColumnCount::AtMostOne,
+        content: CellContent::Name,
+    },
     // Remarks explain a row to people, and are not recorded.
     Column {
         kind: TransferColumnKind::Remark,
         names: &["comment", "comments", "description", "purpose", "memo", "remark", "remarks", "text"],
-        number: ColumnCount::Any,
+        fallback: Fallback::NONE,
+        number: ColumnCount::Ignored,
         content: CellContent::Text,
     },
 ];

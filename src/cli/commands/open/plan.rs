@@ -1,0 +1,122 @@
+//! The accounts that `paxbank open FILE` will open and load, and their preview for `--dry-run`.
+
+use serde_json::{Value, json};
+
+use super::spelling::Spelling;
+use crate::cli::Report;
+use crate::cli::files::genesis_table::GenesisTable;
+use crate::cli::genesis::renamed_json;
+use crate::client::render::{set_amount, set_unit};
+use crate::ledger::NOTE_BYTES_MAX;
+use crate::types::text::{brief, printable};
+use crate::types::{AccountId, Amount, Unit};
+
+/// Number of rows in the preview for people. JSON has all of them.
+const ROWS_SHOWN: usize = 10;
+
+/// An account of the table.
+pub(super) struct Card<'a> {
+    pub(super) account: AccountId,
+    pub(super) balance: Amount,
+    /// Its name in the table.
+    pub(super) name: &'a str,
+    pub(super) spelling: Spelling,
+    /// The note of the payment that loads it.
+    pub(super) note: Option<Box<str>>,
+}
+
+/// Returns the accounts of a table, in its order.
+pub(super) fn cards(table: &GenesisTable) -> impl Iterator<Item = Card<'_>> {
+    table.accounts().iter().map(|(account, balance)| {
+        let (name, note) = (table.spelling(account), table.notes.get(account));
+        let note = note.and_then(|note| fit_note(note, *balance).ok()).map(Into::into);
+        Card { account: *account, balance: *balance, name, spelling: Spelling::new(*account, name), note }
+    })
+}
+
+/// Returns a note as a payment can have it, or the reason why there is none. A note never keeps a card from its money.
+fn fit_note(note: &str, balance: Amount) -> Result<String, &'static str> {
+    if balance == Amount::ZERO {
+        return Err("left out, because an account with the balance 0 gets no payment");
+    }
+    if note.contains(char::REPLACEMENT_CHARACTER) {
+        return Err("left out, because the file is not in UTF-8");
+    }
+    let note = note.replace(char::is_control, " ");
+    let end = (0..=NOTE_BYTES_MAX.min(note.len())).rfind(|end| note.is_char_boundary(*end)).unwrap_or(0);
+    Some(note[..end].trim().to_owned()).filter(|note| !note.is_empty()).ok_or("left out for having no text")
+}
+
+/// Returns one sentence for each way in which notes do not reach the chain as they are.
+pub(super) fn note_warnings(table: &GenesisTable) -> Vec<String> {
+    let cut = format!("cut to {NOTE_BYTES_MAX} bytes");
+    let mut changes: Vec<(&str, AccountId, usize)> = Vec::new();
+    for (account, balance) in table.accounts() {
+        let Some(note) = table.notes.get(account) else { continue };
+        let change = match fit_note(note, *balance) {
+            Ok(_) if note.len() <= NOTE_BYTES_MAX => continue,
+            Ok(_) => cut.as_str(),
+            Err(reason) => reason,
+        };
+        match changes.iter_mut().find(|(known, ..)| *known == change) {
+            Some((.., others)) => *others += 1,
+            None => changes.push((change, *account, 0)),
+        }
+    }
+    let sentence = |(change, account, others): (&str, AccountId, usize)| match others {
+        0 => format!("the note of {account} is {change}"),
+        _ => format!("the notes of {account} and {others} more are {change}"),
+    };
+    changes.into_iter().map(sentence).collect()
+}
+
+/// Returns the titles of a table, each with the column that it is read as.
+pub(super) fn columns_json(table: &GenesisTable) -> Value {
+    table.columns.0.iter().map(|(title, name)| json!({ "title": title, "read_as": name })).collect()
+}
+
+/// Returns the use of each column, the first rows, and the sum.
+pub(super) fn preview(table: &GenesisTable, payer: Option<AccountId>) -> Report {
+    let titles: Vec<_> = table.columns.0.iter().map(|(title, name)| (brief(title, 40), name)).collect();
+    let width = titles.iter().map(|(title, _)| title.chars().count()).max().unwrap_or(0);
+    let mut lines: Vec<_> =
+        titles.iter().map(|(title, name)| format!("{title:width$}  {}", name.unwrap_or("(left out)"))).collect();
+    if lines.is_empty() {
+        lines.push("Without a header, a row is an account, its home if it has three cells, and a balance.".to_owned());
+    }
+    lines.push(String::new());
+    lines.extend(first_rows(table));
+    let totals: Vec<_> = table.totals.values().map(|(unit, total)| unit.show(*total).to_string()).collect();
+    let (count, from) = (table.accounts().len(), payer.map(|payer| format!(", from {payer}")).unwrap_or_default());
+    let accounts = if count == 1 { "account" } else { "accounts" };
+    lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
+    let row = |Card { account, balance, note, .. }: Card<'_>| {
+        let mut json = json!({ "account": account, "note": note });
+        set_amount(&mut json, "balance", balance);
+        set_unit(&mut json, account);
+        json
+    };
+    let mut json = json!({
+        "dry_run": true, "columns": columns_json(table), "accounts": cards(table).map(row).collect::<Value>(),
+        "renamed": renamed_json(table),
+    });
+    let total = table.totals.get(payer.map_or_else(Unit::spoken, Unit::of).name());
+    set_amount(&mut json, "total", total.map_or(Amount::ZERO, |(_, total)| *total));
+    if let Some(payer) = payer {
+        set_unit(&mut json, payer);
+    }
+    Report { human: lines.join("\n"), json }
+}
+
+fn first_rows(table: &GenesisTable) -> Vec<String> {
+    let cells = |Card { account, balance, note, .. }: Card<'_>| {
+        [account.to_string(), Unit::of(account).show(balance).to_string(), printable(&note.unwrap_or_default())]
+    };
+    let rows: Vec<_> = cards(table).take(ROWS_SHOWN).map(cells).collect();
+    let [left, right] = [0, 1].map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0));
+    let line = |[account, balance, note]: &[String; 3]| {
+        format!("{account:left$}  {balance:>right$}  {note}").trim_end().to_owned()
+    };
+    let more = table.accounts().len() - rows.len();
+    rows.iter().map(line).chain((more > 0).then(|| format!("and {more} more; --output json lists all"))).collect()
+}

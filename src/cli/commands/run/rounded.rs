@@ -1,0 +1,58 @@
+//! Asks the bank whether a number that ends in zeros is a rounded copy of one that it has paid for.
+//!
+//! A file with one or two such numbers cannot show that itself.
+
+use std::time::Duration;
+
+use crate::cli::Failure;
+use crate::cli::files::table::{DIGITS_KEPT, RoundNumber};
+use crate::client::Client;
+use crate::types::NodeId;
+use crate::wire::client::Referred;
+
+/// A payment whose reference contains a number that may have been rounded.
+pub(in crate::cli::commands) struct DoubtfulPayment<'a> {
+    pub number: &'a RoundNumber,
+    /// The home of the payer.
+    pub home: NodeId,
+    /// Returns the reference of the payment for a number.
+    pub reference: &'a dyn Fn(&str) -> String,
+    /// Returns true if a payment that was found differs from this one only in its number.
+    pub is_alike: &'a dyn Fn(&Referred) -> bool,
+}
+
+impl DoubtfulPayment<'_> {
+    /// Fails if this payment is new, and the same was made for a number with other last digits. Error messages call
+    /// the file `shown`.
+    pub(in crate::cli::commands) async fn check(
+        &self,
+        client: &Client,
+        within: Duration,
+        shown: &str,
+    ) -> Result<(), Failure> {
+        let RoundNumber { line, digits } = self.number;
+        let (kept, zeros) = digits.split_at(DIGITS_KEPT);
+        let (width, mut node) = (zeros.len(), self.home);
+        for tail in 0..if width == 1 { 10 } else { 100 } {
+            let number = format!("{kept}{tail:0width$}");
+            // A bank that cannot answer will say so when the payment is sent.
+            let Ok(found) = client.referred_at(Some(node), &(self.reference)(&number), within).await else {
+                break;
+            };
+            // If the home is silent, each further search would wait for it again.
+            node = found.node;
+            match found.told.iter().any(self.is_alike) {
+                false => {}
+                true if tail == 0 => break,
+                true => {
+                    return Err(Failure::usage(format!(
+                        "{shown}, line {line}: the same amount was paid for {number}, so a spreadsheet may have kept only \
+                         15 digits of {digits:?}; write it as it was before, in a column with the format text, or \
+                         '{digits} if it is right"
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,98 @@
+//! The columns that a table of accounts may have.
+
+use crate::cli::files::table::{CellContent, Column, ColumnCount, Fallback, Layout};
+
+/// The kinds of columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum GenesisColumnKind {
+    Account,
+    Home,
+    Balance,
+    Currency,
+    Note,
+    Remark,
+}
+
+/// The exports of shop systems have many further columns.
+pub(super) static LAYOUT: Layout<GenesisColumnKind> = Layout { columns: &COLUMNS, allows_others: true };
+
+static COLUMNS: [Column<GenesisColumnKind>; 6] = [
+    Column {
+        kind: GenesisColumnKind::Account,
+        names: &[
+            "account",
+            "accountnumber",
+            "card",
+            "cardnumber",
+            "cardno",
+            "cardcode",
+            "code",
+            "giftcard",
+            "giftcardcode",
+            "giftcardnumber",
+            "gan",
+            "voucher",
+            "vouchercode",
+        ],
+        fallback: Fallback {
+            names: &["name", "accountname", "customer", "customername", "client", "holder", "owner"],
+            rivals: &["id", "code", "number", "no", "nr", "serial", "barcode", "characters", "card", "voucher"],
+        },
+        number: ColumnCount::One,
+        // Some customers have a # in their names.
+        content: CellContent::Text,
+    },
+    Column {
+        kind: GenesisColumnKind::Home,
+        names: &["home", "homenode", "node", "branch"],
+        fallback: Fallback::NONE,
+        number: ColumnCount::AtMostOne,
+        content: CellContent::Name,
+    },
+    Column {
+        kind: GenesisColumnKind::Balance,
+        names: &[
+            "balance",
+            "openingbalance",
+            "opening",
+            "currentbalance",
+            "currentvalue",
+            "remaining",
+            "remainingbalance",
+            "remainingvalue",
+            "remainingamount",
+            "availablebalance",
+            "cardbalance",
+            "giftcardbalance",
+        ],
+        // Beside a balance, these are the amount with which a card was issued.
+        fallback: Fallback {
+            names: &["amount", "sum", "value", "cardvalue", "giftcardvalue", "giftcardamount"],
+            rivals: &["balance", "remaining", "left", "rest", "redeemed", "spent", "current", "available"],
+        },
+        number: ColumnCount::One,
+        content: CellContent::Amount,
+    },
+    Column {
+        kind: GenesisColumnKind::Currency,
+        names: &["currency", "currencycode"],
+        fallback: Fallback::NONE,
+        number: ColumnCount::AtMostOne,
+        content: CellContent::Name,
+    },
+    Column {
+        kind: GenesisColumnKind::Note,
+        names: &["note", "notes"],
+        fallback: Fallback::NONE,
+        number: ColumnCount::First,
+        content: CellContent::Text,
+    },
+    // Remarks explain a row to people, and are not recorded.
+    Column {
+        kind: GenesisColumnKind::Remark,
+        names: &["comment", "comments", "description", "remark", "remarks", "text"],
+        fallback: Fallback::NONE,
+        number: ColumnCount::Ignored,
+        content: CellContent::Text,
+    },
+];

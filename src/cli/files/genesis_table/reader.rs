@@ -1,0 +1,191 @@
+//! Reads a table of accounts from top to bottom, and checks what only a whole column shows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+
+use super::columns::{GenesisColumnKind, LAYOUT};
+use super::rows::{Row, account, row, without_apostrophe};
+use super::sum_labels::SumLabel;
+use super::sums::{SumRows, sum_message};
+use super::{GenesisTable, Renamed, TableError};
+use crate::cli::files::table::{
+    Amounts, Header, Identifiers, TableOptions, heading, may_be_rounded, note_without_mark,
+};
+use crate::types::text_file::{TextError, TextReader};
+use crate::types::{AccountId, Amount, NodeId, Unit};
+
+/// Maximum length of a line in bytes.
+const LINE_BYTES_MAX: usize = 64 << 10;
+
+/// Maximum number of line breaks in the quoted texts of a row.
+const LINE_BREAKS_MAX: usize = 100;
+
+/// A table that is being read.
+pub(super) struct TableReader<'a> {
+    nodes: &'a BTreeSet<NodeId>,
+    /// The home of accounts that name none.
+    home: Option<NodeId>,
+    options: &'a TableOptions,
+    header: Option<Header<GenesisColumnKind>>,
+    table: GenesisTable,
+    line_by_account: BTreeMap<AccountId, u64>,
+    names: Identifiers,
+    balances: Amounts,
+    sums: SumRows,
+}
+
+/// The text of a row, with blanks for its line breaks.
+struct RowText {
+    line: u64,
+    text: String,
+    /// The error if the row is not valid text. Notes may be in any code page, but names may not.
+    undecoded: Option<TextError>,
+}
+
+impl<'a> TableReader<'a> {
+    pub(super) fn new(nodes: &'a BTreeSet<NodeId>, home: Option<NodeId>, options: &'a TableOptions) -> Self {
+        let (header, table, line_by_account, sums) = Default::default();
+        let (names, balances) = (Identifiers::new("name"), Amounts::new(options.amounts_in.clone()));
+        Self { nodes, home, options, header, table, line_by_account, names, balances, sums }
+    }
+
+    pub(super) fn read(mut self, input: impl Read) -> Result<GenesisTable, TableError> {
+        let mut lines = TextReader::new(input, LINE_BYTES_MAX);
+        while let Some(RowText { line, text, undecoded }) = self.next_row(&mut lines)? {
+            let error = |what| TableError { line, what };
+            if let Some(header) = self.header_in(&text) {
+                self.begin_table(line, header.map_err(error)?)?;
+                continue;
+            }
+            let read = match row(&text, self.header.as_ref()) {
+                Ok(None) => Ok(()),
+                Ok(Some(row)) => match undecoded {
+                    Some(undecoded) if !row.account.text.is_ascii() => return Err(undecoded.into()),
+                    _ => self.add(line, &row),
+                },
+                Err(what) => Err(what),
+            };
+            if let Err(what) = read {
+                // Below a header, another code page may be in a text that does no harm.
+                let is_cause =
+                    self.header.is_none() || what.contains(char::REPLACEMENT_CHARACTER) || text.contains('\0');
+                return Err(match undecoded.filter(|_| is_cause) {
+                    Some(undecoded) => undecoded.into(),
+                    None => error(self.advice_on_heading(&text, &mut lines).unwrap_or(what)),
+                });
+            }
+        }
+        self.finish()
+    }
+
+    /// Returns the next line, and the lines after it that continue a quoted text.
+    fn next_row(&self, lines: &mut TextReader<impl Read>) -> Result<Option<RowText>, TextError> {
+        let Some(first) = lines.next_line()? else { return Ok(None) };
+        let mut row = RowText { line: first.number(), text: first.notes().into_owned(), undecoded: first.text().err() };
+        let Some(header) = &self.header else { return Ok(Some(row)) };
+        for _ in 0..LINE_BREAKS_MAX {
+            if row.text.len() > LINE_BYTES_MAX || row.text.starts_with('#') || !header.ends_within_cell(&row.text) {
+                break;
+            }
+            // A quote that was not closed must not swallow the next account. The row is rejected then.
+            let Some(next) = lines.next_line()?.filter(|next| !header.has_amount(&next.notes())) else { break };
+            row.text = format!("{} {}", row.text, next.notes());
+            row.undecoded = row.undecoded.or(next.text().err());
+        }
+        Ok(Some(row))
+    }
+
+    fn header_in(&self, text: &str) -> Option<Result<Header<GenesisColumnKind>, String>> {
+        // The texts of an account may have words such as card and value.
+        if self.header.as_ref().is_some_and(|header| header.has_amount(text)) {
+            return None;
+        }
+        Header::read(text, &LAYOUT, self.options)
+    }
+
+    fn begin_table(&mut self, line: u64, header: Header<GenesisColumnKind>) -> Result<(), TableError> {
+        // An account above the first header may be a title such as `Customers 2026`.
+        if let Some((first, _)) = self.table.accounts.first().filter(|_| self.header.is_none()) {
+            let what = format!("this stands above the header in line {line}; delete it, or move it below");
+            return Err(TableError { line: self.line_by_account[first], what });
+        }
+        self.balances.next_table(header.denomination()).map_err(|what| TableError { line, what })?;
+        self.table.columns.add(&header);
+        self.header = Some(header);
+        Ok(())
+    }
+
+    fn add(&mut self, line: u64, row: &Row<'_>) -> Result<(), String> {
+        let (written, amount) = (&*row.account.text, without_apostrophe(&row.balance.text));
+        let label = SumLabel::of(written);
+        if label == SumLabel::Certain {
+            self.sums.add(line, written, label, Amount::ZERO, false);
+            return Ok(());
+        }
+        let (account, name) = account(row, self.nodes, self.home).map_err(|what| {
+            let is_sum = Unit::spoken().read(amount).is_ok_and(|balance| self.sums.is_sum_of_all(balance, false));
+            if is_sum || label == SumLabel::Likely { sum_message("above") } else { what }
+        })?;
+        let unit = Unit::of(account);
+        let currency = row.currency.as_ref().map_or("", |cell| &cell.text);
+        self.balances.check_unit(unit, currency).map_err(|what| format!("{account}: {what}"))?;
+        let balance = self.balances.read(line, unit, amount).map_err(|error| format!("{account}: {error}"))?;
+        self.add_name(line, written, account)?;
+        self.sums.add(line, written, label, balance, row.home.is_some() || written.contains('@'));
+        let (_, total) = self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
+        let too_much = || format!("the balances add up to more than {}, the most that fits", u64::MAX);
+        *total = total.checked_add(balance).ok_or_else(too_much)?;
+        self.table.accounts.push((account, balance));
+        if let Some(name) = name {
+            self.table.renamed.insert(account, Renamed { line, written: written.to_owned(), account, name });
+        }
+        if let Some(note) = &row.note {
+            self.table.notes.insert(account, note_without_mark(&note.text).to_owned());
+        }
+        Ok(())
+    }
+
+    /// Fails if the account has another row, or if a spreadsheet has changed its name.
+    fn add_name(&mut self, line: u64, written: &str, account: AccountId) -> Result<(), String> {
+        if let Some(before) = self.line_by_account.insert(account, line) {
+            return Err(match may_be_rounded(written) {
+                true => format!("line {before} has the same number, so {}", self.names.rounding_message(written)),
+                false => format!(
+                    "{written:?} is the account {account}, as line {before} is; keep one, or give one another name"
+                ),
+            });
+        }
+        // Spreadsheets do not change a name with its home, because that is neither a number nor a day.
+        if !written.contains('@') {
+            self.names.add(line, written)?;
+        }
+        if let Some(number) = self.names.doubtful().last().filter(|number| number.line == line) {
+            self.table.doubtful.push((number.clone(), account));
+        }
+        Ok(())
+    }
+
+    /// Returns advice for an invalid row that may be a title, or a header in another language.
+    fn advice_on_heading(&self, text: &str, below: &mut TextReader<impl Read>) -> Option<String> {
+        if self.header.is_some() || self.table.accounts.len() > 1 {
+            return None;
+        }
+        let shown: String = text.trim().chars().take(60).collect();
+        let advice = heading(text, below, &LAYOUT, self.options)?;
+        Some(format!("{shown:?} is not an account with its balance; {advice}"))
+    }
+
+    /// Returns the table, unless a whole column shows a mistake.
+    fn finish(mut self) -> Result<GenesisTable, TableError> {
+        let unnamed = self.options.check_without_header().err().filter(|_| self.header.is_none());
+        let empty = || (1, "the table has no accounts; write rows such as alice@A,250".to_owned());
+        let mistake = unnamed.map(|what| (1, what)).or(self.sums.mistake()).or(self.balances.end());
+        if let Some((line, what)) = mistake.or(self.names.changed()).or(self.table.accounts.is_empty().then(empty)) {
+            return Err(TableError { line, what });
+        }
+        if self.names.doubtful().is_empty() {
+            self.table.doubtful.clear();
+        }
+        Ok(GenesisTable { possible_sum: self.sums.possible_sum(), ..self.table })
+    }
+}

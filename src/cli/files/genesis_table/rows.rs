@@ -1,0 +1,124 @@
+//! Splits the rows of a table of accounts, and finds the account that a row names.
+
+use std::collections::BTreeSet;
+
+use super::columns::GenesisColumnKind;
+use crate::cli::files::table::{Cell, Header, Separator, cells, is_empty, split_number, without_margins};
+use crate::types::{AccountId, NodeId};
+
+/// The cells of a row that define an account.
+pub(super) struct Row<'a> {
+    pub(super) account: Cell<'a>,
+    pub(super) home: Option<Cell<'a>>,
+    pub(super) balance: Cell<'a>,
+    pub(super) currency: Option<Cell<'a>>,
+    pub(super) note: Option<Cell<'a>>,
+    separator: Separator,
+}
+
+/// Splits a row into its cells. Returns `None` for an empty row or a comment.
+pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>) -> Result<Option<Row<'a>>, String> {
+    if is_empty(text) {
+        return Ok(None);
+    }
+    let no_row = || {
+        let shown: String = text.trim().chars().take(60).collect();
+        format!(
+            "{shown:?} is not an account with its balance; write alice@A,250, or begin with a header such as \
+             account,home,balance"
+        )
+    };
+    let separator = Separator::of(text);
+    let Some(header) = header else {
+        let cells = cells(text, separator, |_| false)?;
+        return match without_margins(&cells) {
+            [] => Ok(None),
+            [account, rest @ .., balance] if rest.len() < 2 && balance.text.contains(|c: char| c.is_ascii_digit()) => {
+                let home = rest.first().filter(|home| !home.text.is_empty()).cloned();
+                let (account, balance) = (account.clone(), balance.clone());
+                Ok(Some(Row { account, home, balance, currency: None, note: None, separator }))
+            }
+            _ => Err(no_row()),
+        };
+    };
+    let cells = header.cells(text)?;
+    if cells.iter().all(|cell| cell.text.is_empty()) {
+        return Ok(None);
+    }
+    let cell = |kind| header.position(kind).and_then(|at| cells.get(at)).filter(|cell| !cell.text.is_empty()).cloned();
+    match (cell(GenesisColumnKind::Account), cell(GenesisColumnKind::Balance)) {
+        (Some(account), Some(balance)) => {
+            let [home, currency, note] =
+                [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
+            Ok(Some(Row { account, home, balance, currency, note, separator }))
+        }
+        (None, _) => Err("the account is missing; write its name, or delete the row if it has a sum".to_owned()),
+        (Some(account), None) => {
+            Err(format!("the balance of {:?} is missing; write 0 for an empty account", account.text))
+        }
+    }
+}
+
+/// Returns the text of a cell without the apostrophe that only marks it as text.
+pub(super) fn without_apostrophe(text: &str) -> &str {
+    text.strip_prefix('\'').unwrap_or(text)
+}
+
+/// Returns the account in a row, and the name in the row if that had to be changed.
+pub(super) fn account(
+    row: &Row<'_>,
+    nodes: &BTreeSet<NodeId>,
+    home: Option<NodeId>,
+) -> Result<(AccountId, Option<String>), String> {
+    let node = |text: &str| {
+        let found = nodes.iter().find(|node| node.as_str() == text).copied();
+        let all = nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
+        found.ok_or_else(|| format!("the home {text:?} is none of the nodes {all}; write one of them"))
+    };
+    let written = without_apostrophe(&row.account.text);
+    // In alice@1,1,000 the second cell is not a home, but a part of the balance.
+    let parted = row.home.as_ref().and_then(|home| split_number(home, &row.balance, row.separator));
+    let parted = parted.map(|(balance, instead)| {
+        format!("the balance {balance:?} has a comma between its digits; write {instead}, if it means that")
+    });
+    let has_zero = row.balance.text.len() > 1 && row.balance.text.starts_with('0');
+    let named = match (row.home.as_ref().map(|home| node(&home.text)), parted) {
+        (Some(Err(_)), Some(parted)) => return Err(parted),
+        (Some(_), Some(parted)) if written.contains('@') || has_zero => return Err(parted),
+        (named, _) => named.transpose()?,
+    };
+    let (name, home) = match written.rsplit_once('@') {
+        Some((name, home)) => {
+            let home = node(home.trim())?;
+            if named.is_some_and(|named| named != home) {
+                return Err(format!("{written:?} names another home than the column home; keep one of the two"));
+            }
+            (name, home)
+        }
+        None => match named.or_else(|| node(written).ok()).or(home) {
+            Some(home) => (written, home),
+            None if nodes.len() == 1 => (written, node(nodes.iter().next().map_or("", NodeId::as_str))?),
+            None => {
+                return Err(format!(
+                    "{written:?} has no home; write it as NAME@NODE, add a column home, or give all such accounts one with \
+                     --home"
+                ));
+            }
+        },
+    };
+    if let Ok(account) = AccountId::new(name, home) {
+        return Ok((account, None));
+    }
+    let plain = plain(name);
+    if plain.is_empty() {
+        return Err(format!("{written:?} has no letter that a name may have; names are ASCII letters and digits"));
+    }
+    AccountId::new(&plain, home).map(|account| (account, Some(name.to_owned()))).map_err(|error| error.to_string())
+}
+
+/// Returns a name in ASCII letters and digits, with a dash for all other characters between them.
+fn plain(name: &str) -> String {
+    let ascii = deunicode::deunicode(name);
+    let words = ascii.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '.'));
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
+}

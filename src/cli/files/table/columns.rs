@@ -1,0 +1,203 @@
+//! The columns that a table may have, and the rules that find them by the titles in its header.
+
+use super::{Denomination, TableOptions};
+use crate::ledger::details::canonical;
+
+/// Words that show that a number or a code in a title does not identify its row.
+const DETAILS: [&str; 6] = ["phone", "zip", "postal", "country", "order", "invoice"];
+
+/// The columns of a kind of table.
+#[derive(Debug)]
+pub(crate) struct Layout<K: 'static> {
+    pub columns: &'static [Column<K>],
+    /// True if unknown columns are left out. Otherwise they are an error.
+    pub allows_others: bool,
+}
+
+/// A column that a table may have.
+#[derive(Debug)]
+pub(crate) struct Column<K: 'static> {
+    pub kind: K,
+    /// Names of the column in headers, in lower case and without blanks. Messages use the first one.
+    pub names: &'static [&'static str],
+    pub fallback: Fallback,
+    pub number: ColumnCount,
+    pub content: CellContent,
+}
+
+/// Names that count only if a header has no better one. A gift card is known by its code, not by its customer.
+#[derive(Debug)]
+pub(crate) struct Fallback {
+    pub names: &'static [&'static str],
+    /// Words in an unknown title which show that its column may be the better one.
+    pub rivals: &'static [&'static str],
+}
+
+impl Fallback {
+    pub(crate) const NONE: Self = Self { names: &[], rivals: &[] };
+}
+
+/// The content of a column's cells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CellContent {
+    /// A name or an id.
+    Name,
+    Amount,
+    /// Any text, in which a `#` does not begin a comment.
+    Text,
+}
+
+/// The allowed number of columns of a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ColumnCount {
+    One,
+    AtMostOne,
+    /// Any number, of which the first is read.
+    First,
+    /// Any number, of which none is read.
+    Ignored,
+}
+
+/// The reason why a title is taken for a column, the best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Chosen,
+    Named,
+    Fallback,
+}
+
+/// The titles of a row, each with the column that it may name.
+pub(super) struct Matches<'a, K: 'static> {
+    titles: &'a [String],
+    found: Vec<Option<(&'static Column<K>, Rank)>>,
+    layout: &'static Layout<K>,
+    options: &'a TableOptions,
+}
+
+impl<K> Column<K> {
+    fn rank_of(&self, title: &str) -> Option<Rank> {
+        let name = key(if self.content == CellContent::Amount { Denomination::split(title).0 } else { title });
+        let rank = |names: &[&str], rank| names.contains(&name.as_str()).then_some(rank);
+        rank(self.names, Rank::Named).or(rank(self.fallback.names, Rank::Fallback))
+    }
+}
+
+impl<K> Layout<K> {
+    fn find(&self, title: &str) -> Option<(&'static Column<K>, Rank)> {
+        self.columns.iter().find_map(|column| Some((column, column.rank_of(title)?)))
+    }
+
+    fn names(&self) -> String {
+        self.columns.iter().map(|column| column.names[0]).collect::<Vec<_>>().join(", ")
+    }
+}
+
+impl<'a, K: Copy + PartialEq> Matches<'a, K> {
+    /// Looks up the titles of a row. Returns `None` if the row is not a header: fewer than two of its cells name
+    /// required columns, and none is a title that a flag names.
+    pub(super) fn of(titles: &'a [String], layout: &'static Layout<K>, options: &'a TableOptions) -> Option<Self> {
+        let choice = |title: &str| options.chosen.iter().find(|choice| is_title(&choice.title, title));
+        let find = |title: &String| match choice(title) {
+            Some(choice) => layout.find(&choice.name).map(|(column, _)| (column, Rank::Chosen)),
+            None => layout.find(title),
+        };
+        let found: Vec<_> = titles.iter().map(find).collect();
+        let required = found.iter().flatten().filter(|(column, _)| column.number == ColumnCount::One).count();
+        let is_header = required >= 2 || titles.iter().any(|title| choice(title).is_some());
+        is_header.then_some(Self { titles, found, layout, options })
+    }
+
+    /// Returns the column of each title, or `None` for one that is left out.
+    ///
+    /// # Errors
+    /// A column is missing or ambiguous, or is unknown although `allows_others` is false.
+    pub(super) fn assign(mut self, allows_others: bool) -> Result<Vec<Option<&'static Column<K>>>, String> {
+        self.check_choices()?;
+        let mut unknown = Vec::new();
+        for (title, found) in self.titles.iter().zip(&mut self.found) {
+            if self.options.ignored.iter().any(|ignored| is_title(ignored, title)) {
+                *found = None;
+            } else if found.is_none() && !title.is_empty() {
+                unknown.push(title);
+            }
+        }
+        if !unknown.is_empty() && !allows_others {
+            let (plural, them) = if unknown.len() == 1 { ("", "it") } else { ("s", "them") };
+            return Err(format!(
+                "unknown column{plural} {}; delete {them}, or leave {them} out with --ignore-column TITLE,..., or read \
+                 one with --column NAME=TITLE as one of {}",
+                listed(unknown),
+                self.layout.names()
+            ));
+        }
+        for column in self.layout.columns {
+            self.keep_best(column, &unknown)?;
+        }
+        Ok(self.found.into_iter().map(|found| found.map(|(column, _)| column)).collect())
+    }
+
+    fn check_choices(&self) -> Result<(), String> {
+        for choice in &self.options.chosen {
+            if self.layout.find(&choice.name).is_none() {
+                return Err(format!("--column: {:?} is none of {}", choice.name, self.layout.names()));
+            }
+            if !self.titles.iter().any(|title| is_title(&choice.title, title)) {
+                return Err(format!("--column: the header has no {:?}, only {}", choice.title, listed(self.titles)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Leaves out the titles that name a column less surely than another title does.
+    fn keep_best(&mut self, column: &Column<K>, unknown: &[&String]) -> Result<(), String> {
+        let rank = |found: &Option<(&Column<K>, Rank)>| {
+            found.and_then(|(found, rank)| (found.kind == column.kind).then_some(rank))
+        };
+        let best = self.found.iter().filter_map(rank).min();
+        let mut kept = Vec::new();
+        for (title, found) in self.titles.iter().zip(&mut self.found) {
+            match rank(found) {
+                None => {}
+                rank if rank == best => kept.push(title),
+                Some(_) => *found = None,
+            }
+        }
+        let name = column.names[0];
+        let advice = format!("name the right one with --column {name}=TITLE");
+        let mut rivals = unknown.iter().copied().filter(|title| has_word(title, column.fallback.rivals)).peekable();
+        match (column.number, kept.len()) {
+            (ColumnCount::One, 0) => Err(format!("there is no column {name} among {}; {advice}", listed(self.titles))),
+            (ColumnCount::One | ColumnCount::AtMostOne, count @ 2..) => {
+                Err(format!("{count} columns are {name}: {}; keep one, or {advice}", listed(kept)))
+            }
+            _ if best == Some(Rank::Fallback) && rivals.peek().is_some() => {
+                Err(format!("the {name} may be in any of {}; {advice}", listed(kept.into_iter().chain(rivals))))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns the form in which titles are compared.
+fn key(title: &str) -> String {
+    let name = canonical(title.split('#').next().unwrap_or_default()).to_lowercase();
+    name.chars().filter(|c| !" _-.,:*".contains(*c)).collect()
+}
+
+/// Returns true if a flag that names `given` means the column with this title. It may leave out the unit.
+fn is_title(given: &str, title: &str) -> bool {
+    let name = key(given);
+    given.trim() == title || !name.is_empty() && (name == key(title) || name == key(Denomination::split(title).0))
+}
+
+fn has_word(title: &str, words: &[&str]) -> bool {
+    let title = title.to_lowercase();
+    let has = |words: &[&str]| title.split(|c: char| !c.is_alphanumeric()).any(|word| words.contains(&word));
+    has(words) && !has(&DETAILS)
+}
+
+/// Returns titles for a message.
+pub(super) fn listed<'a>(titles: impl IntoIterator<Item = &'a String>) -> String {
+    let shown = |title: &String| format!("{:?}", title.chars().take(40).collect::<String>());
+    titles.into_iter().filter(|title| !title.is_empty()).map(shown).collect::<Vec<_>>().join(", ")
+}

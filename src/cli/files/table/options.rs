@@ -1,0 +1,47 @@
+//! The flags that say how a table is read.
+
+use clap::Args;
+
+use super::Denomination;
+
+/// Facts about a table that its header does not tell.
+#[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TableOptions {
+    /// Reads the column with this title as COLUMN, such as amount=Betrag. May be repeated.
+    #[arg(long = "column", value_name = "COLUMN=TITLE", value_parser = parse_choice)]
+    pub chosen: Vec<ColumnChoice>,
+    /// Leaves out the columns with these titles.
+    #[arg(long = "ignore-column", value_name = "TITLE,...", value_delimiter = ',')]
+    pub ignored: Vec<String>,
+    /// What the amounts of the file count: with EUR, 25 is 25.00 EUR; with cents, it is 0.25 EUR.
+    #[arg(long, value_name = "UNIT|cents")]
+    pub amounts_in: Option<Denomination>,
+}
+
+/// A column that the user has named.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ColumnChoice {
+    /// The name that the bank has for the column.
+    pub name: String,
+    /// The cell of the header.
+    pub title: String,
+}
+
+fn parse_choice(text: &str) -> Result<ColumnChoice, &'static str> {
+    match text.split_once('=').map(|(name, title)| (name.trim(), title.trim())) {
+        Some((name, title)) if !name.is_empty() && !title.is_empty() => {
+            Ok(ColumnChoice { name: name.to_owned(), title: title.to_owned() })
+        }
+        _ => Err("write the column and its title in the header, such as amount=Betrag"),
+    }
+}
+
+impl TableOptions {
+    /// Fails if the flags name columns. For a file that has turned out to have no header.
+    pub(crate) fn check_without_header(&self) -> Result<(), String> {
+        match self.chosen.first() {
+            Some(ColumnChoice { title, .. }) => Err(format!("no header has the column {title:?}; correct --column")),
+            None => Ok(()),
+        }
+    }
+}
