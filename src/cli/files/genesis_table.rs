@@ -11,6 +11,7 @@ use std::fmt::Write as _;
 use std::io::Read;
 
 use self::reader::TableReader;
+pub(crate) use self::rows::former_account;
 use crate::cli::files::genesis_file::beginning;
 use crate::cli::files::table::{ColumnUses, RoundNumber, TableOptions};
 use crate::ledger::{Genesis, GenesisError};

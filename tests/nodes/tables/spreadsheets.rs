@@ -2,7 +2,6 @@
 
 use std::process::Stdio;
 
-use paxos_banking::ledger::Wait;
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
@@ -100,15 +99,15 @@ async fn assert_an_export_is_shown_and_then_loaded_with_its_notes(bank: &Bank) {
 }
 
 async fn assert_similar_names_share_no_account(bank: &Bank) {
-    // Release 0.4.0 opened and loaded Muller@A like this, for Müller.
-    for command in ["open Jorg@A", "open Muller@A"] {
-        assert_eq!(bank.json(&command.split(' ').collect::<Vec<_>>()).await.0, 0);
+    // Release 0.4.0 opened and loaded accounts like this, for Müller and for shop:17.
+    for account in ["Muller@A", "shop-17@A"] {
+        assert_eq!(bank.json(&["open", account]).await.0, 0);
+        assert_eq!(bank.json(&["transfer", "A", account, "10", "--reference", &format!("load {account}")]).await.0, 0);
     }
-    assert_eq!(bank.json(&["transfer", "A", "Muller@A", "20", "--reference", "load Muller@A"]).await.0, 0);
-    bank.approved(&bank.client(), "A", "Jorg@A", 1, Wait::Settled).await;
+    assert_eq!(bank.json(&["open", "Jorg@A"]).await.0, 0);
 
-    let january = "李娜,20\nMoller,20\nZoë,20\nRené,0\nAndré,0\nMüller,20\n";
-    assert_eq!(load(bank, january, "").await, json!(["now", "now", "now", null, null, "before"]));
+    let january = "李娜,20\nMoller,20\nZoë,20\nRené,0\nAndré,0\nMüller,10\nshop:17,10\n";
+    assert_eq!(load(bank, january, "").await, json!(["now", "now", "now", null, null, "before", "before"]));
     let february = "黎娜,20\nMöller,20\nZoe,30\nRene,0\nAndrè,5\nJörg,5\n";
     assert_eq!(load(bank, february, "").await, Value::from(vec!["conflict"; 6]));
     let again = "李娜,20\nMoller,20\nZoe\u{308},20\nRené,5\n";
@@ -141,6 +140,6 @@ async fn tables_load_what_they_say() {
     assert_an_export_is_shown_and_then_loaded_with_its_notes(&bank).await;
     assert_similar_names_share_no_account(&bank).await;
     assert_a_single_rounded_number_is_not_paid_again(&bank).await;
-    // 75 for the export, 21 and 70 for the customers, and three cards and three invoices of 25.
-    assert_eq!(bank.json(&["balance", "A", "--read", "fresh"]).await.1["spendable"], 1_000 - 75 - 21 - 70 - 150);
+    // 75 for the export, 20 and 70 for the customers, and three cards and three invoices of 25.
+    assert_eq!(bank.json(&["balance", "A", "--read", "fresh"]).await.1["spendable"], 1_000 - 75 - 20 - 70 - 150);
 }

@@ -15,8 +15,9 @@ use serde_json::json;
 use tokio::sync::Semaphore;
 
 use super::plan::{Card, cards, columns_json, note_warnings};
+use super::spelling::{Customer, Spelling};
 use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
-use crate::cli::files::genesis_table::GenesisTable;
+use crate::cli::files::genesis_table::{GenesisTable, former_account};
 use crate::cli::files::table::TableOptions;
 use crate::cli::genesis::{renamed_json, report_reading};
 use crate::cli::{Failure, Finished, Report, remark};
@@ -141,6 +142,11 @@ impl TableOpener {
         let Card { account, balance, .. } = card;
         let mut row = RowResult { account, balance, opened: None, loaded: None, failure: None };
         let steps = async {
+            if let Some(paid) = self.find_former_load(&card).await? {
+                (row.account, row.opened) = (paid.to, Some(Done::Before));
+                row.loaded = (paid.amount == balance).then_some(Done::Before);
+                return row.loaded.map(|_| ()).ok_or_else(|| other_amount(paid.to, paid.amount));
+            }
             let opened = self.open(&card).await?;
             row.opened = Some(opened);
             match self.from.filter(|_| balance > Amount::ZERO) {
@@ -195,6 +201,16 @@ impl TableOpener {
             |failure: Failure| Failure { message: format!("load from {from}: {}", failure.message), ..failure };
         check_approved((id, from), &receipt, self.wait).map_err(with_payer)?;
         Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
+    }
+
+    /// Returns the payment with which an earlier release has loaded a row, if it gave the account another name.
+    async fn find_former_load(&self, card: &Card<'_>) -> Result<Option<Referred>, Failure> {
+        let former = former_account(card.account).filter(|_| card.balance > Amount::ZERO);
+        let (Some(from), Some(former)) = (self.from, former) else { return Ok(None) };
+        let _permit = self.searches.acquire().await;
+        let found = self.client.referred_at(Some(from.home()), &load_reference(former), self.within).await?;
+        let spelling = Spelling::new(former, card.name);
+        Ok(found.told.into_iter().find(|paid| paid.to == former && spelling.customer_of(paid.id) == Customer::Unknown))
     }
 
     /// Returns the payment with which any payer has loaded an account. Fails if a node that may have one is silent.

@@ -116,6 +116,11 @@ pub(super) fn account(
     AccountId::new(&plain, home).map(|account| (account, Some(name.to_owned()))).map_err(|error| error.to_string())
 }
 
+/// Returns the account that releases before 0.5.0 made of a name with a colon, which names could not have.
+pub(crate) fn former_account(account: AccountId) -> Option<AccountId> {
+    account.name().contains(':').then(|| AccountId::new(&plain(account.name()), account.home()).ok())?
+}
+
 /// Returns a name in ASCII letters and digits, with a dash for all other characters between them.
 fn plain(name: &str) -> String {
     let ascii = deunicode::deunicode(name);
