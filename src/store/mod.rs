@@ -435,6 +435,10 @@ fn settings_advice(settings: &[UnsafeSetting]) -> &'static str {
             "give the address of the master. Promoting a replica is like losing a disk: it may lack the latest writes, \
              unless the node has waited for it with --redis-replicas"
         }
+        Some("redis_mode") => {
+            "this is the port of a Sentinel, which holds no data; give the address of the master. Let no Sentinel promote \
+             its replicas: they may lack the latest writes"
+        }
         Some("redis_version" | "cluster_enabled") => "give the address of another Redis",
         _ => "then start the node again",
     }

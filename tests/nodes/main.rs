@@ -47,6 +47,7 @@ mod redis_disks;
 mod redis_logs;
 mod redis_replicas;
 mod redis_stores;
+mod redis_takeovers;
 mod redis_tls;
 mod redis_users;
 mod references;

@@ -147,7 +147,7 @@ async fn the_old_machine_approves_nothing_after_a_takeover_while_both_run() {
 }
 
 /// Repeats a call of a store that a signal has interrupted, as a node does. Each child of another test sends one.
-fn uninterrupted<T>(mut call: impl FnMut() -> Result<T, StoreError>) -> Result<T, StoreError> {
+pub fn uninterrupted<T>(mut call: impl FnMut() -> Result<T, StoreError>) -> Result<T, StoreError> {
     loop {
         match call() {
             Err(error) if error.to_string().contains("Interrupted system call") => {}

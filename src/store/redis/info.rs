@@ -70,6 +70,17 @@ impl<'a> Info<'a> {
         self.has_log_in_parts().then(|| (self.calls("config|set"), self.calls("config|resetstat")))
     }
 
+    /// Returns how often the server was told to follow another one, or to stop that.
+    pub(super) fn role_changes(&self) -> u64 {
+        self.calls("replicaof") + self.calls("slaveof")
+    }
+
+    /// Returns true if the server has been a replica since its start.
+    fn was_replica(&self) -> bool {
+        // A promoted replica keeps the offset at which it left its master, also if its statistics are reset.
+        self.role_changes() > 0 || self.get("second_repl_offset").parse::<u64>().is_ok()
+    }
+
     /// Returns true if the server is rewriting its log, or will do so soon. It also rewrites the log when it is
     /// switched on.
     pub(super) fn is_rewriting(&self) -> bool {
@@ -101,9 +112,12 @@ impl<'a> Info<'a> {
     /// After `CONFIG SET appendonly yes`, a restart loses new writes until the first rewrite of the log is complete,
     /// even if there was a log before. No field of `INFO` identifies this rewrite. But in contrast to others, it was
     /// not started by `BGREWRITEAOF`.
+    ///
+    /// A replica switches its log off and on by itself, whenever it copies its master.
     pub(super) fn may_be_creating_log(&self) -> bool {
         let (rewrites, requested) = (self.rewrites(), self.calls("bgrewriteaof"));
         match self.settings_changed() {
+            _ if self.was_replica() => self.is_rewriting(),
             Some((0, 0)) => false,
             Some((_, 0)) => {
                 self.is_rewriting_now() && rewrites > requested || self.will_rewrite() && rewrites >= requested
@@ -153,6 +167,10 @@ impl<'a> Info<'a> {
         match () {
             () if self.version() < VERSION_MIN => {
                 Err(refuse("redis_version", format!("{}.{} or newer", VERSION_MIN.0, VERSION_MIN.1)))
+            }
+            // Valkey has another name for the field.
+            () if [self.get("redis_mode"), self.get("server_mode")].contains(&"sentinel") => {
+                Err(unsafe_error(address, "redis_mode", "sentinel", "standalone".to_owned()))
             }
             // In a cluster, the keys of a node would be on different servers, and a script can only use one of them.
             () if self.get("cluster_enabled") != "0" => Err(refuse("cluster_enabled", "0".to_owned())),

@@ -22,6 +22,10 @@ pub(super) const REPLICA_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_MIN: Duration = Duration::from_millis(1);
 const POLL_MAX: Duration = Duration::from_millis(500);
 
+const PROBE_SCRIPT: &str = include_str!("probe.lua");
+/// The key of [`PROBE_SCRIPT`]. Its prefix is the one that the users of nodes may write.
+const PROBE_KEY: &str = "SERVER-PROBE";
+
 impl RedisStore {
     /// Makes all further writes wait until this many replicas have them on disk.
     ///
@@ -46,19 +50,35 @@ impl RedisStore {
         Info::parse(&output).online_replicas(address)
     }
 
+    /// Returns the number of replicas that confirm a write in time, as soon as there are `needed`. Changes no data.
+    ///
+    /// A master does not know the settings of its replicas. One without a log is connected, but confirms nothing.
+    ///
+    /// # Errors
+    /// [`StoreError::Unread`] if the server rejects the write, and errors of [`RedisStore::fault`].
+    pub fn confirming_replicas(address: &RedisAddress, needed: u8) -> Result<usize, StoreError> {
+        let lenient = RedisAddress { accept_unsafe: true, ..address.clone() };
+        let mut connection = RedisConnection::open(&lenient, &mut true)?;
+        let written = connection.run::<Value>(PROBE_SCRIPT, &[PROBE_KEY.to_owned()], &[]);
+        let synced = written.and_then(|_| connection.count_synced((0, needed), REPLICA_TIMEOUT));
+        let synced = synced.map_err(|error| CallKind::Read.failed(address, &error))?;
+        Ok(usize::try_from(synced).unwrap_or_default())
+    }
+
     /// Waits until the replicas have synced all writes. Must directly follow a script that has written something.
     pub(super) fn wait_for_replicas(&mut self, within: Duration) -> Result<(), StoreError> {
         let needed = self.replicas;
         if needed == 0 {
             return Ok(());
         }
-        let wait = |connection: &mut RedisConnection, _: &_| connection.count_synced(needed, within).map(Value::Int);
+        let wait =
+            |connection: &mut RedisConnection, _: &_| connection.count_synced((1, needed), within).map(Value::Int);
         match self.with_connection(CallKind::Write, wait)? {
             Value::Int(synced) if synced >= i64::from(needed) => Ok(()),
             // The alert PaxbankReplicaMissing looks for "a replica is missing".
             _ => Err(StoreError::Unknown(format!(
-                "{}: a replica is missing or hangs, and --redis-replicas is {needed}; see `{} INFO replication`. If the \
-                 replica has taken over, stop this node",
+                "{}: a replica is missing or hangs, or lacks appendonly yes, and --redis-replicas is {needed}; see `{} \
+                 INFO replication`. If the replica has taken over, stop this node",
                 self.address,
                 self.address.command()
             ))),
@@ -68,13 +88,14 @@ impl RedisStore {
 
 impl RedisConnection {
     /// Returns the number of replicas that have synced the writes of this connection, as soon as there are enough.
-    fn count_synced(&mut self, needed: u8, within: Duration) -> Result<i64, RedisError> {
+    /// If `local` is 1, the server itself must have synced them, too.
+    fn count_synced(&mut self, (local, needed): (u8, u8), within: Duration) -> Result<i64, RedisError> {
         let (mut timeout, mut waited) = (POLL_MIN, Duration::ZERO);
         loop {
             let mut command = ::redis::cmd("WAITAOF");
-            command.arg(1).arg(needed).arg(timeout.as_millis().to_string());
-            let (local, replicas): (i64, i64) = self.query(command)?;
-            let synced = if local > 0 { replicas } else { 0 };
+            command.arg(local).arg(needed).arg(timeout.as_millis().to_string());
+            let (synced_here, replicas): (i64, i64) = self.query(command)?;
+            let synced = if synced_here >= i64::from(local) { replicas } else { 0 };
             waited += timeout;
             if synced >= i64::from(needed) || waited >= within {
                 return Ok(synced);

@@ -41,6 +41,8 @@ pub(super) struct ServerState {
     will_rewrite: bool,
     /// Number of changed settings when the server was last not rewriting its log.
     settings_changed: Option<(u64, u64)>,
+    /// Number of changes of the server's role at that time.
+    role_changes: u64,
     /// True if the next start of the server will not use the log.
     loses_log_at_restart: bool,
 }
@@ -65,6 +67,7 @@ impl RedisConnection {
             on_old_log: info.is_on_old_log(),
             will_rewrite: info.will_rewrite(),
             settings_changed: info.settings_changed(),
+            role_changes: info.role_changes(),
             loses_log_at_restart: info.loses_log_at_restart(),
         };
         self.check_settings(address, &info, warned)?;
@@ -87,9 +90,10 @@ impl RedisConnection {
     pub(super) fn check_again(&mut self, address: &RedisAddress, warned: &mut bool) -> Result<(), StoreError> {
         let output = self.info(address)?;
         let info = Info::parse(&output);
+        let (last, changes) = (&mut self.last_state, (info.settings_changed(), info.role_changes()));
         if !info.is_rewriting() {
-            self.last_state.settings_changed = info.settings_changed();
-        } else if info.may_be_creating_log() && self.last_state.settings_changed != info.settings_changed() {
+            (last.settings_changed, last.role_changes) = changes;
+        } else if info.may_be_creating_log() && (last.settings_changed, last.role_changes) != changes {
             // The log may have been off in between, and the server may just be creating a new one.
             return Err(not_ready_error(address, "its settings were changed, and it is writing a new log", &info));
         }

@@ -121,7 +121,21 @@ fn check_redis_replicas(subject: &str, address: &RedisAddress, needed: u8, findi
             let message = format!("a replica is missing: {online} of {needed} connected");
             findings.problem(subject, message, "start it, and see its log: a node approves nothing without it");
         }
-        Ok(online) => findings.ok(subject, format!("replicas connected: {online}")),
+        Ok(online) => match RedisStore::confirming_replicas(address, needed) {
+            Ok(confirming) if confirming < usize::from(needed) => {
+                let message =
+                    format!("a replica confirms no write: {online} connected, {confirming} of {needed} confirm");
+                let advice = "give it appendonly yes and appendfsync always; if it has both, it hangs, or is still writing \
+                              its first log. A node approves nothing without it";
+                findings.problem(subject, message, advice);
+            }
+            Ok(_) => findings.ok(subject, format!("replicas connected: {online}")),
+            Err(error) => {
+                let message =
+                    format!("replicas connected: {online}, but it is unknown if they confirm writes: {error}");
+                findings.warning(subject, message, "check that they have appendonly yes and appendfsync always");
+            }
+        },
         Err(error) => findings.problem(subject, store_error_text(&error), None),
     }
 }
