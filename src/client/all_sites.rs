@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::reads::is_too_old;
 use super::{Client, ClientError, FromNode, Hold, HoldPage, ReadLevel, WholeBalance, millis};
@@ -16,6 +16,46 @@ use crate::wire::client::{CallBody, ReplyBody};
 
 /// Time limit for the other sites. Without their answers, the chain counts.
 const SITES_WITHIN: Duration = Duration::from_secs(1);
+
+/// Maximum number of times that the sites are asked again because their answers are from different chains.
+const REPETITIONS_MAX: usize = 8;
+
+/// The latest balance that each node has reported.
+struct SiteBalances {
+    /// The node whose unsettled entries are never left out: the home, if it has answered.
+    first: FromNode<WholeBalance>,
+    others: BTreeMap<NodeId, WholeBalance>,
+    home: NodeId,
+}
+
+impl SiteBalances {
+    fn add(&mut self, answers: Vec<(NodeId, ReplyBody)>) {
+        for (node, answer) in answers {
+            let ReplyBody::WholeBalance { mut balance, .. } = answer else { continue };
+            if node == self.home || node == self.first.node {
+                balance.not_heard.clone_from(&self.first.not_heard);
+                let previous = std::mem::replace(&mut self.first, FromNode { node, told: balance });
+                self.others.extend((previous.node != node).then_some((previous.node, previous.told)));
+            } else {
+                self.others.insert(node, balance);
+            }
+        }
+    }
+
+    fn combine(&self) -> WholeBalance {
+        self.first.with_answers(&self.others.values().cloned().collect::<Vec<_>>())
+    }
+
+    /// Returns the number of parts that their sites have reported, and that `combined` has only from its chain.
+    fn count_left_out(&self, combined: &WholeBalance) -> usize {
+        let reported = self.others.values().flat_map(WholeBalance::current_parts);
+        reported.filter(|own| combined.current_parts().all(|part| part.account != own.account)).count()
+    }
+
+    fn nodes(&self) -> BTreeSet<NodeId> {
+        self.others.keys().copied().chain([self.first.node]).collect()
+    }
+}
 
 impl Client {
     /// Reads the balance of an account at all sites, with one total. Any node answers, also while the home is down.
@@ -32,7 +72,7 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<WholeBalance>, ClientError> {
         let ask = |read, within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
-        let (mut node, mut first, peers_up) =
+        let (node, first, peers_up) =
             match self.ask(Some(account.home()), true, deadline, |within| ask(read, within)).await {
                 Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
                 Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
@@ -41,19 +81,25 @@ impl Client {
             };
         self.record_height(first.height);
         let sites = first.parts.iter().map(|part| part.site).filter(|site| peers_up.contains(site)).collect();
-        let mut others = Vec::new();
-        for (site, answer) in self.ask_sites(sites, deadline, |within| ask(ReadLevel::Local, within)).await {
-            let ReplyBody::WholeBalance { mut balance, .. } = answer else { continue };
-            // The entries of the home must never be left out, so its answer comes first.
-            if site == self.directory.serving_node(account.home()) {
-                balance.not_heard.clone_from(&first.not_heard);
-                (node, first, balance) = (site, balance, first);
+        let (ask, home) = (|within| ask(ReadLevel::Local, within), self.directory.serving_node(account.home()));
+        let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
+        answers.add(self.ask_sites(sites, deadline, &ask).await);
+        let mut balance = answers.combine();
+        // A block may have changed the account between two answers.
+        let until = Instant::now() + deadline.min(SITES_WITHIN);
+        for _ in 0..REPETITIONS_MAX {
+            let left = until.saturating_duration_since(Instant::now());
+            if answers.count_left_out(&balance) == 0 || left.is_zero() {
+                break;
             }
-            others.push(balance);
+            answers.add(self.ask_sites(answers.nodes(), left, &ask).await);
+            let again = answers.combine();
+            if answers.count_left_out(&again) <= answers.count_left_out(&balance) {
+                balance = again;
+            }
         }
-        let balance = first.with_answers(&others);
         self.record_height(balance.height);
-        Ok(FromNode { node, told: balance })
+        Ok(FromNode { node: answers.first.node, told: balance })
     }
 
     /// Lists up to `count` open holds on an account and for it, wherever they were made. `after` is

@@ -109,14 +109,16 @@ impl WholeBalance {
     /// Adds the unsettled entries from the answers of other sites, which may have any heights.
     ///
     /// All settled amounts come from one chain, because a transfer between two sites would otherwise count twice, or
-    /// not at all. It is the longest chain that this answer's log continues. Logs that do not continue it are left out.
-    /// A frozen or closed state also counts from an answer that is ahead of that chain.
+    /// not at all. It is the longest chain that this answer's log continues. Logs that do not continue it are left out,
+    /// unless their own chain has the same balances: most blocks have only the entries of other customers. A frozen or
+    /// closed state also counts from an answer that is ahead of that chain.
     #[must_use]
     pub fn with_answers(&self, others: &[Self]) -> Self {
         let chains = others.iter().filter(|other| self.continues(other));
         let chain = chains.max_by_key(|other| other.height).unwrap_or(self);
         let mut parts = chain.parts.clone();
-        for answer in once(self).chain(others).filter(|answer| answer.continues(chain)) {
+        for answer in once(self).chain(others).filter(|answer| answer.continues(chain) || answer.has_balances_of(chain))
+        {
             for own in answer.current_parts() {
                 for part in parts.iter_mut().filter(|part| part.account == own.account) {
                     // The longer chain can only have more credits, because it has no more entries of this site.
@@ -130,6 +132,12 @@ impl WholeBalance {
         let mut states = once(chain).chain(current).map(|answer| answer.state);
         let state = states.find(|state| !state.is_open()).unwrap_or(AccountState::Open);
         Self { height: chain.height, state, ..self.with_parts(parts) }
+    }
+
+    /// Returns true if the chains of both answers have the same parts, with the same balances and the same state.
+    fn has_balances_of(&self, other: &Self) -> bool {
+        let settled = |part: &PartBalance| (part.account, part.site, part.settled);
+        self.state == other.state && self.parts.iter().map(settled).eq(other.parts.iter().map(settled))
     }
 
     /// Returns true if the log in this answer begins where the chain of another answer ends.
@@ -152,6 +160,18 @@ mod tests {
         let mut parts: Vec<_> = ["alice@A", "alice..A@B"].into_iter().zip(watermarks).map(part).collect();
         parts[site].spendable = Some(Amount::new(10));
         WholeBalance::new(parts[0].account, Height(height), state, parts)
+    }
+
+    #[test]
+    fn s12_an_answer_of_another_height_counts_if_no_balance_has_changed() {
+        let home = answer(0, 5, [3, 3], AccountState::Open);
+        for (height, watermarks) in [(6, [4, 4]), (4, [2, 2])] {
+            let mut other = answer(1, height, watermarks, AccountState::Open);
+            assert_eq!(home.with_answers(&[other.clone()]).can_spend(), Amount::new(20), "{height}");
+            // A gift may have moved money between the two chains.
+            other.parts[0].settled = Amount::new(7);
+            assert_eq!(home.with_answers(&[other]).can_spend(), Amount::new(10), "{height}");
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Tests of the client library and its commands, with scripted nodes over real sockets.
 #![allow(clippy::unwrap_used)]
 
+mod balances;
 mod bench;
 mod clocks;
 mod commands;

@@ -1,0 +1,60 @@
+//! Tests of a balance whose sites answer from different chains (S12).
+
+use paxos_banking::ledger::{AccountState, PartBalance, WholeBalance};
+use paxos_banking::types::{AccountId, Amount, Height, Seq};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_NEWEST, CallBody, ReplyBody, Welcome};
+use serde_json::json;
+
+use crate::commands::json_of;
+use crate::node::{Act, Bank, Node, node};
+
+/// The height of a chain, and what it has of the card at A, B and C. Each block has entries of all sites.
+type Chain = (u64, [u64; 3]);
+
+/// Starts a site without unsettled entries. It answers from these chains in turn, and stays with the last one.
+fn site(bank: &mut Bank, name: &'static str, chains: &[Chain]) -> Node {
+    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome(name) };
+    let mut chains = chains.to_vec();
+    bank.start_as(name, welcome, move |call| {
+        assert!(matches!(call.ask, CallBody::WholeBalance { .. }), "{call:?}");
+        let (height, amounts) = if chains.len() > 1 { chains.remove(0) } else { chains[0] };
+        let part = |(account, amount): (&str, u64)| {
+            let (account, amount): (AccountId, _) = (account.parse().unwrap(), Amount::new(amount));
+            let mut part = PartBalance::new(account, account.home(), amount, Amount::ZERO, Seq(height));
+            part.spendable = (account.home() == node(name)).then_some(amount);
+            part
+        };
+        let parts: Vec<_> = ["card@A", "card..A@B", "card..A@C"].into_iter().zip(amounts).map(part).collect();
+        let balance = WholeBalance::new(parts[0].account, Height(height), AccountState::Open, parts);
+        let peers_up = ["A", "B", "C"].into_iter().filter(|peer| *peer != name).map(node).collect();
+        vec![Act::Send(ReplyBody::WholeBalance { balance, peers_up })]
+    })
+}
+
+/// Returns `total` and `can_spend` of the card, if A, B and C answer from these chains.
+async fn balance(chains: [&[Chain]; 3]) -> serde_json::Value {
+    let mut bank = Bank::new().await;
+    let sites = [("A", 0), ("B", 1), ("C", 2)].map(|(name, index)| site(&mut bank, name, chains[index]));
+    let (status, balance) = json_of(&["balance", "card@A", "--nodes", &sites[0].address]).await;
+    assert_eq!(status, 0, "{balance}");
+    json!([balance["total"], balance["can_spend"]])
+}
+
+#[tokio::test]
+async fn s12_blocks_of_other_customers_do_not_change_what_a_card_can_spend() {
+    let idle = [50, 30, 20];
+    assert_eq!(balance([&[(5, idle)], &[(6, idle)], &[(7, idle)]]).await, json!([100, 100]));
+}
+
+#[tokio::test]
+async fn s12_sites_are_asked_again_if_a_block_has_changed_the_card_between_their_answers() {
+    let (before, after_payment, after_gift) = ((5, [50, 30, 20]), (6, [50, 25, 20]), (6, [10, 70, 20]));
+    assert_eq!(balance([&[before, after_payment], &[after_payment], &[after_payment]]).await, json!([95, 95]));
+    assert_eq!(balance([&[before, after_gift], &[after_gift], &[before, after_gift]]).await, json!([100, 100]));
+}
+
+#[tokio::test]
+async fn s12_a_gift_never_counts_twice_if_the_sites_stay_on_different_chains() {
+    let (before, after_gift) = ((5, [50, 30, 20]), (6, [10, 70, 20]));
+    assert_eq!(balance([&[before], &[after_gift], &[before]]).await, json!([100, 70]));
+}
