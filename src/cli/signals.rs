@@ -2,6 +2,22 @@
 
 use super::Failure;
 
+/// Waits for a call that a node continues without its client. After a signal, fails with `consequence`, which says what
+/// may still happen.
+pub(super) async fn unless_interrupted<T, E: Into<Failure>>(
+    call: impl Future<Output = Result<T, E>>,
+    consequence: &str,
+) -> Result<T, Failure> {
+    let mut signals = Signals::new()?;
+    tokio::select! {
+        biased;
+        result = call => result.map_err(Into::into),
+        signal = signals.next() => {
+            Err(Failure { code: "interrupted", status: 130, message: format!("interrupted by {signal}; {consequence}") })
+        }
+    }
+}
+
 /// Receives SIGTERM, Ctrl-C and SIGHUP, which says that the terminal is gone.
 #[cfg(unix)]
 pub(super) struct Signals {

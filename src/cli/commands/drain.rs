@@ -5,9 +5,11 @@
 use clap::Args;
 
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::FromNode;
 use crate::client::render::settled_json;
+use crate::types::shell::paxbank;
 use crate::types::{NodeId, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -18,9 +20,10 @@ Customers who pay at several sites have a part of their money at each of them. W
 spend its part, so move it to the other sites first. The site takes no such money until it is started again. Accounts
 that only this site can spend stay as they are.
 
-Drain a site while the others are up. If this fails, the site keeps working as before.
+Drain a site while the others are up. If this fails, the site keeps working as before. If you interrupt the command, the
+site may still finish the drain: paxbank status shows that.
 
-Exit status: 0 the move is settled, 2 wrong use, 3 the node could not do it in time.";
+Exit status: 0 the move is settled, 2 wrong use, 3 the node could not do it in time, 130 interrupted.";
 
 /// Moves a node's part of shared accounts to the other sites, before you stop the node.
 #[derive(Args)]
@@ -36,8 +39,14 @@ pub(in crate::cli) struct Drain {
 
 impl Drain {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let (client, node) = (self.nodes.client()?, self.node);
+        let consequence = format!(
+            "{node} may still finish the drain, and then takes no money of shared accounts until it is started again. \
+             paxbank status shows if it is drained; to be sure before you stop it, run {} again",
+            paxbank("drain").arg(node)
+        );
         let FromNode { node, told: (height, not_heard) } =
-            self.nodes.client()?.drain(self.node, self.deadline.deadline).await?;
+            unless_interrupted(client.drain(node, self.deadline.deadline), &consequence).await?;
         let human = format!(
             "what {node} could spend of accounts of all sites is at the others, by block {height}; it takes none until it is started again"
         );

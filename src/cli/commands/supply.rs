@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::sending::{TypedAmount, parse_amount};
 use super::{DeadlineArgs, NodesArgs};
-use crate::cli::signals::Signals;
+use crate::cli::signals::{Signals, unless_interrupted};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::FromNode;
 use crate::client::render::set_unit;
@@ -23,7 +23,7 @@ twice changes nothing. To take money out, pay it into an account that nobody spe
 paxbank verify shows the total, and the statement of the account shows what it got.
 
 Exit status: 0 the total is reached; 2 wrong use, or there is more already, or a node runs too old a version; 3 not in
-time, or a node could not be reached: run it again.";
+time, or a node could not be reached: run it again; 130 interrupted.";
 
 /// Creates money until the total is TOTAL.
 #[derive(Args)]
@@ -45,7 +45,9 @@ impl MakeMoney {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let total = self.total.read(&client, self.at, within, Signals::new()?.next()).await?;
-        let FromNode { node, told: height } = client.supply(self.at, total, within).await?;
+        let consequence = "the money may still be created. Run the command again: it creates the money only once";
+        let FromNode { node, told: height } =
+            unless_interrupted(client.supply(self.at, total, within), consequence).await?;
         let human =
             format!("There are {} in all (from node {node} at height {height}).", Unit::of(self.at).show(total));
         let mut json = json!({ "total": total, "total_text": total.to_string(), "account": self.at, "height": height, "node": node });

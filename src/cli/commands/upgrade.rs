@@ -6,6 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::FromNode;
 use crate::types::NodeId;
@@ -21,7 +22,7 @@ A node that cannot read the new level can no longer take part, and no older vers
 Older clients still pay and read balances; to read the chain they need the new version too.
 
 Exit status: 0 the level is in force, or already was; 2 wrong use, or a node runs too old a version; 3 not in time, or
-a node could not be reached: run it again, which is safe.";
+a node could not be reached: run it again, which is safe; 130 interrupted.";
 
 /// Raises the format level of the chain to the newest one.
 #[derive(Args)]
@@ -39,7 +40,10 @@ pub(in crate::cli) struct Upgrade {
 impl Upgrade {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let without: BTreeSet<NodeId> = self.without.into_iter().collect();
-        let FromNode { node, told } = self.nodes.client()?.upgrade(&without, self.deadline.deadline).await?;
+        let client = self.nodes.client()?;
+        let consequence = "the level may still rise. Run the command again, which is safe";
+        let FromNode { node, told } =
+            unless_interrupted(client.upgrade(&without, self.deadline.deadline), consequence).await?;
         let (level, height) = told;
         let human = format!("The chain has the format level {level} (from node {node} at height {height}).");
         Ok(Report { human, json: json!({ "level": level, "height": height, "node": node }) }.into())
