@@ -1,31 +1,60 @@
 //! Lists of accounts and of payments. Any node with an index answers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Client, ClientError, FromNode};
-use crate::wire::client::{AccountsPage, AccountsQuery, CallBody, PaymentsPage, PaymentsQuery, ReplyBody};
+use tokio::time::Instant;
+
+use super::refunds::{Refundable, divide_refunds};
+use super::{Client, ClientError, FromNode, NodeError, moment_after};
+use crate::types::{AccountId, Height, NodeId};
+use crate::wire::client::{
+    AccountsPage, AccountsQuery, CallBody, Failure, FailureCode, PaymentsPage, PaymentsQuery, ReplyBody,
+};
 
 impl Client {
     /// Returns a page of the settled accounts that this client may read, with their states and balances.
     ///
-    /// For the next page, set `after` of the query to `next` of this one. No account is skipped or repeated, whichever
-    /// node answers. An account that is opened meanwhile is listed if it comes after the page.
+    /// For the next page, set `after` of the query to `next` of this one, and `seen` to its `height`. No account is
+    /// skipped or repeated, whichever node answers. An account that is opened meanwhile is listed if it comes after the
+    /// page.
+    ///
+    /// With `after` and without `seen`, the client first asks all nodes for their heights, and the page comes from the
+    /// longest chain that it can reach.
     ///
     /// # Errors
-    /// [`ClientError`]; [`ClientError::Failed`] if no node has an index, or if all run 0.3.0 or older.
+    /// [`ClientError`]; [`ClientError::Failed`] if no node has an index, if all run 0.3.0 or older, or if the query
+    /// names a block that the bank does not have.
     pub async fn list_accounts(
         &self,
         query: &AccountsQuery,
         deadline: Duration,
     ) -> Result<FromNode<AccountsPage>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let may_be_behind =
+            query.after.is_some() && query.seen == Height(0) && !self.learn_heights(deadline).await.is_of_majority();
         let ask = || CallBody::Accounts(AccountsQuery { seen: self.seen().max(query.seen), ..query.clone() });
-        match self.ask_for_list(ask, deadline).await? {
+        match self.ask_for_list(ask, query.seen, until).await? {
             FromNode { node, told: ReplyBody::Accounts(page) } if page.next.is_none() || page.next > query.after => {
+                if let Some(after) = query.after.filter(|_| may_be_behind) {
+                    self.check_knows(node, after, until).await?;
+                }
                 self.record_height(page.height);
                 Ok(FromNode { node, told: page })
             }
             FromNode { node, .. } => Err(self.unexpected_response(node, "the next accounts")),
         }
+    }
+
+    /// Fails if a node lacks the last account of the previous page. That page came from a longer chain then.
+    async fn check_knows(&self, node: NodeId, account: AccountId, until: Instant) -> Result<(), ClientError> {
+        if !self.settled_at(node, account, until).await.is_err_and(|error| error.code() == "unknown_account") {
+            return Ok(());
+        }
+        let message = format!(
+            "it has no account {account}, and may lack blocks, because no majority responds; ask again, or another node"
+        );
+        Err(ClientError::of(NodeError::undecided(node, FailureCode::NotReady, &message)))
     }
 
     /// Returns a page of the settled payments that this client may read, the newest first.
@@ -59,11 +88,13 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<PaymentsPage>, ClientError> {
         let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen: self.seen().max(query.seen), ..query.clone() }));
-        match self.ask_for_list(ask, deadline).await? {
+        let needed = query.before.map_or(query.seen, |before| before.0.max(query.seen));
+        match self.ask_for_list(ask, needed, moment_after(Instant::now(), deadline)).await? {
             FromNode { node, told: ReplyBody::Payments(mut page) }
                 if query.before.is_none() || page.next < query.before =>
             {
                 self.record_height(page.height);
+                divide_refunds(page.payments.iter_mut().map(Refundable::of_listed));
                 // Nodes compare only the numbers.
                 if is_for_own_unit(query) {
                     let units = self.directory.units.table();
@@ -75,14 +106,25 @@ impl Client {
         }
     }
 
-    /// Asks each node in turn, and begins with one whose address this client was given.
+    /// Asks each node in turn, and begins with one whose address this client was given. The answer needs the block
+    /// `needed`.
     async fn ask_for_list(
         &self,
         ask: impl Fn() -> CallBody,
-        deadline: Duration,
+        needed: Height,
+        until: Instant,
     ) -> Result<FromNode<ReplyBody>, ClientError> {
-        self.nodes(deadline).await?;
-        self.ask_any(self.given_nodes().first().copied(), ask, deadline).await
+        let left = || until.saturating_duration_since(Instant::now());
+        let nodes = self.nodes(left()).await?;
+        let first = self.given_nodes().first().copied();
+        if let Some(node) = first.or(nodes.into_keys().next())
+            && self.lacks_block(needed, left()).await
+        {
+            let message = format!("there is no block {needed}, which the position names; begin the list without it");
+            let failure = Failure { code: FailureCode::BadCall, message };
+            return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
+        }
+        self.ask_any(first, ask, left()).await
     }
 }
 

@@ -52,8 +52,10 @@ mod draft;
 mod error;
 mod findings;
 mod greeting;
+mod heights;
 #[doc(hidden)]
 pub mod history;
+mod hold_ends;
 mod hold_state;
 mod holds;
 pub(crate) mod json;
@@ -265,6 +267,20 @@ impl Client {
     /// reached.
     pub fn heirs(&self) -> BTreeMap<NodeId, NodeId> {
         self.directory.heirs()
+    }
+
+    /// Returns two of these accounts that have different homes. The heir of a node that has left the bank is the home
+    /// of that node's accounts, too.
+    pub(crate) async fn find_two_homes(&self, accounts: &[AccountId], deadline: Duration) -> Option<[AccountId; 2]> {
+        let (first, home) = (*accounts.first()?, |account: AccountId| self.directory.serving_node(account.home()));
+        let find_other = || accounts.iter().copied().find(|account| home(*account) != home(first));
+        let other = find_other()?;
+        // This client may not know yet that a node has left. It learns that when it searches for the node.
+        let until = moment_after(Instant::now(), deadline.min(self.options.connect_within));
+        for account in [first, other] {
+            drop(self.directory.connection(Some(account.home()), until).await);
+        }
+        find_other().map(|other| [first, other])
     }
 
     /// Shares the greatest seen height with other clients.

@@ -6,7 +6,7 @@ use super::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use super::transfers::{DescribedTransfer, NewAccount, Together};
 use super::{Client, Receipt};
 use crate::ledger::{Action, Details, Opening, Wait};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::Transfer;
 
 /// A payment.
@@ -136,15 +136,19 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Result<Vec<Result<Receipt, ClientError>>, ClientError> {
-        let home = payments.first().map(|payment| payment.from.home());
-        if let Some(other) = payments.iter().find(|payment| Some(payment.from.home()) != home) {
+        let payers: Vec<_> = payments.iter().map(|payment| payment.from).collect();
+        if let Some([_, other]) = self.find_two_homes(&payers, deadline).await {
             let why = "payments that are made together must come from accounts with the same home".to_owned();
-            return Err(ClientError::of(NodeError::Garbled { node: other.from.home(), why }.into()));
+            return Err(ClientError::of(NodeError::Garbled { node: other.home(), why }.into()));
         }
-        let together: Vec<_> =
-            payments.iter().map(|payment| Together(DescribedTransfer(payment.transfer(), &payment.details))).collect();
+        // Requests for a node that has left the bank wait until its heir has taken over the accounts (R18).
+        let has_left = |home: &NodeId| self.directory.serving_node(*home) != *home;
+        let Some(home) = payers.iter().map(|payer| payer.home()).max_by_key(has_left) else { return Ok(Vec::new()) };
+        let described = payments.iter().map(|payment| DescribedTransfer(payment.transfer(), &payment.details));
+        let together: Vec<_> = described.map(|described| Together(described, home)).collect();
         let mut receipts = self.orders(&together, wait, (deadline, true)).await;
-        self.describe_earlier(payments, &mut receipts).await;
+        self.describe_earlier_group(payments, &mut receipts).await;
+        self.describe_passed_ends(payments, &mut receipts).await;
         Ok(receipts)
     }
 
@@ -175,6 +179,7 @@ impl Client {
             payments.iter().map(|payment| DescribedTransfer(payment.transfer(), &payment.details)).collect();
         let mut receipts = self.orders(&described, wait, time_limit).await;
         self.describe_earlier(payments, &mut receipts).await;
+        self.describe_passed_ends(payments, &mut receipts).await;
         receipts
     }
 

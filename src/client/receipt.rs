@@ -35,6 +35,9 @@ pub struct Receipt {
     /// The earliest time that a new id needs, in milliseconds since 1970. Only set if the id was expired, and an id
     /// with the present time would be expired too.
     pub ids_from_ms: Option<u64>,
+    /// The time by the clock of the site, in milliseconds since 1970. Only set for a hold that is refused with
+    /// [`Cause::TooLate`], if its end is before that time.
+    pub site_clock_ms: Option<u64>,
 }
 
 impl Receipt {
@@ -44,8 +47,8 @@ impl Receipt {
             Some(Cause::PaidBefore(id)) => Some(id),
             _ => None,
         };
-        let (payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms) = Default::default();
-        Self { outcome, cause, id, payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms }
+        let (payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms, site_clock_ms) = Default::default();
+        Self { outcome, cause, id, payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms, site_clock_ms }
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.

@@ -1,13 +1,15 @@
 //! Payments that were made before under the same reference: the sites that made them, and their refunds.
 
+use std::cmp::Reverse;
+use std::slice::{from_mut, from_ref};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 
-use super::{Client, ClientError, Outcome, Payer, Payment, Receipt, Referred};
+use super::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
 use crate::ledger::Cause;
-use crate::types::TransferId;
+use crate::types::{AccountId, Amount, Height, TransferId};
 
 /// The time for finding the refunds of one payment. The payment itself is decided.
 const WITHIN: Duration = Duration::from_secs(2);
@@ -21,10 +23,31 @@ impl Referred {
         self.refunded.is_some_and(|refunded| refunded >= self.amount)
     }
 
-    /// Returns true if `other` is a payment of the same order out of another part of the account (S11).
+    /// Returns the amount that the payee has not refunded.
+    pub(crate) fn kept(&self) -> Amount {
+        self.amount.checked_sub(self.refunded.unwrap_or_default()).unwrap_or_default()
+    }
+
+    /// Returns true if `other`, which has the same reference, is out of another part of the account (S11).
     fn is_paid_again_by(&self, other: &Self) -> bool {
-        let order = |payment: &Self| (payment.from.purse(), payment.to, payment.amount);
-        other.from != self.from && order(other) == order(self)
+        other.from != self.from && other.from.purse() == self.from.purse()
+    }
+}
+
+/// The way in which a payment was requested.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RequestKind {
+    Single,
+    UpTo,
+    /// All payments of a group have the same outcome, so none may become a conflict, or stop being one.
+    InGroup,
+}
+
+impl RequestKind {
+    /// Returns true if an earlier payment with the reference of `request` pays it.
+    fn is_paid_by(self, request: &Payment, earlier: &Referred) -> bool {
+        let has_amount = earlier.amount == request.amount || self == Self::UpTo && earlier.amount < request.amount;
+        has_amount && (earlier.from.purse(), earlier.to) == (request.from.purse(), request.to)
     }
 }
 
@@ -32,28 +55,87 @@ impl Client {
     /// Adds the payer and the refunds of earlier payments to their receipts. Another site may have made the payment
     /// (S10), and an order that was paid and refunded is not paid now.
     pub(super) async fn describe_earlier(&self, payments: &[Payment], receipts: &mut [Result<Receipt, ClientError>]) {
-        let earlier = payments.iter().zip(receipts).filter_map(|(payment, receipt)| {
-            let receipt = receipt.as_mut().ok().filter(|receipt| receipt.was_paid_before())?;
-            Some((payment, receipt))
+        self.describe_all(payments, receipts, RequestKind::Single).await;
+    }
+
+    /// Like [`Client::describe_earlier`], for payments that are made together.
+    pub(super) async fn describe_earlier_group(
+        &self,
+        group: &[Payment],
+        receipts: &mut [Result<Receipt, ClientError>],
+    ) {
+        self.describe_all(group, receipts, RequestKind::InGroup).await;
+    }
+
+    /// Like [`Client::describe_earlier`], for a payment up to a price.
+    pub(super) async fn describe_earlier_up_to(&self, payment: &Payment, receipt: &mut Result<Receipt, ClientError>) {
+        self.describe_all(from_ref(payment), from_mut(receipt), RequestKind::UpTo).await;
+    }
+
+    async fn describe_all(
+        &self,
+        payments: &[Payment],
+        results: &mut [Result<Receipt, ClientError>],
+        kind: RequestKind,
+    ) {
+        let earlier = payments.iter().zip(results).filter(|(payment, result)| match result {
+            Ok(receipt) => receipt.was_paid_before(),
+            Err(ClientError::Conflict(_)) => kind != RequestKind::InGroup && payment.details.is_invoice(),
+            Err(_) => false,
         });
-        let describe = async |(payment, receipt): (&Payment, &mut Receipt)| {
-            let (Some(id), Outcome::Approved(approval)) = (receipt.id, &mut receipt.outcome) else { return };
-            let Some((paid, all)) = self.find_earlier(payment, id, approval.height.is_some()).await else { return };
-            receipt.refunded = paid.refunded;
-            if paid.from != payment.from {
-                approval.origin = self.directory.serving_node(paid.from.home());
-                receipt.payer = Some(paid.from);
-            }
-            // If two sites have paid the order and one payment is refunded, the other one still pays it.
-            if paid.is_refunded()
-                && let Some(other) = all.iter().find(|other| paid.is_paid_again_by(other) && !other.is_refunded())
-                && let Some(found) = self.find_approval(other.id, Payer::Part(other.from)).await
-            {
-                let cause = Some(Cause::PaidBefore(other.id));
-                *receipt = Receipt { cause, refunded: other.refunded, paid: receipt.paid, ..found };
+        let describe = async |(payment, result): (&Payment, &mut Result<Receipt, ClientError>)| {
+            let corrected = match result {
+                Ok(receipt) => self.describe_paid_before(payment, receipt, kind).await,
+                Err(_) => self.find_despite_conflict(payment, kind).await.map(Ok),
+            };
+            if let Some(corrected) = corrected {
+                *result = corrected;
             }
         };
         iter(earlier).for_each_concurrent(SEARCHES_MAX, describe).await;
+    }
+
+    /// Completes the receipt of an earlier payment. Returns another result if two sites have paid the order, and
+    /// refunds have left more of the other payment. A site knows only one of the two, and their amounts may differ.
+    async fn describe_paid_before(
+        &self,
+        payment: &Payment,
+        receipt: &mut Receipt,
+        kind: RequestKind,
+    ) -> Option<Result<Receipt, ClientError>> {
+        let (Some(id), Outcome::Approved(approval)) = (receipt.id, &mut receipt.outcome) else { return None };
+        let (paid, all) = self.find_earlier(payment, id, approval.height.is_some()).await?;
+        receipt.refunded = paid.refunded;
+        if paid.from != payment.from {
+            approval.origin = self.directory.serving_node(paid.from.home());
+            receipt.payer = Some(paid.from);
+        }
+        let others = all.iter().filter(|other| paid.is_paid_again_by(other) && other.to == paid.to);
+        let other =
+            others.max_by_key(|other| (other.kept() > paid.kept(), kind.is_paid_by(payment, other), other.kept()))?;
+        if paid.kept() == paid.amount || other.kept() <= paid.kept() {
+            return None;
+        }
+        if kind.is_paid_by(payment, other) {
+            return self.receipt_of_earlier(other, kind).await.map(Ok);
+        }
+        // The result is that of an order with only the remaining payment.
+        (paid.is_refunded() && kind != RequestKind::InGroup).then_some(Err(ClientError::Conflict(payment.id)))
+    }
+
+    /// Finds the payment of an order that two sites have paid, if the site that reported a conflict knows the other one.
+    async fn find_despite_conflict(&self, payment: &Payment, kind: RequestKind) -> Option<Receipt> {
+        let reference = payment.details.reference.as_deref()?;
+        let all = self.referred_at(Some(payment.from.home()), reference, WITHIN).await.ok()?.told;
+        let is_one_of_two = |paid: &&Referred| all.iter().any(|other| paid.is_paid_again_by(other));
+        let fitting = all.iter().filter(|paid| kind.is_paid_by(payment, paid) && !paid.is_refunded());
+        self.receipt_of_earlier(fitting.filter(is_one_of_two).max_by_key(|paid| paid.kept())?, kind).await
+    }
+
+    async fn receipt_of_earlier(&self, earlier: &Referred, kind: RequestKind) -> Option<Receipt> {
+        let found = self.find_approval(earlier.id, Payer::Part(earlier.from)).await?;
+        let paid = (kind == RequestKind::UpTo).then_some(earlier.amount);
+        Some(Receipt { cause: Some(Cause::PaidBefore(earlier.id)), refunded: earlier.refunded, paid, ..found })
     }
 
     /// Finds the payment `id`, which has the same account, payee and reference as `payment`. Also returns all payments
@@ -79,5 +161,43 @@ impl Client {
             }
         }
         None
+    }
+}
+
+/// A settled payment, with the refunds that a node has reported for its id.
+pub(super) struct Refundable<'a> {
+    /// The payer's account, the payee and the id. A refund names no more than these.
+    key: (AccountId, AccountId, TransferId),
+    time_ms: u64,
+    amount: Amount,
+    refunded: &'a mut Option<Amount>,
+}
+
+impl<'a> Refundable<'a> {
+    /// Returns `None` for an unsettled payment, which cannot be refunded.
+    pub(super) fn of_referred(payment: &'a mut Referred) -> Option<Self> {
+        let Referred { id, from, to, amount, height, time_ms, refunded, .. } = payment;
+        let key = (from.purse(), *to, *id);
+        (*height > Height(0)).then_some(Self { key, time_ms: *time_ms, amount: *amount, refunded })
+    }
+
+    pub(super) fn of_listed(payment: &'a mut ListedPayment) -> Self {
+        let ListedPayment { id, from, to, amount, time_ms, refunded, .. } = payment;
+        Self { key: (*from, *to, *id), time_ms: *time_ms, amount: *amount, refunded }
+    }
+}
+
+/// Divides the refunds of an id among the payments that several sites have made with it. Nodes report the whole sum for
+/// each of them. The latest payment is the duplicate, so it is refunded first.
+pub(super) fn divide_refunds<'a>(payments: impl Iterator<Item = Refundable<'a>>) {
+    let mut payments: Vec<_> = payments.filter(|payment| payment.refunded.is_some()).collect();
+    payments.sort_by_key(|payment| (payment.key, Reverse(payment.time_ms)));
+    for same_id in payments.chunk_by_mut(|one, other| one.key == other.key).filter(|same_id| same_id.len() > 1) {
+        let mut left = same_id.iter().filter_map(|payment| *payment.refunded).max().unwrap_or_default();
+        for payment in same_id {
+            let part = left.min(payment.amount);
+            *payment.refunded = Some(part);
+            left = left.checked_sub(part).unwrap_or_default();
+        }
     }
 }

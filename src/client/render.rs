@@ -227,10 +227,13 @@ pub(crate) fn outcome_text(outcome: &json::OutcomeJson) -> String {
 
 /// Returns the refunds of a payment as text that follows its outcome. Empty if there are none.
 pub(crate) fn refunded_text(outcome: &json::OutcomeJson) -> String {
-    outcome
-        .refunded
-        .map(|refunded| format!("; {} of it came back", outcome.payer_unit.show(refunded)))
-        .unwrap_or_default()
+    refunds_text(outcome.refunded, outcome.payer_unit)
+}
+
+/// Returns the sum of a payment's refunds as the end of its line. Empty if there is none.
+pub(crate) fn refunds_text(refunded: Option<Amount>, unit: Unit) -> String {
+    let refunded = refunded.filter(|refunded| *refunded > Amount::ZERO);
+    refunded.map(|refunded| format!("; {} of it came back", unit.show(refunded))).unwrap_or_default()
 }
 
 /// Returns the amounts of a payment up to a price as text that follows its outcome. Empty for other requests.

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::error::{ClientError, NodeError};
 use super::reads::{MoreAnswers, Retry, too_old};
+use super::refunds::{Refundable, divide_refunds};
 use super::{Client, Findings, FromNode, moment_after};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{
@@ -199,6 +200,7 @@ impl Client {
             }
         }
         let mut found: Vec<_> = found.into_values().collect();
+        divide_refunds(found.iter_mut().filter_map(Refundable::of_referred));
         found.sort_by_key(|payment| Reverse(payment.time_ms));
         found.truncate(REFERRED_MAX);
         Ok(Findings::new(found, heard, not_heard))
@@ -213,9 +215,10 @@ impl Client {
     ) -> Result<FromNode<Vec<Referred>>, ClientError> {
         let ask = || CallBody::Refer { reference: reference.into() };
         let FromNode { node, told: response } = self.ask_any(node, ask, deadline).await?;
-        let ReplyBody::Referred(payments) = response else {
+        let ReplyBody::Referred(mut payments) = response else {
             return Err(self.unexpected_response(node, "payments with a reference"));
         };
+        divide_refunds(payments.iter_mut().filter_map(Refundable::of_referred));
         Ok(FromNode { node, told: payments })
     }
 

@@ -29,9 +29,10 @@ impl Client {
         let (is_routed, payment) = (payment.is_order_at_site(), &Payment { from: payer, ..payment.clone() });
         let Payment { id, from, to, amount: price, .. } = *payment;
         let order = UpToPrice(DescribedTransfer(Transfer(id, from, to, price), &payment.details));
-        let mut receipts = self.orders(&[order], Wait::Local, (left(), true)).await;
-        self.describe_earlier(std::slice::from_ref(payment), &mut receipts).await;
-        let mut receipt = receipts.pop().unwrap_or_else(|| Ok(interrupted(id)))?;
+        let mut result =
+            self.orders(&[order], Wait::Local, (left(), true)).await.pop().unwrap_or_else(|| Ok(interrupted(id)));
+        self.describe_earlier_up_to(payment, &mut result).await;
+        let mut receipt = result?;
         receipt.payer = receipt.payer.or(is_routed.then_some(payer));
         if has_expired(&receipt) {
             receipt = Receipt { payer: receipt.payer, ..self.resolve_up_to(payment, left()).await? };

@@ -280,6 +280,10 @@ async fn statement_page(
     }
     (query.from_ms, query.before, query.count) = (from_ms.0, before.map(|before| before.0), count);
     query.to_ms = to_ms.map_or(u64::MAX, |to_ms| to_ms.0);
+    if query.before.is_some() {
+        // Another node may have answered the previous page. One that is behind would skip entries.
+        client.learn_heights(within_ms.0).await;
+    }
     let heard = client.statement_page(&query, within_ms.0).await?;
     let (node, page) = (heard.node, heard.told);
     Ok(web::Json(AccountStatement {

@@ -132,8 +132,8 @@ async fn pay_together(
     let checked = check_all(transfers, key, &client, within).await?;
     let within = until.saturating_duration_since(Instant::now());
     let payments: Vec<_> = checked.iter().flatten().map(|(_, payment)| payment.clone()).collect();
-    let home = payments.first().map(|payment| payment.from.home());
-    let has_one_home = payments.iter().all(|payment| Some(payment.from.home()) == home);
+    let payers: Vec<_> = payments.iter().map(|payment| payment.from).collect();
+    let has_one_home = client.find_two_homes(&payers, within).await.is_none();
     let has_order_at_site = payments.iter().any(Payment::is_order_at_site);
     if payments.len() < checked.len() || !has_one_home || has_order_at_site {
         let why = match has_one_home {

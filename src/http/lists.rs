@@ -1,5 +1,7 @@
 //! Requests for lists of accounts and of payments.
 
+use std::time::Duration;
+
 use actix_web::{get, web};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -23,6 +25,11 @@ pub(super) struct AccountsParams {
     /// Account after which the page begins: `next` of the previous page [default: the first page].
     #[param(required = false)]
     after: Option<AccountId>,
+    /// `height` of the previous page. The page comes from no shorter chain [default: with `after`, the greatest height
+    /// among the nodes that respond].
+    #[serde(default)]
+    #[param(value_type = u64, required = false)]
+    seen: NumberParam,
     /// Maximum number of accounts.
     #[param(value_type = u64, required = false, minimum = 1, maximum = 1000, default = 100)]
     count: Option<u64>,
@@ -48,7 +55,8 @@ pub(super) struct AccountList {
 
 /// Lists the settled accounts that the caller may read, with their states and balances.
 ///
-/// The pages skip and repeat no account, also while accounts are opened, and if other nodes answer later pages.
+/// The pages skip and repeat no account, also while accounts are opened, and if other nodes answer later pages. A
+/// node that is cut off can only be sure of that with `seen`.
 #[utoipa::path(
     tag = "accounts",
     params(AccountsParams),
@@ -59,11 +67,13 @@ pub(super) async fn list_accounts(
     caller: HttpCaller,
     params: web::Query<AccountsParams>,
 ) -> Result<web::Json<AccountList>, Problem> {
-    let AccountsParams { prefix, after, count, within_ms } = params.into_inner();
+    let AccountsParams { prefix, after, seen, count, within_ms } = params.into_inner();
     let all = AccountsQuery::with_prefix(&prefix.unwrap_or_default());
     let all = all.map_err(|error| Problem::usage(format!("prefix: {error}")))?;
-    let query = AccountsQuery { after, count: check_count(count.unwrap_or(all.count))?, ..all };
-    let FromNode { node, told: page } = caller.client().await?.list_accounts(&query, within_ms.0).await?;
+    let query = AccountsQuery { after, seen: Height(seen.0), count: check_count(count.unwrap_or(all.count))?, ..all };
+    let client = caller.client().await?;
+    check_in_chain(&client, ("seen", query.seen), within_ms.0).await?;
+    let FromNode { node, told: page } = client.list_accounts(&query, within_ms.0).await?;
     let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
     Ok(web::Json(AccountList { height: page.height, node, accounts, next: page.next }))
 }
@@ -171,23 +181,20 @@ pub(super) async fn list_payments(
 ) -> Result<web::Json<PaymentList>, Problem> {
     let (within, query) = (params.within_ms.0, params.into_inner().query()?);
     let client = caller.client().await?;
-    if let Some(before) = query.before {
-        check_in_chain(&client, before).await?;
+    if let Some(PaymentCursor(height, _)) = query.before {
+        check_in_chain(&client, ("before", height), within).await?;
     }
     let FromNode { node, told: page } = client.list_payments(&query, within).await?;
     let (payments, next) = (page.payments.iter().map(ListedPaymentJson::from).collect(), page.next);
     Ok(web::Json(PaymentList { height: page.height, node, payments, next: next.map(|next| next.to_string()) }))
 }
 
-/// Rejects a cursor whose block no node has, such as one from before a restore. A retry would never succeed.
-async fn check_in_chain(client: &Client, PaymentCursor(height, _): PaymentCursor) -> Result<(), Problem> {
-    if height <= client.seen() {
-        return Ok(());
-    }
-    let report = client.status().await?;
-    match report.nodes.values().all(|status| status.as_ref().is_some_and(|status| status.height < height)) {
+/// Rejects a parameter that names a block which no node has, such as one from before a restore. A retry would never
+/// succeed.
+async fn check_in_chain(client: &Client, (name, height): (&str, Height), within: Duration) -> Result<(), Problem> {
+    match client.lacks_block(height, within).await {
         true => {
-            Err(Problem::not_found("unknown_block", format!("before: there is no block {height}; begin without it")))
+            Err(Problem::not_found("unknown_block", format!("{name}: there is no block {height}; begin without it")))
         }
         false => Ok(()),
     }

@@ -164,12 +164,16 @@ pub struct ListedPayment {
     pub time_ms: u64,
     /// Reference, note, and the payment that this one refunds.
     pub details: Details,
+    /// The sum of its settled refunds. `None` if there is none, or if the node runs 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refunded: Option<Amount>,
 }
 
 impl ListedPayment {
     /// Returns a payment of the first block without details, at the time in its id.
     pub fn new(id: TransferId, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        Self { id, from, at: None, to, amount, height: Height(1), time_ms: id.unix_ms(), details: Details::default() }
+        let (at, details, refunded) = Default::default();
+        Self { id, from, at, to, amount, height: Height(1), time_ms: id.unix_ms(), details, refunded }
     }
 }
 

@@ -15,6 +15,7 @@ mod load;
 mod process;
 mod proxy;
 
+mod causes;
 mod configuration;
 mod crashes;
 mod deadlines;
@@ -39,6 +40,8 @@ mod names;
 mod one_down;
 mod operators;
 mod own_ids;
+mod pages;
+mod paid_twice;
 mod partitions;
 #[cfg(feature = "http")]
 mod recipes;

@@ -41,7 +41,7 @@ impl Answerer {
                 continue;
             }
             for paid in settled.iter_mut().filter(|_| is_exact) {
-                let more = refunds.get(&(paid.to, paid.id)).copied().unwrap_or_default();
+                let more = refunds.get(&(paid.to, paid.id, paid.from.purse())).copied().unwrap_or_default();
                 paid.refunded = paid.refunded.and_then(|refunded| refunded.checked_add(more));
             }
             found.retain(|one| settled.iter().all(|other| (other.id, other.from) != (one.id, one.from)));
@@ -64,8 +64,8 @@ impl Answerer {
 struct Unsettled {
     /// The payments with the reference, the newest first.
     found: Vec<Referred>,
-    /// All refunds, by the account that gives back and the id of the payment.
-    refunds: BTreeMap<(AccountId, TransferId), Amount>,
+    /// All refunds, by the account that gives back, the id of the payment, and its payer.
+    refunds: BTreeMap<(AccountId, TransferId, AccountId), Amount>,
 }
 
 impl Service {
@@ -81,7 +81,7 @@ impl Service {
                 let (id, Action::Transfer { from, to, amount }) = (operation.id, operation.action) else { continue };
                 let Some(details) = extras.details(*seq) else { continue };
                 if let Some(payment) = details.refund_of {
-                    let sum = refunds.entry((from, payment)).or_default();
+                    let sum = refunds.entry((from, payment, to.purse())).or_default();
                     *sum = sum.checked_add(amount).unwrap_or(*sum);
                 }
                 if details.reference.as_deref().is_none_or(|used| canonical(used) != wanted) {

@@ -45,7 +45,8 @@ impl ListAccounts {
         let all = AccountsQuery::with_prefix(prefix).map_err(|error| Failure::usage(error.to_string()))?;
         let client = self.nodes.client()?;
         let fetch = async |next: Option<AccountId>, count| {
-            let query = AccountsQuery { after: next.or(self.after), count, ..all.clone() };
+            let seen = next.map_or(all.seen, |_| client.seen());
+            let query = AccountsQuery { after: next.or(self.after), count, seen, ..all.clone() };
             let FromNode { node, told: page } = client.list_accounts(&query, self.deadline.deadline).await?;
             Ok(ListPage { node, height: page.height, rows: page.accounts, next: page.next })
         };

@@ -7,8 +7,9 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::Zone;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
-use crate::client::render::{details_text, transfer_text};
+use crate::client::render::{details_text, refunds_text, transfer_text};
 use crate::client::{Findings, Referred};
+use crate::types::shell::paxbank;
 use crate::types::{Amount, Height, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -63,24 +64,26 @@ impl Find {
 }
 
 fn line(referred: &Referred) -> String {
-    let Referred { id, from, to, amount, height, time_ms, details, .. } = referred;
+    let Referred { id, from, to, amount, height, time_ms, details, refunded, .. } = referred;
     let what = transfer_text(*from, *to, *amount);
     let settled = match height {
         Height(0) => "not settled yet".to_owned(),
         height => format!("settled in block {height}"),
     };
-    format!("{}  {what}{}, {settled}  id {id}", Zone::UTC.text(*time_ms), details_text(Some(details)))
+    let refunds = refunds_text(*refunded, Unit::of(*from));
+    format!("{}  {what}{}, {settled}{refunds}  id {id}", Zone::UTC.text(*time_ms), details_text(Some(details)))
 }
 
 /// Returns the line that follows a payment if it has paid an order again. Empty for all other payments.
 fn duplicate_text(findings: &Findings<Referred>, paid: &Referred) -> String {
     let Some(first) = findings.duplicate_of(paid) else { return String::new() };
-    let left = paid.amount.checked_sub(paid.refunded.unwrap_or_default()).filter(|left| *left > Amount::ZERO);
+    let left = Some(paid.kept()).filter(|left| *left > Amount::ZERO);
     let advice = left.map_or_else(
         || "this one is refunded".to_owned(),
         |left| {
             let (typed, account) = (Unit::of(paid.from).digits(left), paid.from.purse());
-            format!("to refund this one: paxbank transfer {} {account} {typed} --for {}", paid.to, paid.id)
+            let refund = paxbank("transfer").arg(paid.to).arg(account).arg(typed).option("for", paid.id);
+            format!("to refund this one: {refund}")
         },
     );
     format!("\n  Paid twice: another site was first, with the id {}; {advice}", first.id)

@@ -12,9 +12,9 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::{PeriodArgs, Zone};
 use crate::cli::{Failure, Finished, Output};
 use crate::client::json;
-use crate::client::render::{details_text, transfer_text};
+use crate::client::render::{details_text, refunds_text, transfer_text};
 use crate::client::{Client, FromNode, ListedPayment, PaymentCursor, PaymentsQuery};
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, Unit};
 
 const EXAMPLES: &str = "Examples:
   paxbank payments --from 2026-11-01 --to 2026-11-30 --payee shop@B
@@ -29,7 +29,8 @@ Amounts are in the unit of the account that a condition names, and otherwise in 
 
 A payment is listed once a block has settled it. To find an unsettled one by its reference, use paxbank find.
 
-Exit status: 0 answered, also without any payment, 2 wrong use, or no node keeps an index, 3 no node could answer.";
+Exit status: 0 answered, also without any payment, 2 wrong use, or no node keeps an index, or the position is beyond the
+chain, 3 no node could answer.";
 
 /// Lists settled payments by period, account, reference, note or amount.
 #[derive(Args)]
@@ -118,8 +119,10 @@ impl ListPayments {
     }
 }
 
-fn line(ListedPayment { id, from, at, to, amount, time_ms, details, .. }: &ListedPayment, zone: &Zone) -> String {
+fn line(payment: &ListedPayment, zone: &Zone) -> String {
+    let ListedPayment { id, from, at, to, amount, time_ms, details, refunded, .. } = payment;
+    let refunds = refunds_text(*refunded, Unit::of(*from));
     let site = at.map(|site| format!(" at {site}")).unwrap_or_default();
     let what = transfer_text(*from, *to, *amount);
-    format!("{}  {what}{site}{}  id {id}", zone.text(*time_ms), details_text(Some(details)))
+    format!("{}  {what}{site}{}{refunds}  id {id}", zone.text(*time_ms), details_text(Some(details)))
 }

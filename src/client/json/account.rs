@@ -339,6 +339,12 @@ pub(crate) struct PaymentJson {
     pub(crate) time_ms: u64,
     #[serde(flatten)]
     details: DetailsJson,
+    /// The sum of its refunds. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refunded: Option<Amount>,
+    /// `refunded` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refunded_text: Option<Digits>,
     /// An earlier payment of the same account with this reference, by another site. The order is paid twice: refund
     /// this payment.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -349,6 +355,7 @@ impl From<&Referred> for PaymentJson {
     fn from(referred: &Referred) -> Self {
         let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
         let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&referred.details)));
+        let refunded = referred.refunded.filter(|refunded| *refunded > Amount::ZERO);
         Self {
             id,
             from,
@@ -360,6 +367,8 @@ impl From<&Referred> for PaymentJson {
             time: time(time_ms),
             time_ms,
             details,
+            refunded,
+            refunded_text: refunded.map(Digits),
             duplicate_of: None,
         }
     }

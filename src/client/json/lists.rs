@@ -72,12 +72,19 @@ pub(crate) struct ListedPaymentJson {
     time_ms: u64,
     #[serde(flatten)]
     details: DetailsJson,
+    /// The sum of its refunds. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refunded: Option<Amount>,
+    /// `refunded` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refunded_text: Option<Digits>,
 }
 
 impl From<&ListedPayment> for ListedPaymentJson {
     fn from(listed: &ListedPayment) -> Self {
         let ListedPayment { id, from, at, to, amount, height, time_ms, .. } = *listed;
         let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&listed.details)));
+        let refunded = listed.refunded.filter(|refunded| *refunded > Amount::ZERO);
         Self {
             id,
             from,
@@ -90,6 +97,8 @@ impl From<&ListedPayment> for ListedPaymentJson {
             time: time(time_ms),
             time_ms,
             details,
+            refunded,
+            refunded_text: refunded.map(Digits),
         }
     }
 }

@@ -185,7 +185,7 @@ impl OutcomeJson {
                 ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
             },
             Outcome::Refused(reason) => {
-                let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit);
+                let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit).ended_by(receipt.site_clock_ms);
                 Self::without_entry(id, OutcomeCode::Refused, reason.accepting_ids_from(receipt.ids_from_ms))
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
@@ -225,7 +225,11 @@ impl OutcomeJson {
                 return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found);
             }
         };
-        Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), found.from).described_by(found)
+        let mut outcome = Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), found.from);
+        if matches!(found.action(), Action::Hold { .. }) {
+            outcome.reason = outcome.reason.map(ReasonJson::of_recorded_hold);
+        }
+        outcome.described_by(found)
     }
 
     /// Adds the accounts and the amount of a payment.

@@ -57,9 +57,25 @@ impl ReasonJson {
     /// Adds the time from which the home accepts new ids again.
     pub(super) fn accepting_ids_from(self, ids_from_ms: Option<u64>) -> Self {
         let Some(from_ms) = ids_from_ms else { return self };
-        let from = format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(from_ms.div_ceil(1_000).min(LAST_SECOND)));
+        let from = time_text(from_ms.div_ceil(1_000));
         let advice = format!("; it accepts ids from {from} on: wait until then, or leave the id out");
         Self { message: self.message.map(|message| message + &advice), ids_from_ms, ..self }
+    }
+
+    /// Explains the refusal of a hold by its end, if that has passed by this time of its site.
+    pub(super) fn ended_by(self, site_clock_ms: Option<u64>) -> Self {
+        let Some(now) = site_clock_ms.map(|clock_ms| time_text(clock_ms / 1_000)) else { return self };
+        let message = format!(
+            "the end of the hold has passed by the clock of its site, which shows {now}, so nothing is held; set that \
+             clock if it is wrong (NTP), or make a new hold with a later end"
+        );
+        Self { message: Some(message), ..self }
+    }
+
+    /// Explains the refusal of a hold whose end is unknown. A site does not record why the hold came too late.
+    pub(super) fn of_recorded_hold(self) -> Self {
+        let message = "its deadline or the end of the hold had passed by the clock of its site, so nothing is held";
+        if *self.code == *Cause::TooLate.code() { Self { message: Some(message.to_owned()), ..self } } else { self }
     }
 
     /// Returns the reason for an unknown outcome if nodes did not respond that may have approved the payment.
@@ -99,4 +115,8 @@ impl ReasonJson {
             Reason::AmountZero | Reason::SameAccount => bare,
         }
     }
+}
+
+fn time_text(unix_seconds: u64) -> String {
+    format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(unix_seconds.min(LAST_SECOND))).to_string()
 }

@@ -114,9 +114,9 @@ impl ClientOrder for DescribedTransfer<'_> {
     }
 }
 
-/// A payment of a group that is made as a whole, or not at all.
+/// A payment of a group that is made as a whole, or not at all, and the home to which the whole group is sent.
 #[derive(Clone, Copy)]
-pub(in crate::client) struct Together<'a>(pub(in crate::client) DescribedTransfer<'a>);
+pub(in crate::client) struct Together<'a>(pub(in crate::client) DescribedTransfer<'a>, pub(in crate::client) NodeId);
 
 impl ClientOrder for Together<'_> {
     const PER_CALL_MAX: usize = TOGETHER_MAX;
@@ -129,7 +129,7 @@ impl ClientOrder for Together<'_> {
     }
 
     fn home(&self) -> NodeId {
-        self.0.home()
+        self.1
     }
 
     fn is_extended(&self) -> bool {
@@ -137,7 +137,7 @@ impl ClientOrder for Together<'_> {
     }
 
     fn ask(orders: &[Self], terms: Terms) -> CallBody {
-        let described: Vec<_> = orders.iter().map(|Self(described)| *described).collect();
+        let described: Vec<_> = orders.iter().map(|Self(described, _)| *described).collect();
         let mut ask = DescribedTransfer::ask(&described, terms);
         // A single payment is not a group. It may be left over from a group whose other payments have been answered.
         if let CallBody::Pay { details, transfers, .. } = &mut ask

@@ -17,7 +17,7 @@ use super::zones::ZONE_ROWS;
 use crate::ledger::Details;
 use crate::ledger::details::canonical;
 use crate::types::text::SearchText;
-use crate::types::{AccountId, Height};
+use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery};
 use crate::wire::lists::page_len;
 
@@ -76,6 +76,10 @@ impl ChainIndex {
             }
             _ => None,
         };
+        for payment in &mut search.found {
+            let refunded = self.refunded_by(payment.to, payment.from, payment.id)?;
+            payment.refunded = Some(refunded).filter(|refunded| *refunded > Amount::ZERO);
+        }
         Ok(PaymentsPage { height: self.height, payments: search.found, next })
     }
 
@@ -233,7 +237,7 @@ impl Search<'_> {
             && is(query.payee, &[to, credited])
             && (self.access.may_read(debited) || self.access.may_read(credited));
         let at = (debited != from).then(|| debited.home());
-        is_wanted.then_some(ListedPayment { id, from, at, to, amount, height, time_ms, details })
+        is_wanted.then_some(ListedPayment { id, from, at, to, amount, height, time_ms, details, refunded: None })
     }
 }
 

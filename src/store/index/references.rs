@@ -13,6 +13,7 @@ use super::book::ChainIndex;
 use super::past::PAGE_READS;
 use super::row::{DETAILS_ROWS_MAX, DetailsRow, Row, Side, decode_details};
 use crate::ledger::details::canonical;
+use crate::ledger::home::sum;
 use crate::ledger::{Details, Paid, Used};
 use crate::types::{AccountId, Amount, Height, TransferId};
 use crate::wire::client::Referred;
@@ -223,6 +224,13 @@ impl ChainIndex {
             true
         })?;
         Ok((sum, by_this))
+    }
+
+    /// Returns the sum that all parts of `payee` refunded to `payer` for the payments with this id.
+    pub(super) fn refunded_by(&self, payee: AccountId, payer: AccountId, payment: TransferId) -> io::Result<Amount> {
+        let parts = self.purse_accounts(payee).into_iter().filter_map(|part| self.accounts.number(part));
+        let sums = parts.map(|part| Ok(self.refunded(part, (payer, payment), payment)?.0));
+        Ok(sum(sums.collect::<io::Result<Vec<_>>>()?))
     }
 
     /// Returns the payments that an account got from `payer` under one id, and the sum of its refunds.

@@ -141,7 +141,7 @@ impl RunFile {
         let ids = Ids::new(run);
         let kept = kept.filter(|_| !checked.is_paid_once());
         let mut lines = checked.into_lines(ids, records_details)?;
-        let together = self.together.then(|| together::all(&mut lines)).transpose()?;
+        let together = if self.together { Some(together::all(&client, &mut lines, within).await?) } else { None };
         let signals = Signals::new()?;
         kept.as_ref().map_or(Ok(()), |kept| kept.keep(run))?;
         // The id is printed before anything is sent, with every output format: without it, an interrupted run could

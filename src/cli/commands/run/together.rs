@@ -16,7 +16,11 @@ use crate::types::TransferId;
 use crate::types::text::printable;
 
 /// Returns all lines, or fails if they cannot be paid together.
-pub(super) fn all(lines: &mut TransferLines) -> Result<Vec<TransferLine>, Failure> {
+pub(super) async fn all(
+    client: &Client,
+    lines: &mut TransferLines,
+    within: Duration,
+) -> Result<Vec<TransferLine>, Failure> {
     let read = lines.take(TOGETHER_MAX + 1).collect::<Result<Vec<TransferLine>, _>>();
     let lines = read.map_err(|error| Failure::usage(format!("the lines cannot be read back: {error}")))?;
     if lines.len() > TOGETHER_MAX {
@@ -24,8 +28,8 @@ pub(super) fn all(lines: &mut TransferLines) -> Result<Vec<TransferLine>, Failur
             format!("--together: a file has up to {TOGETHER_MAX} lines that are paid together; nothing was sent");
         return Err(Failure::usage(message));
     }
-    if let Some(other) = lines.iter().find(|line| line.triplet.from.home() != lines[0].triplet.from.home()) {
-        let (first, other) = (lines[0].triplet.from, other.triplet.from);
+    let payers: Vec<_> = lines.iter().map(|line| line.triplet.from).collect();
+    if let Some([first, other]) = client.find_two_homes(&payers, within).await {
         let message =
             format!("--together: all payers have one home, and {first} and {other} have not; nothing was sent");
         return Err(Failure::usage(message));

@@ -1,0 +1,31 @@
+//! Holds whose end has passed by the clock of their site. The site refuses them like requests that missed their
+//! deadline, so the client compares the end with that clock.
+
+use std::collections::BTreeMap;
+
+use super::{Client, ClientError, Payment, Receipt};
+use crate::ledger::Cause;
+
+impl Client {
+    /// Sets [`Receipt::site_clock_ms`] in the receipts of holds that were refused because of their end.
+    pub(super) async fn describe_passed_ends(
+        &self,
+        payments: &[Payment],
+        receipts: &mut [Result<Receipt, ClientError>],
+    ) {
+        let mut clocks = BTreeMap::new();
+        for (payment, receipt) in payments.iter().zip(receipts) {
+            let (Some(until_ms), Ok(receipt)) = (payment.details.until_ms, receipt) else { continue };
+            if receipt.cause != Some(Cause::TooLate) {
+                continue;
+            }
+            let site = payment.from.home();
+            let clock_ms = match clocks.get(&site) {
+                Some(clock_ms) => *clock_ms,
+                None => self.clock_for_ids(site).await,
+            };
+            clocks.insert(site, clock_ms);
+            receipt.site_clock_ms = clock_ms.filter(|clock_ms| until_ms <= *clock_ms);
+        }
+    }
+}
