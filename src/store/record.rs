@@ -31,8 +31,8 @@ pub const WAL_VERSION: u8 = 2;
 /// the database reject the store because of this number, before they change anything.
 const BLOCKS_FILE_VERSION: u8 = 2;
 
-/// The lowest format of a [`LogBatch`] that needs a higher level than the chain has (L12). Programs up to 0.4.0 would put
-/// its entries into invalid blocks, so they must reject the store.
+/// The lowest format of a [`LogBatch`] that needs a higher level than the chain has (L12). Programs up to 0.4.0 would
+/// put its entries into invalid blocks, so they must reject the store.
 const LOG_AHEAD_VERSION: u8 = LEVEL_FIFTH;
 
 const CHECKSUM_BYTES: usize = 16;

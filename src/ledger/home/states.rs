@@ -61,8 +61,8 @@ impl Home {
         self.finish(step)
     }
 
-    /// Remembers the freezes of this home that a node of release 0.3.0 forgets with this block (L9). Such a node gives a
-    /// new share the state of the account's own part, and the whole purse the state of the last entry.
+    /// Remembers the freezes of this home that a node of release 0.3.0 forgets with this block (L9). Such a node gives
+    /// a new share the state of the account's own part, and the whole purse the state of the last entry.
     pub(super) fn find_freezes_to_repeat(&mut self, block: &Block) {
         // No such node reads a higher level, and a lower one has no freezes.
         if self.bank.level() != LEVEL_WITH_UNIT || self.holds.open().states().next().is_none() {

@@ -111,8 +111,8 @@ async fn lost_after(
 
 /// The lines that repeat lost approvals: rows of a file of payments, and commands as its comments.
 ///
-/// A hold that is made again gets a new id, which no line can name. So each lost hold is followed through its changes to
-/// its end, and only the result is listed.
+/// A hold that is made again gets a new id, which no line can name. So each lost hold is followed through its changes
+/// to its end, and only the result is listed.
 #[derive(Default)]
 struct Repetitions {
     /// The lines in the order of the log. A line is removed if a later entry overrides it.
