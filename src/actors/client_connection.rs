@@ -29,7 +29,7 @@ use actix::{
     Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle,
 };
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -43,7 +43,7 @@ use crate::wire::access::Access;
 use crate::wire::client::{Failure, FailureCode, Outcome, ReplyBody, TRANSFERS_MAX};
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
-use questions::ClientQuestion;
+use questions::QuestionQueues;
 use socket::Outcomes;
 use up_to::Gathering;
 
@@ -58,6 +58,7 @@ mod opening;
 mod orders;
 mod pulse;
 pub(crate) mod questions;
+mod recall;
 mod referred;
 mod search;
 mod service;
@@ -155,9 +156,9 @@ pub struct ClientConnection {
     closing: bool,
     /// Future that waits for the next call.
     listening: Option<SpawnHandle>,
-    /// The queue of `answerer`, the task that answers questions.
-    questions: Option<mpsc::Sender<ClientQuestion>>,
-    answerer: Option<Task>,
+    /// The queues of `answerers`, the tasks that answer questions.
+    questions: Option<QuestionQueues>,
+    answerers: Option<[Task; 2]>,
     writer: Option<Task>,
 }
 
@@ -213,7 +214,7 @@ impl ClientConnection {
             closing: false,
             listening: None,
             questions: None,
-            answerer: None,
+            answerers: None,
             writer: None,
         }
     }
@@ -357,7 +358,7 @@ impl ClientConnection {
         }
         // The last questions are still answered if that does not take long.
         if self.questions.take().is_some() {
-            ctx.run_later(FAREWELL, |actor, _| actor.answerer = None);
+            ctx.run_later(FAREWELL, |actor, _| actor.answerers = None);
         }
         self.closing = true;
         if self.writer.is_none() {

@@ -391,6 +391,8 @@ impl Node {
             whole_balance: self.ledger.clone().recipient(),
             log: self.ledger.clone().recipient(),
             trace: self.ledger.clone().recipient(),
+            recall: self.ledger.clone().recipient(),
+            cannot_write: self.persistence.clone().recipient(),
             collect: self.ledger.clone().recipient(),
             change: self.ledger.clone().recipient(),
             add_unit: self.ledger.clone().recipient(),

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, READS_EXTENDED, Transfer};
+use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, READS_EXTENDED, RECALLS, Transfer};
 use crate::ledger::Details;
 use crate::types::{AccountId, TransferId};
 
@@ -93,6 +93,7 @@ impl CallBody {
                 ("holds", KNOWS_ALL_SITES, Right::Read(*account), About(account), Question)
             }
             Self::Trace { id } => ("outcome", FIRST, Right::Known, About(id), Lookup),
+            Self::Recall { .. } => ("recall", RECALLS, Right::Known, Never, Question),
             Self::Balance { account, .. } => ("balance", FIRST, Right::Read(*account), About(account), Lookup),
             Self::WholeBalance { account, .. } => {
                 ("balance", KNOWS_ALL_SITES, Right::Read(*account), About(account), Lookup)

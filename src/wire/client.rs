@@ -25,6 +25,7 @@ pub use super::lists::{
 };
 pub use super::members::{MemberStatus, PeerStatus, PeerStatuses};
 pub use super::outcome::Outcome;
+pub use super::recall::{Condition, Known, RECALLED_MAX};
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::statement::{Referred, STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 pub use super::status::{Levels, State, Status};
@@ -32,7 +33,7 @@ pub use super::version::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
     TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
 };
-pub(crate) use super::version::{KNOWS_FURTHER_UNITS, READS_EXTENDED, STANDS_IN};
+pub(crate) use super::version::{KNOWS_FURTHER_UNITS, READS_EXTENDED, RECALLS, STANDS_IN};
 pub use super::welcome::Welcome;
 use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance};
 use crate::types::codec::{DecodeError, Reader};
@@ -231,6 +232,12 @@ pub enum CallBody {
     Trace {
         /// The id.
         id: TransferId,
+    },
+    /// Asks whether the node can decide requests now, and what it remembers of some ids. Answered by
+    /// [`ReplyBody::Recalled`] in every state, without waiting for earlier questions. Version 7.
+    Recall {
+        /// At most [`RECALLED_MAX`] ids, each with an account of this node.
+        ids: Vec<(TransferId, AccountId)>,
     },
     /// Reads a balance. Answered by [`ReplyBody::Balance`].
     Balance {
@@ -434,6 +441,15 @@ pub enum ReplyBody {
         height: Height,
         /// The traces.
         traces: Vec<Found>,
+    },
+    /// Answer to [`CallBody::Recall`].
+    Recalled {
+        /// The node's ability to decide new requests.
+        condition: Condition,
+        /// Nodes to which this node has a link.
+        peers_up: BTreeSet<NodeId>,
+        /// The node's memory of each id, in the order of the call. Empty if the node cannot tell.
+        known: Vec<Known>,
     },
     /// Answer to [`CallBody::Balance`].
     Balance(Balance),

@@ -23,6 +23,7 @@ mod genesis;
 pub(crate) mod lists;
 pub(crate) mod members;
 mod outcome;
+mod recall;
 mod sent;
 #[doc(hidden)]
 pub mod socket;

@@ -11,9 +11,9 @@ use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
     AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallFrame,
-    Failure, FailureCode, GenesisPage, HoldPage, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Outcome,
-    PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyBody, ReplyFrame, SentMessage, State,
-    StatementEntry, StatementPage, StatementQuery, Status, Transfer, Welcome, newest_in,
+    Condition, Failure, FailureCode, GenesisPage, HoldPage, Known, Levels, ListedAccount, ListedPayment, LogEntry,
+    MemberStatus, Outcome, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyBody, ReplyFrame,
+    SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer, Welcome, newest_in,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -78,6 +78,7 @@ fn asks() -> Vec<Example> {
         Chain: "call.chain" => CallBody::Chain { from: Height(1), to: Height(300) },
         Genesis: "call.genesis" => CallBody::Genesis { after: Some(account("A")) },
         Settle: "call.settle" => CallBody::Settle { within_ms: 10_000 },
+        Recall: "call.recall" => CallBody::Recall { ids: vec![(id('V'), account("A"))] },
         Drain: "call.drain" => CallBody::Drain { within_ms: 10_000 },
         Status: "call.status" => CallBody::Status,
         Statement: "call.statement" => CallBody::Statement(query),
@@ -276,6 +277,9 @@ fn replies() -> Vec<Example> {
         Outcomes: "reply.outcomes" => ReplyBody::Outcomes(outcomes),
         Traces: "reply.traces" => ReplyBody::Traces {
             height: Height(1), traces: vec![trace(Verdict::Approved(approval(Some(1)))).into()],
+        },
+        Recalled: "reply.recalled" => ReplyBody::Recalled {
+            condition: Condition::Ready, peers_up: [node("B")].into(), known: vec![Known::Approved],
         },
         Balance: "reply.balance" => ReplyBody::Balance(balance),
         WholeBalance: "reply.whole_balance" => ReplyBody::WholeBalance {

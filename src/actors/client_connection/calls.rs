@@ -131,7 +131,7 @@ impl ClientConnection {
             let has_sent_orders = self.last_slot > 0;
             let question =
                 ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, _room: room };
-            questions.try_send(question).is_ok()
+            questions.push(question)
         })
     }
 

@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::caller::{Authentication, Caller};
-use super::questions::Answerer;
+use super::questions::{Answerer, QuestionQueues};
 use super::socket::{CallReader, FrameWriter, HELLO_WITHIN};
 use super::{ANSWERS_MAX, ClientConnection, QUESTION, WINDOW};
 use crate::actors::task::Task;
@@ -42,19 +42,22 @@ impl ClientConnection {
         }));
     }
 
-    /// Starts the reader, the writer and the answerer of an open connection.
+    /// Starts the reader, the writer and the answerers of an open connection.
     fn begin(&mut self, socket: Socket, ctx: &mut Context<Self>) {
         let (from, to) = socket.into_split();
         let (replies, answers) = mpsc::channel(ANSWERS_MAX);
         let (writer, outcomes) = FrameWriter::new(to, answers, self.pulse.clone());
         self.writer = Some(Task::spawn(writer.run(ctx.address())));
         self.outcomes = Some(outcomes);
-        // Room for all questions in the window.
-        let (questions, asked) = mpsc::channel(WINDOW / QUESTION);
-        let (service, statements) = (self.service.clone(), self.statements.clone());
-        let answerer = Answerer { service, clock: self.clock.take(), statements, asked, replies };
-        self.answerer = Some(Task::spawn(answerer.run()));
-        self.questions = Some(questions);
+        let answerer = || {
+            // Room for all questions in the window.
+            let (queue, asked) = mpsc::channel(WINDOW / QUESTION);
+            let (service, statements) = (self.service.clone(), self.statements.clone());
+            (queue, Answerer { service, clock: self.clock.clone(), statements, asked, replies: replies.clone() })
+        };
+        let ((recalls, of_recalls), (others, of_others)) = (answerer(), answerer());
+        self.answerers = Some([of_recalls, of_others].map(|answerer| Task::spawn(answerer.run())));
+        self.questions = Some(QuestionQueues { recalls, others });
         self.listen(CallReader::new(from, self.pulse.clone()), ctx);
     }
 }

@@ -1,7 +1,7 @@
 //! Answers all calls other than transfers and openings.
 //!
 //! The questions of one connection are answered one after the other, so that a client occupies the memory of one large
-//! reply at most.
+//! reply at most. Only `recall` has a queue of its own: a payment waits for it, and its reply is small.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,6 +51,20 @@ pub(super) struct ClientQuestion {
     pub(super) _room: OwnedSemaphorePermit,
 }
 
+/// The queues for the questions of one connection.
+pub(super) struct QuestionQueues {
+    pub(super) recalls: mpsc::Sender<ClientQuestion>,
+    pub(super) others: mpsc::Sender<ClientQuestion>,
+}
+
+impl QuestionQueues {
+    /// Queues a question. Returns false if nobody answers any more.
+    pub(super) fn push(&self, question: ClientQuestion) -> bool {
+        let queue = if matches!(question.ask, CallBody::Recall { .. }) { &self.recalls } else { &self.others };
+        queue.try_send(question).is_ok()
+    }
+}
+
 /// Time limit for an answer of a role: another actor of this node, such as the Ledger.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -88,6 +102,7 @@ impl Answerer {
                 CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
                 CallBody::Payments(query) => self.payments(query, reads.clone()).await,
                 CallBody::Trace { id } => self.trace(id, &reads, client_version).await,
+                CallBody::Recall { ids } => self.service.recall(ids, &reads).await,
                 ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
                     self.service.answer_if_readable(ask, client_version).await
                 }
@@ -192,6 +207,7 @@ impl Service {
             CallBody::Log { from } => self.log(from).await,
             CallBody::Chain { from, to } => self.chain(from, to).await,
             CallBody::Trace { id } => self.trace_within(id, &Reads::All).await,
+            CallBody::Recall { ids } => self.recall(ids, &Reads::All).await,
             CallBody::Balance { account, read, seen, within_ms } => {
                 self.balance(account, read, seen, within(within_ms)).await.map(ReplyBody::Balance)
             }

@@ -8,8 +8,8 @@ use super::ChainSearches;
 use crate::actors::board::ReadStatus;
 use crate::actors::ledger::{AddUnit, SubmitChecked, UseLevel};
 use crate::actors::message::{
-    ChangeBank, Collect, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
-    ReadMembers, ReadTrace, ReadWholeBalance, StopWaiting,
+    ChangeBank, Collect, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
+    ReadMembers, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
 };
 use crate::actors::network::ReadSent;
 use crate::actors::steady::SteadyClock;
@@ -29,6 +29,9 @@ pub struct ClientPorts {
     pub whole_balance: Recipient<ReadWholeBalance>,
     pub log: Recipient<ReadLog>,
     pub trace: Recipient<ReadTrace>,
+    pub(crate) recall: Recipient<Recall>,
+    /// Persistence, which knows whether the store accepts writes.
+    pub(crate) cannot_write: Recipient<IsHindered>,
     pub collect: Recipient<Collect>,
     pub change: Recipient<ChangeBank>,
     pub add_unit: Recipient<AddUnit>,

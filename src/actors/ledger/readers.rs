@@ -1,21 +1,22 @@
-//! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3).
+//! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3),
+//! except for [`Recall`], whose answer is no outcome.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use actix::{AsyncContext as _, Context, Handler};
+use actix::{AsyncContext as _, Context, Handler, MessageResult};
 use tokio::sync::oneshot;
 
 use super::{HeldAction, LedgerActor};
 use crate::actors::message::{
     AccountView, AdminCommand, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadHoldsAfter, ReadListed,
-    ReadLog, ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance,
+    ReadLog, ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance, Recall,
 };
 use crate::actors::task::next_turn;
 use crate::ledger::effect::Effect;
 use crate::ledger::home::{Tracing, sum};
 use crate::ledger::{Action, Change, Found, Home, HomeAction, Ticket};
-use crate::wire::client::{AccountsPage, ListedAccount};
+use crate::wire::client::{AccountsPage, Condition, ListedAccount};
 
 /// Maximum size of the answers that wait for a store that does not answer. Further readers have to ask again.
 const HELD_MAX: usize = 1_024;
@@ -166,6 +167,23 @@ impl Handler<ReadTrace> for LedgerActor {
         if self.readers.tracing.len() == 1 {
             self.continue_tracing(ctx);
         }
+    }
+}
+
+impl Handler<Recall> for LedgerActor {
+    type Result = MessageResult<Recall>;
+
+    fn handle(&mut self, Recall(ids): Recall, _: &mut Context<Self>) -> Self::Result {
+        let home = &self.core;
+        if !home.is_ready() {
+            return MessageResult((Condition::Starting, Vec::new()));
+        }
+        let condition = match (home.is_paused(), home.is_draining()) {
+            (true, _) => Condition::Stopped,
+            (false, true) => Condition::Drained,
+            (false, false) => Condition::Ready,
+        };
+        MessageResult((condition, ids.into_iter().map(|(id, account)| home.recall(id, account)).collect()))
     }
 }
 

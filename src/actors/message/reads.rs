@@ -11,7 +11,7 @@ use crate::ledger::{AccountState, Block, Entry, Extras, Found, Held, HoldId, Mem
 use crate::paxos::{BlocksRequest, SentBlock};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
-use crate::wire::client::AccountsPage;
+use crate::wire::client::{AccountsPage, Condition};
 
 // ---- At the Ledger
 
@@ -158,6 +158,11 @@ pub struct ClockView {
 #[derive(Clone, Copy, Debug, ActixMessage)]
 #[rtype(result = "bool")]
 pub(crate) struct IsHindered;
+
+/// Asks the Ledger for its condition, and for its memory of these ids. It answers at once, without waiting for a write.
+#[derive(Clone, Debug, ActixMessage)]
+#[rtype(result = "(Condition, Vec<Option<Found>>)")]
+pub(crate) struct Recall(pub(crate) Vec<(TransferId, AccountId)>);
 
 /// Asks the Ledger for a new collection. A busy Ledger drops the sender.
 #[derive(Debug, ActixMessage)]

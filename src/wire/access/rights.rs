@@ -103,6 +103,11 @@ impl Grants {
         any_covers(&self.read, account, ordinary) || any_covers(&self.debit, account, ordinary)
     }
 
+    /// Returns true if the client may change the state of this account, in a bank with these ordinary accounts.
+    pub(crate) fn may_freeze_in(&self, ordinary: &OrdinaryAccounts, account: AccountId) -> bool {
+        self.freeze || any_covers(&self.may_freeze(), account, ordinary)
+    }
+
     /// Returns true if no pattern for reading begins or ends between two accounts. Then the client may read all accounts
     /// from one to the other, or none, except for shares.
     pub(crate) fn reads_alike(&self, one: AccountId, other: AccountId) -> bool {
@@ -153,10 +158,9 @@ impl Grants {
             Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), &|| {
                 format!("may not open {account}; nothing was changed")
             }),
-            Right::Freeze(account) => {
-                let freezes = self.freeze || any_covers(&self.may_freeze(), account, ordinary);
-                unless(freezes, &|| format!("may not freeze, close or open {account}; nothing was changed"))
-            }
+            Right::Freeze(account) => unless(self.may_freeze_in(ordinary, account), &|| {
+                format!("may not freeze, close or open {account}; nothing was changed")
+            }),
             Right::Read(account) => unless(self.may_read_in(ordinary, account), &|| format!("may not read {account}")),
             Right::ReadAll => unless(self.may_read_all(), &|| {
                 "may not read all accounts, which chain, logs and genesis show".to_owned()

@@ -48,6 +48,7 @@ pub fn call() -> impl Strategy<Value = Call> {
             within_ms
         }),
         id().prop_map(|id| CallBody::Trace { id }),
+        (id(), account()).prop_map(|id| CallBody::Recall { ids: vec![id] }),
         (account(), level, height(), number()).prop_map(|(account, read, seen, within_ms)| CallBody::Balance {
             account,
             read,

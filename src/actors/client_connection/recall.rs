@@ -1,0 +1,44 @@
+//! Answers `recall`, with which clients choose the site for a request (S10).
+//!
+//! The answer comes from memory, and waits for no write. So it is quick, also while the store hangs.
+
+use super::caller::Reads;
+use super::{Service, failure, stopped};
+use crate::actors::message::{IsHindered, Recall};
+use crate::ledger::{Action, Found};
+use crate::types::{AccountId, TransferId};
+use crate::wire::client::{Condition, Failure, FailureCode, Known, RECALLED_MAX, ReplyBody, State, Status};
+
+impl Service {
+    /// Returns the condition of this node, and its memory of these ids.
+    pub(super) async fn recall(&self, ids: Vec<(TransferId, AccountId)>, reads: &Reads) -> Result<ReplyBody, Failure> {
+        if ids.len() > RECALLED_MAX {
+            let message = format!("{} ids in one call; at most {RECALLED_MAX} are allowed", ids.len());
+            return Err(failure(FailureCode::BadCall, message));
+        }
+        let Status { state, peers_up, .. } = self.board_status().await?;
+        let (condition, found) = match state {
+            State::Stopped => (Condition::Stopped, Vec::new()),
+            State::Baby | State::Zombie => (Condition::Starting, Vec::new()),
+            State::Ready => {
+                let cannot_write = self.ports.cannot_write.send(IsHindered).await.map_err(|_| stopped())?;
+                let (condition, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
+                (if cannot_write { Condition::CannotWrite } else { condition }, found)
+            }
+        };
+        let known = found.into_iter().map(|found| found.filter(|found| reads.may_recall(found)));
+        let known = known.map(|found| found.as_ref().map_or(Known::New, Known::of)).collect();
+        Ok(ReplyBody::Recalled { condition, peers_up, known })
+    }
+}
+
+impl Reads {
+    /// Returns true if the client may read one of the two accounts of a request, or could have sent it as a change of
+    /// state.
+    fn may_recall(&self, found: &Found) -> bool {
+        let changes_state = matches!(found.action(), Action::Set { .. });
+        self.may_read(found.from)
+            || self.may_read(found.to)
+            || changes_state && self.is_granted(|grants, ordinary| grants.may_freeze_in(ordinary, found.from))
+    }
+}
