@@ -128,7 +128,7 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let (began, payer) = (Instant::now(), Payer::Account(account));
         let until = moment_after(began, deadline);
-        self.nodes(deadline).await?;
+        self.check_node(account.home(), deadline).await?;
         let (mut receipts, mut not_heard, mut delays) = (BTreeMap::new(), BTreeMap::new(), self.delays());
         // A node that responds may name sites that joined or left the bank meanwhile.
         while let Some(sites) = self.sites_to_ask(payer, &receipts, &not_heard, until.min(began + RETRY_SITE_FOR)) {
@@ -355,8 +355,9 @@ impl Client {
 /// Returns true if two actions differ at most in the account that pays, which is another part at each site.
 pub(super) fn is_same_request(one: &Action, other: &Action) -> bool {
     let content = |action: &Action| {
-        let (_, to, amount) = action.parts();
-        (discriminant(action), to, amount)
+        let (from, to, amount) = action.parts();
+        // A change of state names its part twice.
+        (discriminant(action), Some(to).filter(|to| *to != from), amount)
     };
     content(one) == content(other)
 }

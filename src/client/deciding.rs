@@ -1,139 +1,284 @@
-//! Chooses the site that decides a payment with a reference (S10).
+//! The rule for the site that decides a request (S10).
 //!
-//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. A reference
-//! belongs to the whole account. So its payment goes to the home of the account, whatever site it names, and to another
-//! site only if the home cannot be reached.
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. An id counts
+//! at one site (S2). But the client chooses the site of some requests, and might choose another one for a retry. So:
+//!
+//! 1. A request whose id may have been sent goes to the site that has the id. If that site is silent, a block may have
+//!    its approval. See [`Client::route`].
+//! 2. Any other request goes to the first choice for its kind, which `first_choice.rs` makes.
+//! 3. While a site that may have the id is silent, the refusal of another site leaves the outcome unknown. See
+//!    [`Client::conclude`].
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::directory::NotFound;
-use super::{Client, ClientError, NodeError, Outcome, Payment, Receipt, moment_after};
-use crate::ledger::{Reason, Verdict, Wait};
+use super::cancelling::{has_expired, is_same_request};
+use super::reads::{MoreAnswers, is_impossible_share};
+use super::survey::{Need, Questions, Survey};
+use super::{Client, ClientError, Outcome, Payer, Payment, Receipt, Unknown, Why, moment_after};
+use crate::ledger::{Action, Cause, Found, Reason, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{CallBody, ReplyBody};
+use crate::wire::client::{CallBody, Known, ReplyBody};
 
-/// The search for the deciding sites of one batch.
-struct SiteSearch {
-    /// Whether each site that was tried can decide. A batch waits only once for a site that cannot be reached.
-    reachable: BTreeMap<NodeId, bool>,
-    until: Instant,
+/// The kinds of requests that more than one site could decide.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SiteRequestKind {
+    /// A payment with a reference that names a site.
+    Order,
+    /// The same, of as much as the payer has.
+    OrderUpTo,
+    /// A new hold.
+    Hold,
+    /// A charge, the release or a replacement of the hold with this id.
+    EndOfHold(TransferId),
+    /// A freeze that names no site.
+    Freeze,
 }
 
-impl SiteSearch {
-    /// Starts a search that leaves a quarter of the time before `deadline` to the payments.
-    fn before(deadline: Instant) -> Self {
-        let until = deadline - deadline.saturating_duration_since(Instant::now()) / 4;
-        Self { reachable: BTreeMap::new(), until }
+/// A request that more than one site could decide.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SiteRequest {
+    pub(super) kind: SiteRequestKind,
+    /// The id, if it may have been sent before. No site knows an id that this client has just generated.
+    pub(super) sent_id: Option<TransferId>,
+    /// The account or the share that the request names.
+    pub(super) named: AccountId,
+    pub(super) action: Action,
+}
+
+/// The way to the outcome of a request.
+pub(super) enum Route {
+    /// The site of this part decides.
+    To(AccountId),
+    /// Nothing must be sent.
+    Ended(Box<Result<Receipt, ClientError>>),
+}
+
+impl Route {
+    pub(super) fn ended(result: Result<Receipt, ClientError>) -> Self {
+        Self::Ended(Box::new(result))
+    }
+}
+
+impl SiteRequest {
+    pub(super) fn account(&self) -> AccountId {
+        self.named.purse()
+    }
+
+    /// Returns true if a site that has the approval of another one in its chain would approve the request again. A
+    /// reference or the end of a hold prevents that.
+    fn can_be_made_twice(&self) -> bool {
+        matches!(self.kind, SiteRequestKind::Hold | SiteRequestKind::Freeze)
+    }
+
+    /// Returns the outcome of this request if its id has this settled approval.
+    fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
+        let Verdict::Approved(approval) = found.verdict else { return None };
+        let receipt = Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from);
+        Some(match (self.kind, self.action) {
+            (SiteRequestKind::OrderUpTo, Action::Transfer { to, amount, .. })
+                if found.to == to && found.amount <= amount =>
+            {
+                Ok(Receipt { paid: Some(found.amount), ..receipt })
+            }
+            _ if is_same_request(&self.action, &found.action()) => Ok(receipt),
+            _ => Err(ClientError::Conflict(found.id)),
+        })
     }
 }
 
 impl Client {
-    /// Makes payments of which some have a reference and name a site.
-    ///
-    /// The choice of the site is final: a payment that one site may have received is never sent to another one.
-    pub(super) async fn pay_at_deciding_sites(
+    /// Returns the id of a request if it may have been sent before.
+    pub(super) fn sent_id(&self, id: TransferId) -> Option<TransferId> {
+        (!self.directory.clocks.is_unsent(id)).then_some(id)
+    }
+
+    /// Returns a payment or a hold as a request of this kind.
+    pub(super) fn site_request(&self, kind: SiteRequestKind, payment: &Payment) -> SiteRequest {
+        SiteRequest { kind, sent_id: self.sent_id(payment.id), named: payment.from, action: payment.action() }
+    }
+
+    /// Has a request decided by the right site. `send` gets the part at that site, and the remaining time.
+    pub(super) async fn decide_at_one_site<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
-        payments: &[Payment],
-        wait: Wait,
+        request: SiteRequest,
         deadline: Duration,
-    ) -> Vec<Result<Receipt, ClientError>> {
-        let until = moment_after(Instant::now(), deadline);
-        let left = || (until.saturating_duration_since(Instant::now()), true);
-        let (mut routed, mut search) = (payments.to_vec(), SiteSearch::before(until));
-        for payment in routed.iter_mut().filter(|payment| payment.is_order_at_site()) {
-            payment.from = self.deciding_part(payment, &mut search).await;
+        send: impl FnOnce(AccountId, Duration) -> F,
+    ) -> Result<Receipt, ClientError> {
+        let (until, patience) = (moment_after(Instant::now(), deadline), self.patience(deadline));
+        let survey = self.survey_for(&[request], patience).await;
+        match self.route(request, &survey, patience).await {
+            Route::To(part) => {
+                let result = send(part, until.saturating_duration_since(Instant::now())).await;
+                self.conclude(request, &survey, (part, result), patience).await
+            }
+            Route::Ended(result) => *result,
         }
-        let mut receipts = self.payments(&routed, wait, left()).await;
-        for ((named, routed), result) in payments.iter().zip(&routed).zip(&mut receipts) {
-            let Some(receipt) = result.as_mut().ok().filter(|_| named.is_order_at_site()) else { continue };
-            receipt.payer.get_or_insert(routed.from);
-            // Without the account that its name mentions, the payer is an ordinary account of its node (S1).
-            if let Outcome::Refused(Reason::UnknownAccount { account, .. }) = receipt.outcome
-                && account == named.from.purse()
-                && routed.from != named.from
-            {
-                let as_named = self.payments(std::slice::from_ref(named), wait, left()).await.pop();
-                if let Some(as_named) = as_named.filter(|result| !matches!(result, Err(ClientError::NoNode(_)))) {
-                    *result = as_named;
-                }
+    }
+
+    /// Asks the sites for all that [`Client::route`] must know about these requests.
+    pub(super) async fn survey_for(&self, requests: &[SiteRequest], patience: Duration) -> Survey {
+        let mut questions = Questions { preferred: BTreeSet::new(), ids: Vec::new(), patience };
+        for request in requests {
+            let hold = if let SiteRequestKind::EndOfHold(hold) = request.kind { Some(hold) } else { None };
+            questions.ids.extend(request.sent_id.into_iter().chain(hold).map(|id| (id, request.account())));
+            if matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::OrderUpTo | SiteRequestKind::Freeze) {
+                questions.preferred.insert(request.account().home());
             }
         }
-        receipts
-    }
-
-    /// Returns the account or the share out of which a single payment must be made.
-    pub(super) async fn payer_of(&self, payment: &Payment, until: Instant) -> AccountId {
-        match payment.is_order_at_site() {
-            true => self.deciding_part(payment, &mut SiteSearch::before(until)).await,
-            false => payment.from,
-        }
-    }
-
-    /// Returns the part that pays in place of the share that `payment` names: the account itself if its home can be
-    /// reached, and otherwise the share at the first site by name that can.
-    ///
-    /// That is only safe for an id that no site can know. The home may have approved any other id before it stopped, so
-    /// such an id goes to another site only if that site has accepted it before.
-    async fn deciding_part(&self, payment: &Payment, search: &mut SiteSearch) -> AccountId {
-        let (named, account) = (payment.from, payment.from.purse());
-        let (home, is_new) = (account.home(), self.directory.clocks.is_unsent(payment.id));
-        let (reachable, until) = (&mut search.reachable, search.until);
-        // Half of the time is left for the other sites.
-        let soon = || {
-            let now = Instant::now();
-            now + self.options.connect_within.min(until.saturating_duration_since(now) / 2)
+        let is_clear = |survey: &Survey, request: &SiteRequest| match (request.sent_id, request.kind) {
+            (Some(id), _) | (None, SiteRequestKind::EndOfHold(id)) => {
+                !self.parts_with(survey, (id, request.account()), Some(Known::Approved)).is_empty()
+            }
+            (None, _) => survey.can_decide(request.account().home(), Need::Money),
         };
-        let is_unknown = |missing: &NotFound| matches!(*missing.error, NodeError::UnknownNode { .. });
-        if let Entry::Vacant(unknown) = reachable.entry(home) {
-            let is_reachable = match self.directory.connection(Some(home), soon()).await {
-                Err(missing) if is_unknown(&missing) => return named,
-                // A home that rejects this client runs, and decides the payments of other clients.
-                Err(missing) => missing.is_permanent,
-                Ok(_) => true,
-            };
-            unknown.insert(is_reachable);
-        }
-        // A site that the bank lacks is an error, although it would not have to pay.
-        if !self.directory.homes().contains_key(&named.home())
-            && self.directory.connection(Some(named.home()), soon()).await.is_err_and(|missing| is_unknown(&missing))
-        {
-            return named;
-        }
-        if reachable[&home] {
-            return account;
-        }
-        for share in self.shares_elsewhere(account) {
-            let site = share.home();
-            if reachable.get(&site) == Some(&false) || !self.stands_in(share, soon()).await {
-                reachable.insert(site, false);
-                continue;
-            }
-            if is_new && share == named {
-                return share;
-            }
-            // If the account does not exist, the name of its share may be that of somebody else's account (S1).
-            match self.settled_at(site, account, soon()).await {
-                Ok(_) if is_new || self.has_accepted(share, payment.id, soon()).await => return share,
-                Ok(_) => {}
-                Err(ClientError::NoNode(_)) => drop(reachable.insert(site, false)),
-                Err(error) if error.code() == "unknown_account" => return named,
-                // The site runs, and decides for other clients. The next one could pay the reference again.
-                Err(_) => break,
-            }
-        }
-        account
+        self.survey(&questions, |survey| requests.iter().all(|request| is_clear(survey, request))).await
     }
 
-    /// Returns true if the site of `share` has approved a payment with this id out of it, or is deciding about one.
-    async fn has_accepted(&self, share: AccountId, id: TransferId, until: Instant) -> bool {
-        let Ok(ReplyBody::Traces { traces, .. }) = self.try_once(share.home(), until, CallBody::Trace { id }).await
-        else {
-            return false;
+    /// Returns the way to the outcome of a request.
+    pub(super) async fn route(&self, request: SiteRequest, survey: &Survey, patience: Duration) -> Route {
+        let Some(id) = request.sent_id else { return self.first_choice(request, survey, patience).await };
+        let route = match self.site_with_id(request, survey) {
+            Some((Known::Approved | Known::Pending, part)) => return Route::To(part),
+            Some((_, part)) => Route::To(part),
+            None => self.first_choice(request, survey, patience).await,
         };
-        traces.iter().any(|found| found.from == share && !matches!(found.verdict, Verdict::Refused(_)))
+        let has_site = matches!(route, Route::To(part) if survey.known(id, part).is_some());
+        if has_site && !request.can_be_made_twice() {
+            return route;
+        }
+        let suspects = self.suspects(request, survey, patience).await;
+        self.settled_outcome(request, &suspects, survey, patience).await.map_or(route, Route::ended)
+    }
+
+    /// Returns the part whose site has the id of a request, with its memory of it.
+    pub(super) fn site_with_id(&self, request: SiteRequest, survey: &Survey) -> Option<(Known, AccountId)> {
+        let (id, parts) = (request.sent_id?, self.parts_of(Payer::Account(request.account())));
+        let answers = parts.into_iter().filter_map(|part| Some((survey.known(id, part)?, part)));
+        // Of equal answers the home's counts, but a site that stood in has refused before the home did.
+        let best = answers.max_by_key(|(known, part)| (*known, part.is_share() == (*known == Known::Refused)));
+        best.filter(|(known, _)| *known > Known::Forgotten)
+    }
+
+    /// Returns the outcome of a request, given the result from the site of `part`.
+    pub(super) async fn conclude(
+        &self,
+        request: SiteRequest,
+        survey: &Survey,
+        (part, result): (AccountId, Result<Receipt, ClientError>),
+        patience: Duration,
+    ) -> Result<Receipt, ClientError> {
+        // A hold goes to the site that it names, at each try.
+        let Some(id) = request.sent_id.filter(|_| request.kind != SiteRequestKind::Hold) else { return result };
+        let is_doubtful = match &result {
+            Ok(receipt) => may_be_contradicted(receipt, part),
+            Err(error) => {
+                let is_unreached = !error.may_have_been_sent() && survey.known(id, part).is_none();
+                is_unreached && matches!(request.kind, SiteRequestKind::EndOfHold(_))
+            }
+        };
+        if !is_doubtful {
+            return result;
+        }
+        let mut suspects = self.suspects(request, survey, patience).await;
+        if let Some(first) = self.settled_outcome(request, &suspects, survey, patience).await {
+            return first;
+        }
+        // After an answer the other silent sites count, and without one the site of the hold.
+        suspects.retain(|suspect| survey.known(id, *suspect).is_none() && (*suspect == part) == result.is_err());
+        if suspects.is_empty() { result } else { Ok(self.unknown_at(id, &suspects, survey, patience)) }
+    }
+
+    /// Returns the parts of an account whose sites have this memory of an id. `None` stands for silent sites.
+    pub(super) fn parts_with(
+        &self,
+        survey: &Survey,
+        (id, account): (TransferId, AccountId),
+        known: Option<Known>,
+    ) -> Vec<AccountId> {
+        let (nodes, parts) = (self.directory.homes(), self.parts_of(Payer::Account(account)).into_iter());
+        let is_in_bank = |part: &AccountId| nodes.contains_key(&self.directory.serving_node(part.home()));
+        parts.filter(|part| survey.known(id, *part) == known && is_in_bank(part)).collect()
+    }
+
+    /// Returns the parts that may have made a request without saying so: their sites are silent, or have forgotten ids
+    /// of that age. A share that is in no block has never had money.
+    pub(super) async fn suspects(&self, request: SiteRequest, survey: &Survey, patience: Duration) -> Vec<AccountId> {
+        let Some(id) = request.sent_id else { return Vec::new() };
+        let parts = [None, Some(Known::Forgotten)].map(|known| self.parts_with(survey, (id, request.account()), known));
+        let mut suspects = Vec::new();
+        for part in parts.concat() {
+            if !part.is_share() || self.may_exist(part, survey, patience).await {
+                suspects.push(part);
+            }
+        }
+        suspects
+    }
+
+    /// Returns false if all sites that can decide say that their chains lack an account.
+    pub(super) async fn may_exist(&self, account: AccountId, survey: &Survey, patience: Duration) -> bool {
+        let sites: Vec<_> = survey.able_sites().filter(|_| !patience.is_zero()).collect();
+        let until = Instant::now() + patience;
+        let is_missing = |error: ClientError| error.code() == "unknown_account" || is_impossible_share(account, &error);
+        for site in &sites {
+            if !self.settled_at(*site, account, until).await.is_err_and(is_missing) {
+                return true;
+            }
+        }
+        sites.is_empty()
+    }
+
+    /// Returns the outcome of a request if a block has its id for one of these parts.
+    async fn settled_outcome(
+        &self,
+        request: SiteRequest,
+        parts: &[AccountId],
+        survey: &Survey,
+        patience: Duration,
+    ) -> Option<Result<Receipt, ClientError>> {
+        request.outcome_of(&self.settled_use(request.sent_id?, parts, survey, patience).await?)
+    }
+
+    /// Finds the approval of an id for one of these parts, in the chains of the sites that can decide.
+    pub(super) async fn settled_use(
+        &self,
+        id: TransferId,
+        parts: &[AccountId],
+        survey: &Survey,
+        patience: Duration,
+    ) -> Option<Found> {
+        let sites: Vec<NodeId> = survey.able_sites().filter(|_| !parts.is_empty() && !patience.is_zero()).collect();
+        let (until, mut approval) = (Instant::now() + patience, None);
+        let is_wanted = |found: &Found| parts.contains(&found.from) && matches!(found.verdict, Verdict::Approved(_));
+        let take = |_, reply| {
+            if let ReplyBody::Traces { traces, .. } = reply {
+                approval = approval.take().or(traces.into_iter().find(is_wanted));
+            }
+            Ok(if approval.is_some() { MoreAnswers::Optional } else { MoreAnswers::Needed })
+        };
+        self.ask_each(sites.into_iter(), until, |site| self.try_once(site, until, CallBody::Trace { id }), take).await;
+        approval
+    }
+
+    /// Returns the outcome of an id that the silent sites of these parts may have.
+    pub(super) fn unknown_at(&self, id: TransferId, parts: &[AccountId], survey: &Survey, within: Duration) -> Receipt {
+        let last = parts.first().and_then(|part| survey.error(part.home()).node_error());
+        let not_heard = parts.iter().map(|part| self.directory.serving_node(part.home())).collect();
+        Receipt { not_heard, ..Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }).into() }
+    }
+}
+
+/// Returns true if the site of `part` says "never" to a request that another site may have approved.
+fn may_be_contradicted(receipt: &Receipt, part: AccountId) -> bool {
+    match (&receipt.outcome, &receipt.cause) {
+        // The hold is at this site.
+        (_, Some(Cause::MoreThanHeld)) => false,
+        (_, Some(Cause::Cancelled | Cause::NotHeld)) => true,
+        // A site other than the home only gets a request that no further site can have.
+        (Outcome::Refused(Reason::InsufficientFunds { .. }), _) => !part.is_share(),
+        // All sites refuse a malformed request, and one for an account that does not exist.
+        _ => has_expired(receipt),
     }
 }

@@ -25,6 +25,9 @@ use crate::wire::connect::look_up;
 /// bank.
 const LEARNED_MAX: usize = 32;
 
+/// Time for which the client remembers that a node was silent.
+const SILENT_FOR: Duration = Duration::from_secs(5);
+
 /// Finds nodes, and keeps the connections with them.
 pub(super) struct Directory {
     /// The addresses that the client was configured with.
@@ -55,6 +58,8 @@ struct KnownNodes {
     live: BTreeMap<NodeId, Arc<NodeConnection>>,
     /// The heir of each node that has left the bank: the node that serves its customers now.
     heirs: BTreeMap<NodeId, NodeId>,
+    /// Nodes that the client has given up on since their last connection, and when.
+    silent: BTreeMap<NodeId, Instant>,
 }
 
 /// The error for a node that was not found.
@@ -107,6 +112,26 @@ impl Directory {
         match wanted {
             Some(node) => known.live.get(&node).cloned(),
             None => known.live.values().next().cloned(),
+        }
+    }
+
+    /// Returns true if the client has recently waited for this node in vain.
+    pub(super) fn was_silent(&self, node: NodeId) -> bool {
+        let node = self.serving_node(node);
+        locked(&self.known).silent.get(&node).is_some_and(|since| since.elapsed() < SILENT_FOR)
+    }
+
+    /// Records that a node has not answered in time, and closes its connection. A request that was sent over it would
+    /// have an unknown outcome.
+    pub(super) fn record_silence(&self, node: NodeId) {
+        if self.was_silent(node) {
+            return;
+        }
+        let node = self.serving_node(node);
+        let mut known = locked(&self.known);
+        known.silent.insert(node, Instant::now());
+        if let Some(connection) = known.live.remove(&node) {
+            connection.close(Arc::new(NodeError::Silent { node }));
         }
     }
 
@@ -331,6 +356,7 @@ impl Directory {
                 known.at_given.insert(address.to_owned(), node);
             }
             let connection = Arc::new(connection);
+            known.silent.remove(&node);
             if !known.live.get(&node).is_some_and(|live| live.is_live()) {
                 known.live.insert(node, connection.clone());
             }

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::error::{ClientError, NodeError};
 use super::reads::{FromNode, MoreAnswers, Retry};
 use super::status::STATUS_WITHIN;
+use super::survey::Need;
 use super::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
@@ -288,8 +289,8 @@ impl Client {
         node: NodeId,
         within: Duration,
     ) -> Result<(NodeId, Option<MemberStatus>), ClientError> {
-        let report = self.status().await?;
-        let ready = |status: &&Status| status.node != node && status.state == State::Ready;
+        let (report, survey) = (self.status().await?, self.survey_all(Duration::MAX).await);
+        let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Need::Log);
         let Some(other) = report.nodes.values().flatten().find(ready) else {
             return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));
         };

@@ -3,13 +3,13 @@
 //! A *site* is a node at which an account can pay. A *part* is the money of the account at one site.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::Client;
+use super::{Client, ClientError, moment_after};
 use crate::ledger::{Details, Found, Verdict};
 use crate::types::{AccountId, NoShare, NodeId};
-use crate::wire::client::{READS_EXTENDED, STANDS_IN};
 
 /// The payments that a search or a cancellation is about. The same id may be used with several accounts, and by several
 /// sites of one account.
@@ -93,10 +93,20 @@ impl Client {
         others.filter_map(|site| account.at(*site).ok()).collect()
     }
 
-    /// Returns true if the site of a share can be reached, and its program can stand in for the home of the account.
-    pub(super) async fn stands_in(&self, share: AccountId, until: Instant) -> bool {
-        let needed = if share.is_extended() { READS_EXTENDED } else { STANDS_IN };
-        self.directory.connection(Some(share.home()), until).await.is_ok_and(|at| at.protocol_version() >= needed)
+    /// Checks that the bank has a node, or had it.
+    ///
+    /// # Errors
+    /// [`ClientError::UnknownNode`], and as [`Client::nodes`].
+    pub(crate) async fn check_node(&self, node: NodeId, within: Duration) -> Result<(), ClientError> {
+        if self.nodes(within).await?.contains_key(&self.directory.serving_node(node)) {
+            return Ok(());
+        }
+        // The node may have been added since this client connected.
+        let found = self.directory.connection(Some(node), moment_after(Instant::now(), within)).await;
+        match found.map_err(|missing| ClientError::of(missing.error)) {
+            Err(unknown @ ClientError::UnknownNode(_)) => Err(unknown),
+            _ => Ok(()),
+        }
     }
 
     /// Returns the nodes that decide about payments of this payer. `None` stands for all nodes.

@@ -136,7 +136,10 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<(Height, BTreeSet<NodeId>)>, ClientError> {
         let ask = |within| CallBody::Settle { within_ms: millis(within) };
-        let (node, response) = self.ask_with_attempt_limit(node, node.is_none(), deadline, deadline, ask).await?;
+        let until = moment_after(Instant::now(), deadline);
+        let first = if node.is_some() { node } else { self.able_node(deadline).await };
+        let left = until.saturating_duration_since(Instant::now());
+        let (node, response) = self.ask_with_attempt_limit(first, node.is_none(), left, left, ask).await?;
         let ReplyBody::Settled { height, not_heard } = response else {
             return Err(self.unexpected_response(node, "a height"));
         };

@@ -148,12 +148,6 @@ pub(crate) fn account_text(account: AccountId) -> String {
     format!("{}{}", account.purse(), site_text(" at ", account))
 }
 
-/// Returns an account as arguments of a command: `alice@A`, or `alice@A --at B` for a share.
-#[cfg(feature = "cli")]
-pub(crate) fn account_arguments(account: AccountId) -> String {
-    format!("{}{}", account.purse(), site_text(" --at ", account))
-}
-
 /// Returns the site of a share after `prefix`. Empty for other accounts.
 fn site_text(prefix: &str, account: AccountId) -> String {
     if account.is_share() { format!("{prefix}{}", account.home()) } else { String::new() }

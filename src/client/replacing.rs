@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::deciding::SiteRequestKind;
 use super::holds::{LOOKUP_WITHIN, default_end, is_approved_hold};
 use super::payments::interrupted;
 use super::{Client, ClientError, Details, Payment, Receipt, moment_after};
@@ -35,20 +36,29 @@ impl Client {
         if hold.details.until_ms.is_none() {
             hold.details = self.details_instead_of(old, (hold.from, hold.to), hold.details.clone(), left()).await?;
         }
-        let repeated = (!self.directory.clocks.is_unsent(hold.id)).then_some(hold.id);
-        let site = self.site_of_hold((old, repeated), (hold.from, hold.to), left() / 2).await?;
-        hold.from = site.and_then(|site| hold.from.at(site).ok()).unwrap_or(hold.from);
-        let release = Payment::new(release_id(hold.id), hold.from, hold.to, Amount::ZERO).out_of(old);
-        let mut receipts = self.pay_together(&[release, hold.clone()], wait, left()).await?;
-        let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(hold.id)));
-        match next() {
+        let request = self.site_request(SiteRequestKind::EndOfHold(old), &hold);
+        let replace = |from, left| self.replace_hold(old, Payment { from, ..hold }, wait, left);
+        self.decide_at_one_site(request, left(), replace).await
+    }
+
+    /// Sends the release of `old` and the new hold to the site of the hold's payer.
+    async fn replace_hold(
+        &self,
+        old: TransferId,
+        hold: Payment,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let Payment { id, from, to, .. } = hold;
+        let release = Payment::new(release_id(id), from, to, Amount::ZERO).out_of(old);
+        let mut receipts = self.pay_together(&[release, hold], wait, deadline).await?;
+        let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(id)));
+        let receipt = match next()? {
             // The release has the real cause.
-            Ok(Receipt { cause: Some(Cause::Together), .. }) => next(),
-            Err(error @ ClientError::NoNode(_)) if repeated.is_some() => {
-                self.charged_before(hold.from, &hold, deadline, error).await
-            }
-            result => result.map(|receipt| receipt.by(hold.from)),
-        }
+            Receipt { cause: Some(Cause::Together), .. } => next()?,
+            receipt => receipt,
+        };
+        Ok(receipt.by(from))
     }
 
     /// Completes the details of a hold that replaces `old`. It keeps the old end time and note unless it has its own.

@@ -11,12 +11,14 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
+use super::deciding::{SiteRequest, SiteRequestKind};
 use super::payments::interrupted;
 use super::reads::is_impossible_share;
 use super::reads::{Missed, MoreAnswers, Retry};
+use super::survey::Need;
 use super::transfers::NewState;
 use super::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
-use crate::ledger::{AccountState, Approval, Cause, Wait};
+use crate::ledger::{AccountState, Action, Approval, Cause, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{Balance, CallBody, ReadLevel, ReplyBody, State};
 
@@ -53,7 +55,8 @@ impl Client {
     /// A frozen account cannot pay. A closed account is empty, and cannot receive money either. All sites know the new
     /// state once it is settled.
     ///
-    /// - The home of the account freezes it. If the home does not respond, the first other site that does freezes it.
+    /// - The home of the account freezes it. If the home cannot decide now, the first other site that can freezes it.
+    ///   A retry gets the first answer, unless its site is silent and has not settled it.
     ///   [`Receipt::not_heard`] has the sites that may not know it yet, and [`Receipt::can_still_pay`] their money.
     /// - All sites are asked to reopen it. If it stays frozen, for example by a site in [`Receipt::not_heard`], the
     ///   approval has [`Cause::Frozen`]. Clients that may not read the account do not learn that. Before the change
@@ -72,9 +75,7 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let change = StateChange::new(id, state, wait, deadline);
         match state {
-            AccountState::Frozen if !account.is_share() => {
-                self.set_part(self.part_to_freeze(account, change).await, change).await
-            }
+            AccountState::Frozen if !account.is_share() => self.freeze(account, change).await,
             AccountState::Open if !account.is_share() => self.reopen(account, change).await,
             _ => self.set_part(account, change).await,
         }
@@ -119,8 +120,13 @@ impl Client {
 
     /// Sends a change to one site, and finds out what its approval means for the whole account.
     async fn set_part(&self, part: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
-        let mut receipt = self.send_state(part, change).await?;
-        let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
+        let receipt = self.send_state(part, change).await?;
+        Ok(self.with_reach(receipt, part, change).await)
+    }
+
+    /// Adds to the approval of a change what it means for the whole account of `part`.
+    async fn with_reach(&self, mut receipt: Receipt, part: AccountId, change: StateChange) -> Receipt {
+        let Outcome::Approved(approval) = receipt.outcome else { return receipt };
         match change.state {
             AccountState::Frozen => {
                 receipt.not_heard = self.unaware_sites(part.purse(), approval, change.wait).await;
@@ -129,7 +135,7 @@ impl Client {
             AccountState::Open => receipt.cause = self.remaining_freeze(part.purse(), approval.origin).await,
             AccountState::Closed => {}
         }
-        Ok(receipt)
+        receipt
     }
 
     async fn send_state(&self, part: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
@@ -138,25 +144,20 @@ impl Client {
         receipts.pop().unwrap_or_else(|| Ok(interrupted(change.id)))
     }
 
-    /// Returns the part at the first site that serves clients: the home, then the others by name.
-    async fn part_to_freeze(&self, account: AccountId, change: StateChange) -> AccountId {
-        if !self.serves_clients(account.home(), change.skip_at()).await {
-            for share in self.shares_elsewhere(account) {
-                let skip_at = change.skip_at();
-                if self.stands_in(share, skip_at).await && self.serves_clients(share.home(), skip_at).await {
-                    return if self.is_other_account(share, change.skip_at()).await { account } else { share };
-                }
-            }
-        }
-        account
+    /// Freezes an account at one of its sites.
+    async fn freeze(&self, account: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
+        let action = Action::Set { account, state: change.state };
+        let request =
+            SiteRequest { kind: SiteRequestKind::Freeze, sent_id: self.sent_id(change.id), named: account, action };
+        let receipt =
+            self.decide_at_one_site(request, change.time_left(), |part, _| self.send_state(part, change)).await?;
+        Ok(self.with_reach(Receipt { payer: None, ..receipt }, account, change).await)
     }
 
     /// Asks all sites to reopen their parts. Sites other than the home refuse that unless they have frozen theirs.
     async fn reopen(&self, account: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
-        let skip_at = change.skip_at();
-        // The first connection tells the client which sites there are. Without one, the home is retried below.
-        drop(self.directory.connection(None, skip_at).await);
-        let ask = async |part: AccountId| match self.serves_clients(part.home(), skip_at).await {
+        let survey = self.survey_all(change.time_left()).await;
+        let ask = async |part: AccountId| match survey.can_decide(part.home(), Need::Log) {
             true if part != account && self.is_other_account(part, change.skip_at()).await => None,
             true => Some((part, Some(self.send_state(part, change).await))),
             false => Some((part, None)),
@@ -191,15 +192,11 @@ impl Client {
 
     /// Returns true if `share` is an ordinary account: it exists, and the account in its name does not (S1). False if
     /// the client may not read the account.
-    async fn is_other_account(&self, share: AccountId, until: Instant) -> bool {
+    pub(super) async fn is_other_account(&self, share: AccountId, until: Instant) -> bool {
         let is_missing = async |account: AccountId| {
             self.settled_at(share.home(), account, until).await.is_err_and(|error| error.code() == "unknown_account")
         };
         is_missing(share.purse()).await && !is_missing(share).await
-    }
-
-    async fn serves_clients(&self, site: NodeId, until: Instant) -> bool {
-        self.check_height(site, Height(0), until).await.is_ok()
     }
 
     /// Checks that a site serves clients, and has the block at `height`.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::cancelling::has_expired;
+use super::deciding::SiteRequestKind;
 use super::error::{Unknown, Why};
 use super::payments::interrupted;
 use super::transfers::{DescribedTransfer, UpToPrice};
@@ -23,17 +24,31 @@ impl Client {
     /// As [`Client::transfer`]. [`ClientError::Failed`] if the payment has other details than a reference and a note,
     /// and [`ClientError::WrongPlace`] if the home runs 0.3.0 or older.
     pub async fn pay_up_to(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        let pay =
+            |part, left| async move { self.pay_up_to_at(&Payment { from: part, ..payment.clone() }, wait, left).await };
+        let receipt = match payment.is_order_at_site() {
+            true => {
+                let order = self.site_request(SiteRequestKind::OrderUpTo, payment);
+                let pay_order = |part, left| async move {
+                    pay(part, left).await.map(|receipt| Receipt { payer: receipt.payer.or(Some(part)), ..receipt })
+                };
+                self.decide_at_one_site(order, deadline, pay_order).await?
+            }
+            false => pay(payment.from, deadline).await?,
+        };
+        Ok(Receipt { rest: receipt.paid.and_then(|paid| payment.amount.checked_sub(paid)), ..receipt })
+    }
+
+    /// Sends a payment up to a price to the home of its debit account.
+    async fn pay_up_to_at(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
-        let payer = self.payer_of(payment, until).await;
-        let (is_routed, payment) = (payment.is_order_at_site(), &Payment { from: payer, ..payment.clone() });
         let Payment { id, from, to, amount: price, .. } = *payment;
         let order = UpToPrice(DescribedTransfer(Transfer(id, from, to, price), &payment.details));
         let mut result =
             self.orders(&[order], Wait::Local, (left(), true)).await.pop().unwrap_or_else(|| Ok(interrupted(id)));
         self.describe_earlier_up_to(payment, &mut result).await;
         let mut receipt = result?;
-        receipt.payer = receipt.payer.or(is_routed.then_some(payer));
         if has_expired(&receipt) {
             receipt = Receipt { payer: receipt.payer, ..self.resolve_up_to(payment, left()).await? };
         }
@@ -48,7 +63,7 @@ impl Client {
                 *approval = settled;
             }
         }
-        Ok(Receipt { paid: Some(paid), rest: price.checked_sub(paid), ..receipt })
+        Ok(Receipt { paid: Some(paid), ..receipt })
     }
 
     /// Searches the chain for a payment up to a price, whose id its home has forgotten.

@@ -12,11 +12,12 @@ use super::directory::unknown_node;
 use super::error::{ClientError, NodeError};
 use super::greeting::greeting;
 use super::reads::{FromNode, Missed, MoreAnswers, Retry, too_old};
+use super::survey::Need;
 use super::{Client, millis, moment_after};
 use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::level::program_for;
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit};
-use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, State, Status};
+use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, Status};
 
 impl Client {
     /// Raises the chain to the newest format level that this program reads, and returns that level with the height.
@@ -94,10 +95,12 @@ impl Client {
             .await;
     }
 
-    /// Returns the nodes that serve clients, except for those in `without`, by the newest level that they read.
+    /// Returns the nodes that can decide now, except for those in `without`, by the newest level that they read.
     async fn nodes_by_level(&self, without: &BTreeSet<NodeId>) -> Result<Vec<NodeId>, ClientError> {
         let report = self.status().await?;
-        let is_serving = |status: &&Status| status.state == State::Ready && !without.contains(&status.node);
+        let survey = self.survey_all(Duration::MAX).await;
+        let is_serving =
+            |status: &&Status| survey.can_decide(status.node, Need::Log) && !without.contains(&status.node);
         let mut serving: Vec<_> = report.nodes.values().flatten().filter(is_serving).collect();
         serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));
         Ok(serving.into_iter().map(|status| status.node).collect())
@@ -199,8 +202,8 @@ impl Client {
         is_reached: impl Fn(&Levels) -> bool,
     ) -> Result<FromNode<Height>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let connection =
-            self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
+        let connection = self.directory.connection(self.able_node(deadline).await, until).await;
+        let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
         if connection.protocol_version() < ask(deadline).version() {
             return Err(too_old(connection.node()));
         }

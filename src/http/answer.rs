@@ -71,7 +71,7 @@ impl Problem {
     /// Returns the problem with a payment out of an account whose home cannot be reached.
     pub(super) fn no_home(account: AccountId, error: &ClientError) -> Self {
         let message =
-            format!("node {}, the home of {account}, is unreachable; nothing is paid: {error}", account.home());
+            format!("node {}, the home of {account}, is unreachable; nothing was sent: {error}", account.home());
         Self::new(StatusCode::SERVICE_UNAVAILABLE, error.code(), message)
     }
 

@@ -30,7 +30,8 @@ pub(super) struct NewPayment {
     /// The account that pays.
     pub(super) from: AccountId,
     /// The site that pays, out of its share of the account [default: the account's own node]. With a reference, the
-    /// account's own node pays, and another site only while that node cannot be reached.
+    /// account's own node pays, and another site only while that node cannot decide. Retry such a payment at the site
+    /// that has answered.
     #[serde(default)]
     pub(super) at: Option<NodeId>,
     /// The payee.
@@ -228,7 +229,7 @@ pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, Client
     match client.send_with_valid_id((&id, is_given), asked.0, within, send, |_| {}).await {
         Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), &error)),
         // The home accepts an id with a future time only when the clocks have reached that time, even in a retry.
-        Err(error @ ClientError::NotReady(_)) if is_given && id.get().unix_ms() > wall_clock_ms() + DAY_MS => {
+        Err(error @ ClientError::NotReady(_)) if is_given && is_far_ahead(id.get()) => {
             let reason = ReasonJson::new("clock", Some(error.to_string()));
             Ok(OutcomeJson::without_entry(id.get(), OutcomeCode::NotSent, reason).asked(&asked.0, asked.1))
         }
@@ -349,12 +350,35 @@ pub(super) async fn cancel_transfer(
 ) -> Result<HttpResponse, Problem> {
     let PayerBody { from, at } = payer.0;
     let (id, payer, within) = (*id, self::payer(from, at)?, timeout.within_ms.0);
-    let receipt =
-        caller.run_to_completion(move |client| async move { client.cancel_of(id, payer, within).await }).await??;
+    let cancel = move |client: Borrowed| async move {
+        check_cancellable(&client, id, from, within).await?;
+        Ok::<_, Problem>(client.cancel_of(id, payer, within).await?)
+    };
+    let receipt = caller.run_to_completion(cancel).await??;
     let outcome = OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt, from) };
     let is_known = outcome.outcome != OutcomeCode::Unknown;
     let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
     Ok(HttpResponse::build(status).json(outcome))
+}
+
+/// Rejects a cancellation that no retry would complete: of an account whose node the bank lacks, or of an unused id that
+/// no site accepts for another day.
+async fn check_cancellable(client: &Client, id: TransferId, from: AccountId, within: Duration) -> Result<(), Problem> {
+    match client.check_node(from.home(), within).await {
+        Err(error @ ClientError::UnknownNode(_)) => return Err(Problem::usage(format!("from: {error}"))),
+        checked => checked?,
+    }
+    if is_far_ahead(id) && client.find_from(id, from.purse(), within).await?.found.is_empty() {
+        return Err(Problem::usage(format!(
+            "the time in the id {id} is more than a day ahead, so no site accepts it yet; nothing is cancelled: check \
+             the id, and the clocks"
+        )));
+    }
+    Ok(())
+}
+
+fn is_far_ahead(id: TransferId) -> bool {
+    id.unix_ms() > wall_clock_ms() + DAY_MS
 }
 
 /// Parameters of a search by reference.

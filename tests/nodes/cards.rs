@@ -11,7 +11,7 @@ use crate::proxy::Way;
 use crate::shares::run_json;
 
 /// Runs a command that must end with this exit status.
-async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
+pub async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
     let (actual, answer) = run_json(bank, command).await;
     assert_eq!(actual, status, "{command}: {answer}");
     answer
@@ -24,7 +24,7 @@ async fn text(bank: &Bank, command: &str) -> String {
 }
 
 /// Starts a bank in which `card@A` has 40 at A, and 30 at each of B and C. B serves HTTP.
-async fn bank() -> Bank {
+pub async fn bank() -> Bank {
     let bank = http::bank(1_000, &["B"]).await;
     for (part, amount) in [("card@A", 40), ("card..A@B", 30), ("card..A@C", 30)] {
         ends(&bank, 0, &format!("open {part}")).await;

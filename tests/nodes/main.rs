@@ -59,6 +59,8 @@ mod renewed;
 #[cfg(feature = "http")]
 mod restored;
 #[cfg(feature = "http")]
+mod retries;
+#[cfg(feature = "http")]
 mod rights;
 mod room;
 mod shares;

@@ -1,5 +1,7 @@
 //! Tests that each command that changes something can be the first one of a new bank while nodes are down: one of
 //! three, or two of five. The commands come from the program's own help, so a new one cannot be left out.
+//!
+//! A node can also be down while its process runs. Each command that chooses a site must then choose another one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,10 +9,13 @@ use std::process::Output;
 
 use paxos_banking::client::{Client, ClientOptions, State};
 use paxos_banking::types::Height;
+use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::{Instant, timeout};
 
-use crate::bank::node;
+use crate::bank::{Bank, NAMES, node};
+use crate::cards::ends;
+use crate::http::Http;
 use crate::process::{NodeProcess, PATIENCE};
 
 /// The id of the payment or hold in the tested lines.
@@ -181,4 +186,112 @@ async fn each_command_is_the_first_one_while_one_of_three_nodes_is_down() {
 #[tokio::test]
 async fn each_command_is_the_first_one_while_two_of_five_nodes_are_down() {
     try_each(&["A", "B", "C", "D", "E"], &["A", "B", "C"], 5).await;
+}
+
+/// The ways in which a node whose process runs cannot decide.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Down {
+    /// The process answers nothing, and its peers have noticed that.
+    Hung,
+    Drained,
+    CannotWrite,
+    /// The node has lost its store, and has stopped for good.
+    Stopped,
+}
+
+/// Starts a bank in which B serves HTTP, and has 60 of the money of `card@A`. A has its store in a Redis.
+async fn bank_with_card() -> Bank {
+    let mut bank = Bank::prepared_on(&["A"], 1_000).await;
+    let archive = bank.store_directory("archive").display().to_string();
+    for (name, more) in NAMES.into_iter().zip([&["--archive", &archive][..], &["--http-listen", "127.0.0.1:0"], &[]]) {
+        let arguments = bank.arguments(name).into_iter().chain(more.iter().map(|word| (*word).to_owned()));
+        bank.run_with(name, &arguments.collect::<Vec<_>>()).await;
+    }
+    bank.all_ready().await;
+    for line in ["upgrade", "open card@A", "open card..A@B", "transfer A card@A 40", "transfer A card..A@B 60"] {
+        ends(&bank, 0, line).await;
+    }
+    bank.settled().await;
+    bank
+}
+
+async fn take_down(bank: &Bank, down: Down) {
+    match down {
+        Down::Hung => {
+            bank.nodes["A"].signal("-STOP");
+            for name in ["B", "C"] {
+                bank.until(name, |status| !status.peers_up.contains(&node("A"))).await;
+            }
+        }
+        Down::Drained => drop(ends(bank, 0, "drain A").await),
+        Down::CannotWrite => {
+            bank.redis["A"].kill();
+            bank.until("A", |status| status.reason.is_some()).await;
+        }
+        Down::Stopped => {
+            bank.redis["A"].flush_all();
+            bank.until("A", |status| status.state == State::Stopped).await;
+        }
+    }
+}
+
+/// Runs each command that chooses a site while A, the home of the card and the first node by name, is down.
+async fn choose_another_site(down: Down) {
+    let bank = bank_with_card().await;
+    let http = Http::of(&bank, "B").await;
+    let order = |reference| json!({ "from": "card@A", "at": "C", "to": "B", "amount": 1, "reference": reference });
+    // The HTTP server keeps its connection with A.
+    assert_eq!(http.post("/v1/transfers?wait=settled", &order("before")).await.1["origin"], "A");
+    take_down(&bank, down).await;
+    let (status, paid) = http.post("/v1/transfers", &order("http")).await;
+    assert_eq!((status, &paid["origin"]), (200, &json!("B")), "{paid}");
+    let at_b = async |line: String| {
+        let answer = ends(&bank, 0, &line).await;
+        assert_eq!(answer["origin"], "B", "{line}: {answer}");
+        answer["id"].as_str().unwrap().to_owned()
+    };
+    let new_id = || bank.client().new_id();
+    at_b("transfer card@A B 1 --reference order --at C".to_owned()).await;
+    at_b("transfer card@A B 1 --reference part --at C --up-to".to_owned()).await;
+    if matches!(down, Down::Drained | Down::CannotWrite) {
+        // The home can still say that it does not have the id.
+        at_b(format!("transfer card@A B 1 --reference own --at B --id {}", new_id())).await;
+    } else {
+        ends(&bank, 3, &format!("transfer card@A B 1 --reference own --at B --id {} --deadline 3s", new_id())).await;
+    }
+    let hold = at_b(format!("hold card@A B 5 --at B --id {}", new_id())).await;
+    let hold = at_b(format!("hold card@A B 6 --instead-of {hold}")).await;
+    at_b(format!("transfer card@A B 2 --from-hold {hold} --id {}", new_id())).await;
+    let hold = at_b("hold card@A B 5 --at B".to_owned()).await;
+    at_b(format!("release {hold} card@A")).await;
+    let frozen = ends(&bank, 0, "freeze card@A").await;
+    assert_eq!(frozen["origin"], if down == Down::Drained { "A" } else { "B" }, "{frozen}");
+    assert_eq!(ends(&bank, 1, "transfer card@A B 1 --at B").await["reason"]["code"], "frozen");
+    ends(&bank, 0, "reopen card@A").await;
+    at_b("transfer card@A B 1 --at B".to_owned()).await;
+    // These commands know only A at first, unless it answers nothing.
+    let nodes = if down == Down::Hung { bank.addresses() } else { bank.client_address("A") };
+    for line in ["settle", "upgrade", "supply 5000 --at B", "unit EUR:2 --yes"] {
+        ends(&bank, 0, &format!("{line} --nodes {nodes}")).await;
+    }
+}
+
+#[tokio::test]
+async fn each_command_chooses_another_site_while_the_home_hangs() {
+    choose_another_site(Down::Hung).await;
+}
+
+#[tokio::test]
+async fn each_command_chooses_another_site_while_the_home_is_drained() {
+    choose_another_site(Down::Drained).await;
+}
+
+#[tokio::test]
+async fn each_command_chooses_another_site_while_the_home_cannot_write() {
+    choose_another_site(Down::CannotWrite).await;
+}
+
+#[tokio::test]
+async fn each_command_chooses_another_site_while_the_home_has_stopped() {
+    choose_another_site(Down::Stopped).await;
 }

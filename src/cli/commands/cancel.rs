@@ -6,9 +6,10 @@ use clap::Args;
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
-use crate::client::Payer;
 use crate::client::json::{self, OutcomeCode};
-use crate::client::render::{account_arguments, account_text, outcome_text, refunded_text, request_text};
+use crate::client::render::{account_text, outcome_text, refunded_text, request_text};
+use crate::client::{ClientError, Payer};
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, NodeId, TransferId};
 
 const EXAMPLES: &str = "Examples:
@@ -51,7 +52,15 @@ impl CancelTransfer {
         let Self { id, from, at, .. } = self;
         let payer = Payer::new(from, at).map_err(|error| Failure::usage(error.to_string()))?;
         let client = self.nodes.client()?;
-        let receipt = client.cancel_of(id, payer, self.deadline.deadline).await.map_err(|error| {
+        let within = self.deadline.deadline;
+        let cancelled = async {
+            client.check_node(from.home(), within).await?;
+            client.cancel_of(id, payer, within).await
+        };
+        let receipt = cancelled.await.map_err(|error| {
+            if matches!(error, ClientError::UnknownNode(_)) {
+                return Failure::from(error);
+            }
             let failure = Failure::from(error);
             let site = at.unwrap_or(from.home());
             let message = format!(
@@ -76,7 +85,8 @@ impl CancelTransfer {
             let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.purse());
             let from = account_text(from);
             return Err(Failure::usage(format!(
-                "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: paxbank cancel {id} {account}"
+                "no payment out of {from} has the id {id}, and none will: it is {asked}; to cancel that: {}",
+                paxbank("cancel").arg(id).arg(account)
             )));
         }
         let text = outcome_text(&outcome);
@@ -84,7 +94,7 @@ impl CancelTransfer {
             OutcomeCode::Refused => (0, text.replacen("refused", "never will be executed", 1)),
             OutcomeCode::Approved => (1, format!("{text}{}; it is too late to cancel it", refunded_text(&outcome))),
             OutcomeCode::Unknown | OutcomeCode::NotSent => {
-                (4, format!("{text}\nRun it again: paxbank cancel {id} {}", account_arguments(from)))
+                (4, format!("{text}\nRun it again: {}", paxbank("cancel").arg(id).account(from)))
             }
         };
         let human = format!("{}  {text}\nid {id}", request_text(&outcome));

@@ -16,6 +16,7 @@ use crate::client::json;
 use crate::client::render::{account_text, action_text_of, details_text};
 use crate::client::{Client, Draft, FromNode, Hold, Payment};
 use crate::ledger::{Action, Details, Wait};
+use crate::types::shell::paxbank;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit, nodes_text};
 use crate::wire::wall_clock_ms;
@@ -156,7 +157,7 @@ impl Release {
             (None, _) => client.parties_of_hold(id, account, within).await?,
         };
         let not_held = || {
-            let message = format!("{account} has no hold {id}. It may have ended: paxbank holds {account}");
+            let message = format!("{account} has no hold {id}. It may have ended: {}", paxbank("holds").arg(account));
             Failure { code: "not_held", status: 1, message }
         };
         let (from, to) = parties.ok_or_else(not_held)?;

@@ -22,7 +22,7 @@ const NOTES: &str = "Exit status: 0 settled, 2 wrong use, 3 no node could do it 
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Settle {
-    /// The node that starts the settlement [default: the first that answers].
+    /// The node that starts the settlement [default: the first that can].
     node: Option<NodeId>,
     #[command(flatten)]
     deadline: DeadlineArgs,
@@ -36,7 +36,7 @@ impl Settle {
     }
 }
 
-/// Asks a node for a settlement, or the first that answers.
+/// Asks a node for a settlement, or the first that can.
 pub(super) async fn ask(client: &Client, node: Option<NodeId>, within: Duration) -> Result<Finished, Failure> {
     let FromNode { node, told: (height, not_heard) } = client.settle(node, within).await?;
     let human = settled_text(height, &not_heard, node);

@@ -10,6 +10,7 @@ use crate::cli::{Failure, Finished};
 use crate::client::json::{OutcomeJson, ReachJson};
 use crate::client::render::action_text_of;
 use crate::ledger::{AccountState, Action};
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, NodeId, TransferId, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -19,7 +20,7 @@ const EXAMPLES: &str = "Examples:
   paxbank close alice@A               she leaves, and has been paid out: nothing is paid into it either";
 
 const NOTES: &str = "\
-Any site can freeze an account: its own node, or another one if that does not respond. That site applies the change at
+Any site can freeze an account: its own node, or another one if that cannot decide now. That site applies the change at
 once, the others as soon as it is settled. The command names the sites that it did not reach. Only the site that froze
 an account can reopen it, so reopen asks all sites. Only its own node closes an account.
 
@@ -77,14 +78,17 @@ fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Opt
     let sites = nodes_text(&reach.not_heard);
     Some(match (reach.not_heard.first(), reach.still_frozen) {
         (None, false) => return None,
-        (None, true) => format!("Another site keeps the account frozen. To ask all sites: paxbank reopen {account}"),
+        (None, true) => {
+            format!("Another site keeps the account frozen. To ask all sites: {}", paxbank("reopen").arg(account))
+        }
         (Some(site), _) if state == AccountState::Frozen => {
             let money = reach
                 .can_still_pay
                 .map_or_else(|| "the money that is there".to_owned(), |sum| Unit::of(account).show(sum).to_string());
             format!(
                 "Not heard: {sites}. Until the freeze arrives there, {money} can still be paid. At a site that \
-                 runs and is cut off: paxbank freeze {account} --at {site}"
+                 runs and is cut off: {}",
+                paxbank("freeze").arg(account).option("at", site)
             )
         }
         (Some(_), true) => {

@@ -7,9 +7,10 @@ use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
-use crate::client::render::{account_arguments, action_text_of, details_text, outcome_text, refunded_text, rest_text};
+use crate::client::render::{action_text_of, details_text, outcome_text, refunded_text, rest_text};
 use crate::client::{Client, ClientError, Draft, DraftError, Outcome, Payment, Receipt, Unknown, Why};
 use crate::ledger::{Action, Cause, Details, Reason, Wait};
+use crate::types::shell::{option, paxbank};
 use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, TransferId};
 use clap::Args;
@@ -37,8 +38,8 @@ money does not count. Money at other sites counts if it arrives within 1.5 secon
 
 With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
 sites. The same id at another site is another payment. With a reference, the account's own node pays instead, and
-another site only while that node cannot be reached, and only without --id. If that node has just paid it, or is
-cut off, the reference can be paid twice: paxbank find shows it.
+another site only while that node cannot. If that node has just paid it, or is cut off, the reference can be paid
+twice: paxbank find shows it. A retry with --id gets the answer of the site that has the id.
 
 If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
 other nodes. The command waits up to 5 seconds longer for that answer.
@@ -159,6 +160,8 @@ async fn pay<T>(
     let (id, result) = sending.run(send, stop).await?;
     let other_site = paying_share(&result).filter(|_| is_order);
     let what = other_site.map_or(what, |from| describe(Action::Transfer { from, to, amount }));
+    // A retry that names the site which stood in is not paid elsewhere while that site is silent (S10).
+    let stand_in = result.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| is_order && payer.is_share());
     let advice = match &result {
         Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { .. }, .. }), not_heard, .. })
             if not_heard.is_empty() =>
@@ -174,19 +177,16 @@ async fn pay<T>(
         Ok(Receipt { cause: Some(Cause::PaidBefore(_)), .. }) | Err(_) => String::new(),
         Ok(_) => other_site.map(stand_in_warning).unwrap_or_default(),
     };
-    let reference = details.reference.as_deref().map(printable);
-    let mut finished = match (result, &reference) {
+    let mut finished = match (result, details.reference.as_deref()) {
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() => {
-            let message = format!(
-                "{from} has used the reference {reference} for another payment; to see it: paxbank find --reference \
-                 '{}'",
-                reference.replace('\'', r"'\''")
-            );
+            let (find, reference) = (paxbank("find").option("reference", reference), printable(reference));
+            let message = format!("{from} has used the reference {reference} for another payment; to see it: {find}");
             return Err(Failure { message, ..ClientError::Conflict(id).into() });
         }
         (result, _) => {
             // A payment from a hold is found again without naming its site.
-            let site = Some(from.home()).filter(|_| from.is_share() && details.from_hold.is_none());
+            let share = stand_in.or(Some(from).filter(|from| from.is_share() && details.from_hold.is_none()));
+            let site = share.map(|share| share.home());
             finished(&what, (id, from, site), wait, result, typed)?
         }
     };
@@ -198,7 +198,7 @@ async fn pay<T>(
 fn advice_on_cancelling(id: TransferId, from: AccountId, is_order: bool) -> String {
     let risk =
         if is_order { "\nWhile that site does not respond, another one would pay the reference again." } else { "" };
-    format!("\nTo make certain that it never happens: paxbank cancel {id} {}{risk}", account_arguments(from))
+    format!("\nTo make certain that it never happens: {}{risk}", paxbank("cancel").arg(id).account(from))
 }
 
 /// Returns the share that an approved request has used, if a site other than the account's home approved it.
@@ -223,7 +223,7 @@ async fn advice_on_missing(client: &Client, account: AccountId, within: Duration
     let has_home = nodes.contains_key(&account.home()) || client.heirs().contains_key(&account.home());
     Some(match (has_home, typed) {
         (false, _) => format!("\nNo node has the name {}; this bank has {}.", account.home(), names.join(", ")),
-        (true, Typed::CommandLine) => format!("\nTo open that account: paxbank open {account}"),
+        (true, Typed::CommandLine) => format!("\nTo open that account: {}", paxbank("open").arg(account)),
         (true, Typed::Script | Typed::Prompt) => format!("\nTo open that account: open {account}"),
     })
 }
@@ -243,13 +243,14 @@ pub(super) fn finished(
     })?;
     let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
     let mut text = sentence(&outcome);
-    let payer = account_arguments(from);
+    let look_up = paxbank("outcome").arg(id).account(from);
     let again = match (typed, site) {
         (Typed::CommandLine, Some(site)) => format!(
-            "Ask again with --at {site} and --id {id}: at another site it would be a second payment. Or ask with: paxbank outcome {id} {payer}",
+            "Ask again with {} and --id {id}: at another site it could be a second payment. Or ask with: {look_up}",
+            option("at", site)
         ),
         (Typed::CommandLine, None) => {
-            format!("Ask again with the same command and --id {id}, or with: paxbank outcome {id} {payer}")
+            format!("Ask again with the same command and --id {id}, or with: {look_up}")
         }
         (Typed::Script | Typed::Prompt, _) => format!("Look up the outcome with: outcome {id}"),
     };
@@ -264,7 +265,7 @@ pub(super) fn finished(
         Outcome::Approved(_) => (0, None),
         Outcome::Refused(_) => (1, None),
         Outcome::Unknown(Unknown { why: Why::Expired, .. }) if typed == Typed::CommandLine => {
-            (4, Some(format!("Look it up with: paxbank outcome {id} {payer}")))
+            (4, Some(format!("Look it up with: {look_up}")))
         }
         Outcome::Unknown(_) => (4, Some(again)),
     };

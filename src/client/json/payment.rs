@@ -300,23 +300,21 @@ impl OutcomeJson {
     /// A site is a node that can pay out of an account, and a purse is an account with its shares at all sites.
     ///
     /// Sites decide independently, so one approval counts more than the refusals of other sites, and refusals are only
-    /// final if every site has responded. A repeated payment goes to the home of the account first. Therefore the
-    /// refusal of another site is not final, nor that of a home that does not have the hold: the payment may still be
-    /// made.
+    /// final if every site has responded. A retry gets the refusal of whichever site has decided (S10). But the home may
+    /// still decide an id that another site has only cancelled, or a reopening that another site did not need.
     ///
     /// Two clients may use the same id for different accounts. Such payments have separate outcomes.
     pub(crate) fn of_findings(id: TransferId, payer: Payer, findings: &Findings) -> Self {
         let rank = |found: &Found| match found.verdict {
             Verdict::Approved(_) => 0,
             Verdict::Pending => 1,
-            Verdict::Refused(_) => 2 + u8::from(found.was_never_seen()),
+            // The site of a hold knows more than one that lacks it.
+            Verdict::Refused(_) if found.cause == Some(Cause::NotHeld) => 3,
+            Verdict::Refused(_) if found.was_never_seen() => 4,
+            Verdict::Refused(_) if found.cause == Some(Cause::NotFrozen) => 5,
+            Verdict::Refused(_) => 2,
         };
-        let is_final = |found: &Found| {
-            let is_by_home = |other: &Found| {
-                other.from == found.from.purse() && rank(other) >= 2 && other.cause != Some(Cause::NotHeld)
-            };
-            rank(found) < 2 || matches!(payer, Payer::Part(_)) || findings.found.iter().any(is_by_home)
-        };
+        let is_final = |found: &Found| rank(found) < 4 || !found.from.is_share() || matches!(payer, Payer::Part(_));
         let mut found: Vec<_> = findings.found.iter().collect();
         found.sort_by_key(|found| (found.from.purse(), rank(found), found.from.is_share()));
         found.dedup_by(|other, first| other.from.purse() == first.from.purse() && rank(other) > 0);

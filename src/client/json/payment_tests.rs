@@ -60,13 +60,17 @@ fn a_refusal_is_only_final_if_every_site_was_heard() {
 fn a_refusal_is_only_final_if_a_retry_would_get_it() {
     let refused = |from| payment(from, Verdict::Refused(lacks_money()));
     let not_held = refused("alice@A").because(Some(Cause::NotHeld));
-    // A retry goes to the home first, and then to the site that has the hold.
-    for found in [refused("alice..A@B"), cancelled("alice..A@B"), not_held] {
+    for found in [refused("alice..A@B"), not_held.clone()] {
+        assert_eq!(outcome(vec![found], &[]).outcome, OutcomeCode::Refused);
+    }
+    assert_eq!(outcome(vec![not_held, refused("alice..A@B")], &[]).from, Some(account("alice..A@B")));
+    // The home may still make a payment that names no site, or reopen the account.
+    for found in [cancelled("alice..A@B"), refused("alice..A@B").because(Some(Cause::NotFrozen))] {
         let unknown = outcome(vec![found], &[]);
         assert_eq!((unknown.outcome, &*unknown.reason.unwrap().code), (OutcomeCode::Unknown, "not_seen"));
     }
     assert_eq!(outcome(vec![cancelled("alice@A"), refused("alice..A@B")], &[]).outcome, OutcomeCode::Refused);
-    let of_site = Findings { found: vec![refused("alice..A@B")], heard: [].into(), not_heard: [].into() };
+    let of_site = Findings { found: vec![cancelled("alice..A@B")], heard: [].into(), not_heard: [].into() };
     let asked = Payer::Part(account("alice..A@B"));
     assert_eq!(
         OutcomeJson::of_findings(ID.into(), asked, &of_site).outcome,
