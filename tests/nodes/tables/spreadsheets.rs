@@ -87,6 +87,12 @@ async fn assert_an_export_is_shown_and_then_loaded_with_its_notes(bank: &Bank) {
          paxbank: the note of 102@A is cut to 140 bytes\n\
          paxbank: the note of 103@A is left out, because an account with the balance 0 gets no payment\n"
     );
+    let file = bank.store_directory("A").join("table.csv").display().to_string();
+    let shown = bank.paxbank(&["open", &file, "--home", "A", "--column", "account=Id", "--dry-run"]).await.stdout;
+    let shown = String::from_utf8(shown).unwrap();
+    for line in ["Expires On     (left out)", "101@A  25  birthday", "3 accounts with 75 in all. Nothing was sent."] {
+        assert!(shown.lines().any(|shown| shown == line), "{line:?} is not in {shown}");
+    }
     assert_eq!(bank.json(&["open", "x@A", "--dry-run"]).await.0, 2);
     bank.settled().await;
     assert!(bank.chain("A").await.iter().all(|block| block.entry_count() == 0));
