@@ -20,6 +20,7 @@ use crate::actors::advice::halt_text;
 use crate::ledger::effect::HaltReason;
 use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Totals};
 use crate::paxos::message::level_read_by;
+use crate::types::shell::option;
 use crate::types::text::brief;
 use crate::types::{Hash, Height, NodeId};
 use crate::wire::access::Access;
@@ -280,11 +281,14 @@ impl Board {
             }
             State::Ready if self.begins_alone && self.status.homes.len() > 1 => {
                 let Status { node, homes, .. } = &self.status;
-                let others =
-                    homes.keys().filter(|other| *other != node).map(|other| format!(" --peer {other}=HOST:PORT"));
+                let others = homes
+                    .keys()
+                    .filter(|other| *other != node)
+                    .map(|other| format!(" {}", option("peer", format!("{other}=HOST:PORT"))));
                 Some(format!(
                     "its settings name no other node: if it lost its store, it would begin the bank again, and its customers' money would be \
-                     spent twice; add to them: --founders {node}{}",
+                     spent twice; add to them: {}{}",
+                    option("founders", node),
                     others.collect::<String>()
                 ))
             }

@@ -72,7 +72,9 @@ pub(crate) fn quoted_path(path: impl AsRef<Path>) -> String {
 /// Returns a value as one word of a POSIX shell, in quotes if it needs them.
 pub(crate) fn quoted(value: impl Display) -> String {
     let text = value.to_string();
-    if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-+@%:,".contains(&byte)) {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+@%:,=".contains(&byte);
+    // zsh expands a word that begins with `=`.
+    if !text.is_empty() && !text.starts_with('=') && text.bytes().all(is_plain) {
         return text;
     }
     let mut word = "'".to_owned();

@@ -13,6 +13,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
 use crate::client::{Client, FromNode};
+use crate::types::shell::{option, paxbank};
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
 use lost::Lost;
@@ -157,11 +158,11 @@ async fn settings(client: &Client, within: Duration) -> Result<String, Failure> 
     let (members, report) = (client.members(within).await?.told, client.status().await?);
     let began = |member: &&MemberStatus| member.joined == Height(0) && !member.outside;
     let founders: Vec<_> = members.iter().filter(began).map(|member| member.node.as_str()).collect();
-    let mut settings = format!("--founders {}", founders.join(","));
+    let mut settings = option("founders", founders.join(","));
     for member in members.iter().filter(|member| member.joined > Height(0) && member.heir.is_none()) {
         let status = report.nodes.get(&member.node).and_then(Option::as_ref);
         let address = status.and_then(|status| status.access.as_ref()?.peers_at.as_deref()).unwrap_or("HOST:PORT");
-        settings += &format!(" --peer {}={address}", member.node);
+        settings += &format!(" {}", option("peer", format!("{}={address}", member.node)));
     }
     Ok(settings)
 }
@@ -211,7 +212,7 @@ fn line(member: &MemberStatus, responder: NodeId) -> String {
         return format!("{node}  has left; {heir} serves its customers");
     }
     if member.outside {
-        return format!("{node}  does not belong to the bank, and is there: paxbank members add {node}");
+        return format!("{node}  does not belong to the bank, and is there: {}", paxbank("members add").arg(node));
     }
     let since = match (member.joined, member.since) {
         (Height(0), Height(0)) => "since the beginning".to_owned(),
@@ -222,9 +223,10 @@ fn line(member: &MemberStatus, responder: NodeId) -> String {
         _ if node == responder => String::new(),
         (away_ms, Some(_)) => {
             let away = away_ms.map_or_else(String::new, |ms| format!("away for {}, and ", seconds(ms)));
+            let replace = paxbank("members replace").arg(node);
             format!(
-                "; {away}a node with another store has come under its name: if the store of {node} is gone for good, run paxbank members \
-                 replace {node}; if not, stop the other one"
+                "; {away}a node with another store has come under its name: if the store of {node} is gone for good, \
+                 run {replace}; if not, stop the other one"
             )
         }
         (Some(ms), None) => format!("; away for {}", seconds(ms)),

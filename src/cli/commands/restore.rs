@@ -19,6 +19,7 @@ use crate::ledger::restore::{Restored, SurvivingLog};
 use crate::ledger::{AccountState, Bank, Entry, Genesis, Held};
 use crate::store::durable::create_new;
 use crate::store::{Audit, StoreAddress};
+use crate::types::shell::paxbank;
 use crate::types::{AccountId, Hash, NodeId, Seq};
 use crate::wire::wall_clock_ms;
 
@@ -181,8 +182,12 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
         let account = now(account);
         remarks.extend(match state {
             AccountState::Open => None,
-            AccountState::Frozen => Some(format!("Not in it: {account} is frozen. Run: paxbank freeze {account}")),
-            AccountState::Closed => Some(format!("Not in it: {account} is closed. Run: paxbank close {account}")),
+            AccountState::Frozen => {
+                Some(format!("Not in it: {account} is frozen. Run: {}", paxbank("freeze").arg(account)))
+            }
+            AccountState::Closed => {
+                Some(format!("Not in it: {account} is closed. Run: {}", paxbank("close").arg(account)))
+            }
         });
     }
     let unfit = restored

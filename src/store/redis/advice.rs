@@ -246,7 +246,7 @@ fn file_name_options(files: &ServerFiles) -> String {
         ("appendfilename", &files.log, LOG),
         ("appenddirname", &files.log_parts, LOG_PARTS),
     ];
-    let name = |path: &Path| quoted_path(Path::new(path.file_name().unwrap_or_default()));
+    let name = |path: &Path| quoted(path.file_name().unwrap_or_default().display());
     let others = names.into_iter().filter(|(_, path, default)| !path.ends_with(default));
     others.map(|(setting, path, _)| format!(" --{setting} {}", name(path))).collect()
 }
