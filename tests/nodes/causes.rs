@@ -32,7 +32,7 @@ async fn until_readiness(http: &Http, status: u16) {
 }
 
 #[tokio::test]
-async fn an_interrupted_drain_says_that_the_node_may_finish_it() {
+async fn an_interrupted_drain_says_so_and_is_given_up_by_a_site_that_is_cut_off() {
     let bank = http::bank(100, &NAMES).await;
     bank.set_around("A", Way::Cut);
     bank.set_between("B", "C", Way::Cut);
@@ -47,6 +47,9 @@ async fn an_interrupted_drain_says_that_the_node_may_finish_it() {
         let printed = String::from_utf8(if output == "json" { ended.stdout } else { ended.stderr }).unwrap();
         assert_eq!(ended.status.code(), Some(130), "{printed}");
         assert!(printed.contains(&format!("{name} may still finish the drain")), "{printed}");
+    }
+    for name in NAMES {
+        until_readiness(&Http::of(&bank, name).await, 200).await;
     }
 }
 

@@ -21,7 +21,7 @@ spend its part, so move it to the other sites first. The site takes no such mone
 that only this site can spend stay as they are.
 
 Drain a site while the others are up. If this fails, the site keeps working as before. If you interrupt the command, the
-site may still finish the drain: paxbank status shows that.
+site may still finish the drain in the next seconds: paxbank status shows that.
 
 Exit status: 0 the move is settled, 2 wrong use, 3 the node could not do it in time, 130 interrupted.";
 
@@ -41,8 +41,9 @@ impl Drain {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, node) = (self.nodes.client()?, self.node);
         let consequence = format!(
-            "{node} may still finish the drain, and then takes no money of shared accounts until it is started again. \
-             paxbank status shows if it is drained; to be sure before you stop it, run {} again",
+            "{node} may still finish the drain in the next seconds, and then takes no money of shared accounts until it is \
+             started again; otherwise it works as before. paxbank status shows if it is drained; before you stop it, run \
+             {} again",
             paxbank("drain").arg(node)
         );
         let FromNode { node, told: (height, not_heard) } =
