@@ -35,6 +35,7 @@ use std::str::FromStr;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Parser, Subcommand, ValueEnum};
 
+use crate::types::number::DecimalMark;
 pub use config::settings;
 pub use demo::show_page;
 pub use log::LogWriter;
@@ -56,6 +57,9 @@ struct Arguments {
     /// Format of the result on stdout: text for people, or exactly one JSON value.
     #[arg(long, global = true, value_enum, default_value_t = Output::Human)]
     output: Output,
+    /// The mark before decimals, for a unit with three or more: with point, 1.000 is one, and 1,000 a thousand.
+    #[arg(long, global = true, value_name = "point|comma")]
+    decimal_mark: Option<DecimalMark>,
 }
 
 #[derive(Subcommand)]
@@ -274,7 +278,10 @@ fn run(arguments: Arguments) -> ExitCode {
     status
 }
 
-fn execute(Arguments { command, output }: Arguments) -> ExitCode {
+fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
+    if let Some(mark) = decimal_mark {
+        mark.speak();
+    }
     let is_read_only = command.is_read_only();
     let result = match command {
         CliCommand::Node(node) => node.run().map(Finished::from),

@@ -24,7 +24,7 @@ pub const LEVEL_WITH_UNIT: u8 = 3;
 /// Adds further units (U1), and references that other sites have used, which homes must find in the chain (S10).
 pub const LEVEL_FOURTH: u8 = 4;
 
-/// Adds names of accounts with more than 32 bytes or with a colon (N2).
+/// Adds names of accounts with more than 32 bytes or with a colon (N2), and units with more than two decimals (U8).
 pub const LEVEL_FIFTH: u8 = 5;
 
 /// The highest level that this program can read.
@@ -159,6 +159,7 @@ impl Change {
             Self::Level(_) => LEVEL_FIRST,
             Self::Replace(_) | Self::Add(_) | Self::Remove(_) => LEVEL_WITH_EXTRAS,
             Self::Supply(supply) if supply.to.is_extended() => LEVEL_FIFTH,
+            Self::Unit(unit) | Self::FurtherUnit(FurtherUnit { unit, .. }) if unit.is_extended() => LEVEL_FIFTH,
             Self::Unit(_) | Self::Supply(_) => LEVEL_WITH_UNIT,
             Self::FurtherUnit(_) => LEVEL_FOURTH,
         }

@@ -12,6 +12,12 @@ const HUNDREDTHS: &str = "\
     SRD SSP STN SVC SYP SZL THB TJS TMT TOP TRY TTD TWD TZS UAH USD USN UYU UZS VED VES WST XAD XCD XCG YER ZAR ZMW \
     ZWG";
 
+/// The currencies with three decimals, by ISO 4217.
+const THOUSANDTHS: &str = "BHD IQD JOD KWD LYD OMR TND";
+
+/// The units of account with four decimals, by ISO 4217.
+const TEN_THOUSANDTHS: &str = "CLF UYW";
+
 /// Signs and short names, each with the currencies for which people write it. A point may follow each.
 const SIGNS: &[(&str, &str)] = &[
     ("€", "EUR"),
@@ -59,11 +65,13 @@ fn lists(codes: &str, code: &str) -> bool {
     code.len() == 3 && codes.split(' ').any(|listed| listed == code)
 }
 
-/// Returns the decimals of a currency by ISO 4217, if it has up to two.
+/// Returns the decimals of a currency by ISO 4217.
 pub(super) fn decimals_of(code: &str) -> Option<u8> {
     match () {
         () if lists(WHOLE, code) => Some(0),
         () if lists(HUNDREDTHS, code) => Some(2),
+        () if lists(THOUSANDTHS, code) => Some(3),
+        () if lists(TEN_THOUSANDTHS, code) => Some(4),
         () => None,
     }
 }
@@ -96,7 +104,8 @@ mod tests {
     fn currencies_have_the_decimals_of_the_standard() {
         assert_eq!(["JPY", "KRW", "EUR", "USD", "PLN"].map(decimals_of), [0, 0, 2, 2, 2].map(Some));
         assert_eq!(["ZWG", "XCG", "VED", "CHW", "XAD"].map(decimals_of), [Some(2); 5]);
-        assert_eq!(["KWD", "kWh", "eur", "", "PTS", "EUR USD"].map(decimals_of), [None; 6]);
+        assert_eq!(["kWh", "eur", "", "PTS", "EUR USD"].map(decimals_of), [None; 5]);
+        assert_eq!(["KWD", "TND", "CLF"].map(decimals_of), [3, 3, 4].map(Some));
     }
 
     #[test]

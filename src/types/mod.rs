@@ -18,7 +18,8 @@ pub mod codec;
 pub(crate) mod currency;
 pub mod entropy;
 mod hash;
-mod names;
+pub(crate) mod names;
+pub(crate) mod number;
 mod shares;
 pub(crate) mod shell;
 #[doc(hidden)]

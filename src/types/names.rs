@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::Hasher;
 use super::hash::Part;
 
-mod error;
+pub(crate) mod error;
 mod padded;
 
 pub use error::NameError;

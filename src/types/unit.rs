@@ -1,6 +1,5 @@
 //! The unit of the bank's money, and amounts as people write them. Programs use whole numbers of the smallest part.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::str::FromStr;
 
@@ -10,16 +9,17 @@ use super::amount::{Amount, AmountError};
 use super::currency::{decimals_of, has_sign, is_currency};
 use super::hash::Hasher;
 use super::names::AccountId;
+use super::number::{DECIMAL_DIGITS_MAX, DecimalMark, normalize, number_in, split_decimals};
 use super::unit_table::UnitTable;
 
 /// Longest name of a unit, in letters.
 const NAME_MAX: usize = 8;
 
-/// Largest number of decimals. With three, `1.000` could be a thousand.
-const DECIMALS_MAX: u8 = 2;
+/// Largest number of decimals. The total of a bank can then be 18 billion units.
+const DECIMALS_MAX: u8 = 9;
 
-/// Dashes that people write for the decimals of a whole amount: `12,-`.
-const DASHES: [char; 3] = ['-', '–', '—'];
+/// The decimals of most currencies. Releases before 0.5.0 read no unit with more.
+const USUAL_DECIMALS: u8 = 2;
 
 /// The unit of the bank's money, such as `EUR:2`: a name and a number of decimals. Without a name, people also write
 /// whole numbers of the smallest part.
@@ -32,7 +32,9 @@ pub struct Unit {
 
 /// Why a text is not a unit.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a unit; write a name of up to {NAME_MAX} letters and up to 2 decimals, such as EUR:2 or kWh:0")]
+#[error(
+    "{0:?} is not a unit; write a name of up to {NAME_MAX} letters and up to {DECIMALS_MAX} decimals, such as EUR:2 or kWh:0"
+)]
 pub struct UnitError(String);
 
 /// Why a text is not an amount in a unit.
@@ -51,6 +53,19 @@ pub enum SumError {
         whole: String,
         /// The amount if it means smallest parts.
         parts: String,
+    },
+    /// The point or comma in the text could stand between thousands, or before decimals.
+    #[error(
+        "{text:?} could mean {thousands} or {decimals}; write the one that you mean, or give --decimal-mark point or \
+         --decimal-mark comma"
+    )]
+    AmbiguousMark {
+        /// The text.
+        text: String,
+        /// The amount if the mark stands between thousands.
+        thousands: String,
+        /// The amount if the mark stands before decimals.
+        decimals: String,
     },
     /// The text is not an amount in this unit.
     #[error("{text:?} is not a sum in {unit}; write a sum such as {example}")]
@@ -86,12 +101,13 @@ impl Unit {
     /// Returns true if a text may be an amount in some unit.
     pub(crate) fn may_read(text: &str) -> bool {
         let text = normalize(text);
-        let number = text.trim_matches(|c: char| !c.is_ascii_digit());
+        let number = number_in(&text);
         let around = text.trim().replacen(number, "", 1);
         let is_name = |name: &str| {
             is_currency(name) || name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic())
         };
-        split_decimals(number, DECIMALS_MAX.into()).is_some() && is_name(around.trim())
+        let fits = |(_, decimals): (_, &str)| decimals.trim_end_matches('0').len() <= usize::from(DECIMALS_MAX);
+        split_decimals(number, DECIMAL_DIGITS_MAX).is_some_and(fits) && is_name(around.trim())
     }
 
     /// Returns the name, or an empty text for [`Unit::NONE`].
@@ -105,11 +121,18 @@ impl Unit {
         self.decimals
     }
 
+    /// Returns true if the unit has more than two decimals. Releases before 0.5.0 cannot read it (U8).
+    pub(crate) fn is_extended(self) -> bool {
+        self.decimals > USUAL_DECIMALS
+    }
+
     pub(crate) fn hash_into(&self, hasher: &mut Hasher) {
         hasher.text(self.name()).number(self.decimals.into());
     }
 
     /// Formats an amount with the name of the unit: `12.50 EUR`.
+    ///
+    /// A unit with more than two decimals leaves out the zeros beyond those of its currency: `10.00 USD`, `9.999985 USD`.
     pub fn show(self, amount: Amount) -> Sum {
         Sum { unit: self, amount, has_name: true }
     }
@@ -117,6 +140,17 @@ impl Unit {
     /// Formats an amount without the name of the unit, for columns: `12.50`.
     pub fn digits(self, amount: Amount) -> Sum {
         Sum { has_name: false, ..self.show(amount) }
+    }
+
+    /// Formats an amount so that [`Unit::read`] has no doubt about it, for commands and advice: `1.25` for 1.250 KWD,
+    /// and `1.2550` for 1.255 KWD.
+    pub(crate) fn typed(self, amount: Amount) -> String {
+        let digits = self.digits(amount).to_string();
+        match (DecimalMark::doubtful_in(&digits), digits.strip_suffix('0')) {
+            (None, _) => digits,
+            (Some(_), Some(shorter)) => shorter.to_owned(),
+            (Some(_), None) => format!("{digits}0"),
+        }
     }
 
     /// Formats a sum that may be negative, without the name of the unit: `-12.50`.
@@ -133,7 +167,7 @@ impl Unit {
 
     /// Returns the decimals of a whole amount: `.00`, or nothing.
     pub(crate) fn fraction(self) -> String {
-        let zeros = "0".repeat(self.decimals.into());
+        let zeros = "0".repeat(self.decimals.min(USUAL_DECIMALS).into());
         if zeros.is_empty() { zeros } else { format!(".{zeros}") }
     }
 
@@ -147,7 +181,20 @@ impl Unit {
         let (whole, rest) = (parts / u128::from(self.parts()), parts % u128::from(self.parts()));
         match usize::from(self.decimals) {
             0 => whole.to_string(),
-            width => format!("{whole}.{rest:0width$}"),
+            width => {
+                let rest = format!("{rest:0width$}");
+                // Without any decimals, the number could be one of smallest parts.
+                let shown = usize::from(self.decimals_shown().max(1));
+                format!("{whole}.{:0<shown$}", rest.trim_end_matches('0'))
+            }
+        }
+    }
+
+    /// Returns the number of decimals that are shown even if they are zeros.
+    fn decimals_shown(self) -> u8 {
+        match self.is_extended() {
+            true => decimals_of(self.name()).unwrap_or(USUAL_DECIMALS).min(self.decimals),
+            false => self.decimals,
         }
     }
 
@@ -156,6 +203,27 @@ impl Unit {
     /// # Errors
     /// Returns an error with advice if the text is not an amount, or could mean two.
     pub fn read(self, text: &str) -> Result<Amount, SumError> {
+        self.read_with(text, DecimalMark::spoken())
+    }
+
+    /// Like [`Unit::read`]. `mark` settles an amount such as `1.000` in a unit with more than two decimals.
+    pub(crate) fn read_with(self, text: &str, mark: Option<DecimalMark>) -> Result<Amount, SumError> {
+        let doubtful = self.is_extended().then(|| DecimalMark::doubtful_in(text)).flatten();
+        let Some(written) = doubtful else { return self.read_certain(text) };
+        let as_decimals = self.read_certain(text)?;
+        // At most 999,999 units, which fit.
+        let as_thousands = Amount::new(as_decimals.units() * 1_000);
+        match mark {
+            Some(mark) => Ok(if mark == written { as_decimals } else { as_thousands }),
+            None => {
+                let (thousands, decimals) = (self.typed(as_thousands), self.typed(as_decimals));
+                Err(SumError::AmbiguousMark { text: text.trim().chars().take(40).collect(), thousands, decimals })
+            }
+        }
+    }
+
+    /// Parses an amount. In a unit with more than two decimals, a single point or comma stands before them.
+    fn read_certain(self, text: &str) -> Result<Amount, SumError> {
         if self.is_none() {
             return Ok(text.parse()?);
         }
@@ -173,7 +241,12 @@ impl Unit {
         }
         let (number, is_named) = self.without_name(text).ok_or_else(no_sum)?;
         let (written, number) = (number, self.without_zeros(number));
-        let (whole, decimals) = split_decimals(number, self.decimals.into()).ok_or_else(no_sum)?;
+        let digits_max = if self.is_extended() { DECIMAL_DIGITS_MAX } else { self.decimals.into() };
+        let (whole, decimals) = split_decimals(number, digits_max).ok_or_else(no_sum)?;
+        let (decimals, surplus) = decimals.split_at(decimals.len().min(self.decimals.into()));
+        if surplus.contains(|digit| digit != '0') {
+            return Err(no_sum());
+        }
         let too_large = || SumError::Amount(AmountError::TooLarge(shown()));
         let whole: u64 = whole.parse().map_err(|_| too_large())?;
         // A meter writes 1.500 for one and a half. Nobody writes parts of a yen, or two fractions as in 1,500.00.
@@ -188,9 +261,8 @@ impl Unit {
             if is_named || self.decimals == 0 || whole == 0 {
                 return sum.ok_or_else(too_large);
             }
-            let whole_units =
-                sum.map_or_else(|| format!("{number} {}", self.name()), |sum| self.digits(sum).to_string());
-            let parts = self.digits(Amount::new(whole)).to_string();
+            let whole_units = sum.map_or_else(|| format!("{number} {}", self.name()), |sum| self.typed(sum));
+            let parts = self.typed(Amount::new(whole));
             return Err(SumError::Ambiguous { text: shown(), whole: whole_units, parts });
         }
         let more: u64 = format!("{decimals:0<width$}", width = self.decimals.into()).parse().map_err(|_| no_sum())?;
@@ -200,7 +272,7 @@ impl Unit {
     /// Splits the name of this unit from a number. Returns the number, and true if the text has the name. Returns
     /// `None` if the text names another unit.
     fn without_name(self, text: &str) -> Option<(&str, bool)> {
-        let number = text.trim_matches(|c: char| !c.is_ascii_digit());
+        let number = number_in(text);
         let around = text.replacen(number, "", 1);
         // The point of `Rs.500` ends an abbreviation. That of `$.50` is a decimal point.
         let before = text.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default().trim();
@@ -224,62 +296,6 @@ impl Unit {
         let is_fraction = |whole: &&str| !whole.contains(&number[whole.len()..=whole.len()]);
         whole.filter(|_| self.decimals == 0).filter(is_fraction).unwrap_or(number)
     }
-}
-
-/// Returns an amount with the usual characters for its digits and signs: `￥１，０００` is `¥1,000`, and `1 250,- kr` is
-/// `1 250,0 kr`.
-fn normalize(text: &str) -> Cow<'_, str> {
-    if text.is_ascii() && !text.contains('-') {
-        return text.into();
-    }
-    let narrow = |c: char| match c {
-        // The full-width forms of East Asian keyboards.
-        '！'..='～' => char::from_u32(u32::from(c) - 0xfee0),
-        '￡' => Some('£'),
-        '￥' => Some('¥'),
-        '￦' => Some('₩'),
-        // Marks of direction, which surround amounts in Hebrew and Arabic sheets.
-        '\u{200e}' | '\u{200f}' | '\u{61c}' => None,
-        c => Some(c),
-    };
-    let text: String = text.chars().filter_map(narrow).collect();
-    let (number, rest) = text.split_at(text.rfind(|c: char| c.is_ascii_digit()).map_or(0, |at| at + 1));
-    // Dashes in the place of the decimals stand for zeros. In Sweden they follow a colon.
-    let dashes = rest.strip_prefix([',', '.', ':']).filter(|dashes| dashes.starts_with(DASHES));
-    match dashes {
-        Some(dashes) => format!("{number}{}0{}", rest[..1].replace(':', ","), dashes.trim_start_matches(DASHES)).into(),
-        None => text.into(),
-    }
-}
-
-/// Splits a number into its digits before and after the decimal mark, without marks between thousands. Returns `None`
-/// if the text is no number, or could mean two.
-fn split_decimals(number: &str, decimals_max: usize) -> Option<(String, &str)> {
-    let is_between = |c: char| c.is_whitespace() || matches!(c, ',' | '.' | '\'' | '’');
-    let mut between = number.chars().filter(|c| !c.is_ascii_digit());
-    let (whole, decimals) = match number.rfind(['.', ',']) {
-        // The decimal mark cannot also separate thousands.
-        Some(at) if (1..=decimals_max).contains(&(number.len() - at - 1)) => {
-            let mark = number[at..].chars().next();
-            (!number[..at].contains(|c| Some(c) == mark)).then_some((&number[..at], &number[at + 1..]))?
-        }
-        _ => (number, ""),
-    };
-    let groups: Vec<&str> = whole.split(is_between).collect();
-    let are_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let mut marks = whole.chars().filter(|c| !c.is_ascii_digit());
-    let first_mark = marks.next();
-    let are_long = |groups: &[&str], digits| groups.iter().all(|group| group.len() == digits);
-    // India groups by hundreds above the first thousand: 12,50,000.
-    let is_indian = matches!(&groups[..], [first, middle @ .., last]
-        if first_mark == Some(',') && first.len() <= 2 && are_long(middle, 2) && last.len() == 3);
-    let are_thousands = groups.len() == 1
-        || groups[0].len() <= 3
-            && !groups[0].starts_with('0')
-            && (are_long(&groups[1..], 3) || is_indian)
-            && marks.all(|c| Some(c) == first_mark);
-    let is_number = between.all(is_between) && groups.iter().all(|group| are_digits(group));
-    (is_number && are_thousands && (decimals.is_empty() || are_digits(decimals))).then(|| (groups.concat(), decimals))
 }
 
 impl FromStr for Unit {
@@ -336,6 +352,9 @@ impl fmt::Display for Sum {
         let Self { unit, amount, has_name } = *self;
         let mut text = unit.decimal(amount.units().into());
         if has_name && !unit.is_none() {
+            if unit.decimals_shown() == 0 && text.ends_with(".0") {
+                text.truncate(text.len() - ".0".len());
+            }
             text.push_str(&format!(" {}", unit.name()));
         }
         f.pad(&text)

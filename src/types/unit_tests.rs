@@ -6,11 +6,11 @@ fn unit(text: &str) -> Unit {
 
 #[test]
 fn a_unit_is_a_name_with_its_decimals() {
-    for text in ["EUR:2", "kWh:0", "Credits:1"] {
+    for text in ["EUR:2", "kWh:0", "Credits:1", "ETH:9"] {
         assert_eq!(unit(text).to_string(), text);
     }
-    assert_eq!(["EUR", "JPY"].map(|code| unit(code).to_string()), ["EUR:2", "JPY:0"]);
-    for wrong in ["", "kWh", "EUR:3", "EUR:-1", ":2", "E R:2", "EU1:2", "€:2", "Ninechars:2", "EUR:2:2"] {
+    assert_eq!(["EUR", "JPY", "KWD"].map(|code| unit(code).to_string()), ["EUR:2", "JPY:0", "KWD:3"]);
+    for wrong in ["", "kWh", "EUR:10", "EUR:-1", ":2", "E R:2", "EU1:2", "€:2", "Ninechars:2", "EUR:2:2"] {
         let message = wrong.parse::<Unit>().unwrap_err().to_string();
         assert!(message.contains("EUR:2 or kWh:0"), "{message}");
     }
@@ -153,6 +153,59 @@ fn a_dash_or_a_sign_never_makes_another_sum() {
         ("ZAR", "R.50"),
     ] {
         assert!(unit(name).read(text).is_err(), "{text:?} is {:?}", unit(name).read(text));
+    }
+}
+
+#[test]
+fn u8_amounts_have_no_zeros_beyond_those_of_the_currency() {
+    for (name, parts, shown) in [
+        ("USD:6", 10_000_000, "10.00 USD"),
+        ("USD:6", 9_999_985, "9.999985 USD"),
+        ("USD:6", 1_500, "0.0015 USD"),
+        ("KWD", 1_000, "1.000 KWD"),
+        ("KWD:6", 1_500_000, "1.500 KWD"),
+        ("JPY:4", 100_000, "10 JPY"),
+        ("JPY:2", 1_000, "10.00 JPY"),
+        ("tokens:9", u64::MAX, "18446744073.709551615 tokens"),
+    ] {
+        assert_eq!(unit(name).show(Amount::new(parts)).to_string(), shown);
+    }
+}
+
+#[test]
+fn u8_an_amount_for_a_command_reads_back_with_any_mark() {
+    for unit in ["KWD", "CLF", "USD:6", "JPY:4", "ETH:9", "EUR", "kWh:0"].map(unit) {
+        let parts = (0..10).flat_map(|zeros| [1, 125, 1_255, 999_999].map(|digits| digits * 10_u64.pow(zeros)));
+        for amount in parts.chain([0, u64::MAX]).map(Amount::new) {
+            for mark in [None, Some(DecimalMark::Comma)] {
+                assert_eq!(unit.read_with(&unit.typed(amount), mark), Ok(amount), "{}", unit.show(amount));
+            }
+        }
+    }
+}
+
+#[test]
+fn u8_three_digits_after_a_single_mark_could_mean_two_sums() {
+    let dinar = unit("KWD");
+    for text in ["1.000", "1,000", "1.000 KWD", "１．０００"] {
+        let message = dinar.read(text).unwrap_err().to_string();
+        assert!(message.contains("could mean 1000.000 or 1.00; write"), "{message}");
+    }
+    let with_point = ["1.250", "1,250"].map(|text| dinar.read_with(text, Some(DecimalMark::Point)).unwrap().units());
+    assert_eq!(with_point, [1_250, 1_250_000]);
+    for (text, fils) in [
+        ("0.125", 125),
+        ("1,25", 1_250),
+        ("1.2550", 1_255),
+        ("1250.000", 1_250_000),
+        ("1,250.000", 1_250_000),
+        ("1 250,000", 1_250_000),
+        ("1.000.000 KWD", 1_000_000_000),
+    ] {
+        assert_eq!(dinar.read(text), Ok(Amount::new(fils)), "{text}");
+    }
+    for text in ["5", "1.000.000", "1.2551", "1.000 USD", "-1.000", "18446744073709551.616"] {
+        assert!(dinar.read_with(text, Some(DecimalMark::Point)).is_err(), "{text}");
     }
 }
 

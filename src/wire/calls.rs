@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, READS_EXTENDED, RECALLS, Transfer};
 use crate::ledger::Details;
-use crate::types::{AccountId, TransferId};
+use crate::types::{AccountId, FurtherUnit, TransferId};
 
 /// The properties of a call.
 pub(crate) struct CallRow<'a> {
@@ -141,9 +141,12 @@ impl CallBody {
         matches!(self.row().right, Right::Debit(..) | Right::Supply)
     }
 
-    /// Returns true if the call has an extended name, also in a filter or a cursor (N2).
+    /// Returns true if the call has an extended unit (U8) or name (N2), also in a filter or a cursor.
     pub(crate) fn is_extended(&self) -> bool {
         let others = match self {
+            Self::Unit { unit, .. } | Self::FurtherUnit { further: FurtherUnit { unit, .. }, .. } => {
+                return unit.is_extended();
+            }
             Self::Genesis { after } => [*after, None, None],
             Self::HoldPage { after, .. } => [after.map(|(payer, _)| payer), None, None],
             Self::Accounts(query) => [query.after, None, None],

@@ -22,7 +22,8 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 ///   payments.
 /// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists; any site freezes an account;
 ///   balances, holds and statements of an account at all sites; further units.
-/// - 7: chains of format level 5; names of accounts with more than 32 bytes or with a colon; the call `recall`.
+/// - 7: chains of format level 5; names of accounts with more than 32 bytes or with a colon; units with more than
+///   two decimals; the call `recall`.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 7;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -44,7 +45,7 @@ pub const KNOWS_ALL_SITES: u32 = 6;
 /// Lowest version with which a client knows further units.
 pub(crate) const KNOWS_FURTHER_UNITS: u32 = 6;
 
-/// Lowest version with which a client reads extended names (N3).
+/// Lowest version with which a client reads extended names (N3), and units with more than two decimals (U8).
 pub(crate) const READS_EXTENDED: u32 = 7;
 
 /// Lowest version with which a node reports its condition, and its memory of ids.

@@ -19,6 +19,7 @@ mod causes;
 mod configuration;
 mod crashes;
 mod deadlines;
+mod decimals;
 mod demo;
 mod disasters;
 mod first_uses;

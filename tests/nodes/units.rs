@@ -105,7 +105,7 @@ async fn text(bank: &Bank, command: &str) -> String {
     String::from_utf8(output.stdout).unwrap().lines().map(words).collect()
 }
 
-async fn assert_prints(bank: &Bank, command: &str, expected: &[&str]) {
+pub async fn assert_prints(bank: &Bank, command: &str, expected: &[&str]) {
     let printed = text(bank, command).await;
     assert!(expected.iter().all(|part| printed.contains(part)), "{command}: {expected:?} is not in\n{printed}");
 }

@@ -147,6 +147,27 @@ test('points are typed and shown as points, and money as money', async (test) =>
     await says(page.locator('.balance'), '1.00 EUR');
 });
 
+test('a customer with a UUID pays fractions of a cent out of a balance above 2^53, and no doubtful amount', async (test) => {
+    const { at, nodes } = await demo(test);
+    const customer = 'customer:01563e3a-b5d3-d676-4c61-efb99302bd5b@A';
+    for (const command of ['unit USD:9 --yes', `open ${customer}`, `supply 10000000.0000003 --at ${customer}`]) {
+        await paxbank(...command.split(' '), '--nodes', nodes);
+    }
+    const page = await open(test, at);
+    const amount = page.getByLabel('Amount (USD)');
+    const valid = [];
+    for (const text of ['1.000', '1,000', '1.000.000', '0.0000000001', '1.0000', '0.125', '1,000.5', '1000']) {
+        await amount.fill(text);
+        if (await amount.evaluate((field) => field.checkValidity())) valid.push(text);
+    }
+    assert.deepEqual(valid, ['1.0000', '0.125', '1,000.5', '1000']);
+    await pay(page, customer, 'B', '0.000000001');
+    await says(page.locator('.way'), /Block \d+ has it/);
+    await page.goto(`${at}/#/accounts/${customer}`);
+    await says(page.locator('.balance'), /9\s999\s999\.999999999\sUSD/);
+    await page.getByRole('cell', { name: /^10\s000\s000\.00$/ }).first().waitFor();
+});
+
 test('money is held, charged and released in the unit of the bank, and an account is frozen', async (test) => {
     const { at, nodes } = await demo(test);
     await paxbank('unit', 'EUR:2', '--yes', '--nodes', nodes);

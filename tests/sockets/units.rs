@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
 use paxos_banking::ledger::{AccountState, Answer, Details, Opening, Wait};
-use paxos_banking::types::{Amount, FurtherUnit, Height, Seq};
-use paxos_banking::wire::client::{CallBody, CallFrame, FailureCode, ReadLevel, ReplyBody, StatementQuery, Transfer};
-use paxos_banking::wire::frame::frame_of;
+use paxos_banking::types::{Amount, FurtherUnit, Height, Seq, Unit};
+use paxos_banking::wire::client::{
+    CALL_LIMITS, CallBody, CallFrame, FailureCode, ReadLevel, ReplyBody, ReplyFrame, StatementQuery, Transfer,
+};
+use paxos_banking::wire::frame::{frame_of, read_value};
 
 use crate::bank::{self, Plan, Sockets, account, three, transfers};
+use crate::names::assert_too_old;
 
 const WITHIN: Duration = Duration::from_secs(30);
 
@@ -140,4 +143,41 @@ async fn u5_u7_a_question_that_waits_while_its_unit_arrives_is_checked_again() {
         }
         assert_eq!(operator.status().await.levels.unwrap().total_for(account), Some(Amount::ZERO));
     }
+}
+
+#[actix_rt::test]
+async fn u8_an_earlier_client_keeps_to_the_units_with_up_to_two_decimals() {
+    let server = bank::alone().await;
+    let address = server.client_address();
+    let new = Client::new([address.to_string()], ClientOptions::default()).unwrap();
+    new.name_unit("USD:6".parse().unwrap(), WITHIN).await.unwrap();
+    let hello = CallBody::Greet { version: 2, newest: 6, token: None };
+    assert_too_old(&mut bank::Client::connect(address).await, hello.clone()).await;
+
+    let points = further("pts", "PTS:0");
+    for (unit, name) in [(further("kw", "KWD"), "kw-shop@A"), (points, "pts-shop@A")] {
+        new.add_unit(unit, WITHIN).await.unwrap();
+        open(&new, name).await;
+    }
+    let mut old = bank::Client::connect(address).await;
+    old.send(hello).await;
+    let frame: ReplyFrame = read_value(&mut old.stream, &CALL_LIMITS).await.unwrap();
+    assert!(matches!(frame.told, ReplyBody::Welcome(welcome) if welcome.unit == Some(Unit::NONE)));
+    assert_eq!(frame.further_units, [points]);
+    let levels = old.status().await.levels.unwrap();
+    assert_eq!((levels.unit, levels.total, levels.units().further()), (Unit::NONE, None, &[points][..]));
+    for name in ["A", "kw-shop@A"] {
+        for ask in calls_about(&payment(&new, name, "pts-shop@A")) {
+            assert_too_old(&mut old, ask).await;
+        }
+    }
+    // The points are the second further unit of the bank, and the first that this client knows.
+    let supply = CallBody::Supply { to: account("pts-shop@A"), total: Amount::new(9), within_ms: 30_000 };
+    old.raw(&frame_of(&CallFrame::new(99, supply, Some(1)))).await;
+    assert!(matches!(old.reply().await.unwrap().told, ReplyBody::Settled { .. }));
+
+    let balance =
+        CallBody::Balance { account: account("A"), read: ReadLevel::Local, seen: Height(0), within_ms: 5_000 };
+    let without_units = client_of_version(address, 4).await.ask(balance).await;
+    assert!(matches!(without_units, ReplyBody::Balance(_)), "{without_units:?}");
 }

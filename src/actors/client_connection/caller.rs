@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::failure;
+use super::units::uses_unit_of;
 use crate::ledger::{Details, Found, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, ClientName};
 use crate::wire::access::identity::Fingerprint;
@@ -11,7 +12,7 @@ use crate::wire::access::rights::{Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
 use crate::wire::client::{
-    CallBody, Failure, FailureCode, Hold, KNOWS_FURTHER_UNITS, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
+    CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
 };
 
 /// The client of a connection.
@@ -93,7 +94,7 @@ impl Reads {
 
     /// Returns true if the client's program does not know the unit of an account.
     fn hides_unit_of(&self, account: AccountId) -> bool {
-        matches!(self, Self::Older(_, ..KNOWS_FURTHER_UNITS, ordinary) if ordinary.units().position_of(account) > 0)
+        matches!(self, Self::Older(_, version, ordinary) if !uses_unit_of(*version, &ordinary.units(), account))
     }
 
     pub(super) fn may_read_hold(&self, hold: &Hold) -> bool {

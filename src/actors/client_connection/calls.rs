@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tracing::debug;
 
 use super::audit::{CallAudit, IntroducedClient};
-use super::older_clients::check_names;
+use super::older_clients::check_version;
 use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
@@ -96,7 +96,7 @@ impl ClientConnection {
 
     /// Checks that the client knows the names and units of the call's accounts, and that it has the right to the call.
     fn admit(&self, ask: &CallBody, known_units: KnownUnits) -> Result<(), Failure> {
-        check_names(ask, self.pulse.newest_version())?;
+        check_version(ask, self.pulse.newest_version())?;
         known_units.check_call(&self.service.ports.ordinary.units(), ask)?;
         self.caller.admit(ask)
     }

@@ -1,28 +1,32 @@
-//! Keeps from the clients of earlier releases what their programs cannot read (N3). They would take the whole reply for
+//! Keeps from the clients of earlier releases what their programs cannot read (N3, U8). They would take the whole reply for
 //! damage, and close the connection.
 
 use std::time::Duration;
 
+use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own_unit};
 use super::{Service, failure};
 use crate::ledger::level::program_for;
 use crate::ledger::{LEVEL_FIFTH, LEVEL_WITH_UNIT};
-use crate::types::{AccountId, Height};
+use crate::types::{AccountId, Height, Unit};
 use crate::wire::client::{
-    CallBody, Failure, FailureCode, READS_EXTENDED, ReadLevel, ReplyBody, StatementPage, client_protocol_for,
+    CallBody, Failure, FailureCode, Levels, READS_EXTENDED, ReadLevel, ReplyBody, StatementPage, Status, Welcome,
+    client_protocol_for,
 };
 
 /// Replaces the extended name of a share in a balance. Clients tell the parts apart by their sites.
 const UNNAMED_SHARE: &str = "..";
 
-/// Checks that the version of the client has the names in its call.
-pub(super) fn check_names(ask: &CallBody, client_version: u32) -> Result<(), Failure> {
-    if client_version < READS_EXTENDED && ask.is_extended() { Err(unreadable_names("the call")) } else { Ok(()) }
+/// Checks that the version of the client has the names and units in its call.
+pub(super) fn check_version(ask: &CallBody, client_version: u32) -> Result<(), Failure> {
+    if client_version < READS_EXTENDED && ask.is_extended() { Err(unreadable("the call")) } else { Ok(()) }
 }
 
-fn unreadable_names(subject: &str) -> Failure {
+fn unreadable(subject: &str) -> Failure {
     let program = program_for(LEVEL_FIFTH);
-    let message =
-        format!("{subject} has a name with a colon or of more than 32 bytes; use paxbank {program} or later for it");
+    let message = format!(
+        "{subject} has a name with a colon or of more than 32 bytes, or a unit with more than two decimals; \
+         use paxbank {program} or later for it"
+    );
     failure(FailureCode::Version, message)
 }
 
@@ -36,14 +40,29 @@ impl Service {
         if client_version >= READS_EXTENDED {
             return Ok(response);
         }
-        // Release 0.3.0 adds up an account from the balances of its shares, and would miss some.
-        if let ReplyBody::Balance(balance) = &response
-            && client_version == client_protocol_for(LEVEL_WITH_UNIT)
-            && self.has_extended_share(balance.account).await?
-        {
-            return Err(unreadable_names(&format!("the money of {} at another site", balance.account)));
-        }
-        if remove_extended_names(&mut response) { Ok(response) } else { Err(unreadable_names("the answer")) }
+        let is_readable = match &mut response {
+            ReplyBody::Welcome(welcome) => return self.fit_welcome(welcome, client_version).map(|()| response),
+            ReplyBody::Status(Status { levels: Some(levels), .. }) => {
+                remove_extended_units(levels, client_version);
+                true
+            }
+            ReplyBody::Genesis(_) => self.ports.ordinary.level() < LEVEL_FIFTH || self.genesis.level() < LEVEL_FIFTH,
+            // Release 0.3.0 adds up an account from the balances of its shares, and would miss some.
+            ReplyBody::Balance(balance) if client_version == client_protocol_for(LEVEL_WITH_UNIT) => {
+                !self.has_extended_share(balance.account).await?
+            }
+            other => remove_extended_names(other),
+        };
+        if is_readable { Ok(response) } else { Err(unreadable("the whole answer")) }
+    }
+
+    /// Leaves an extended unit out of a greeting. Fails if the client could use no account of the bank: it would take
+    /// the bank for one without a unit and without accounts.
+    fn fit_welcome(&self, welcome: &mut Welcome, client_version: u32) -> Result<(), Failure> {
+        let Some(own) = welcome.unit.filter(|unit| unit.is_extended()) else { return Ok(()) };
+        welcome.unit = Some(Unit::NONE);
+        let has_other_unit = further_units_for(client_version, &self.ports.ordinary.units()).next().is_some();
+        if has_other_unit || uses_own_unit(client_version, own) { Ok(()) } else { Err(unusable_unit("this bank", own)) }
     }
 
     async fn has_extended_share(&self, account: AccountId) -> Result<bool, Failure> {
@@ -54,6 +73,13 @@ impl Service {
         Ok(matches!(whole, ReplyBody::WholeBalance { balance, .. }
             if balance.parts.iter().any(|part| part.account.is_extended())))
     }
+}
+
+fn remove_extended_units(levels: &mut Levels, client_version: u32) {
+    if levels.unit.is_extended() {
+        (levels.unit, levels.total) = (Unit::NONE, None);
+    }
+    levels.further_units.retain(|(further, _)| uses_further_unit(client_version, further.unit));
 }
 
 /// Removes extended names from an answer. Returns false if it would be wrong without them.
@@ -76,7 +102,6 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
         ReplyBody::Referred(found) => retain_some(found, |payment| are_short([payment.from, payment.to])),
         ReplyBody::Statement(page) => name_accounts_of_shares(page),
         ReplyBody::Accounts(page) => !page.accounts.iter().any(|listed| listed.account.is_extended()),
-        ReplyBody::Genesis(page) => !page.opening.keys().any(AccountId::is_extended),
         ReplyBody::Log(entries) | ReplyBody::Entries { entries, .. } => {
             !entries.iter().any(|entry| entry.1.action.is_extended())
         }

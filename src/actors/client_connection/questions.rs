@@ -233,7 +233,7 @@ impl Service {
             CallBody::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
             CallBody::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
             CallBody::Supply { to, total, within_ms } => {
-                self.supply(to, total, KnownUnits::All, within(within_ms)).await
+                self.supply(to, total, KnownUnits::ALL, within(within_ms)).await
             }
             CallBody::Members => self.members().await,
             CallBody::Sent { after } => match &self.ports.network {

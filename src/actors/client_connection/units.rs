@@ -1,68 +1,87 @@
-//! Keeps a client from reading or writing amounts in a unit that it does not know (U5, U7).
+//! Keeps a client from reading or writing amounts in a unit that it does not know (U5, U7, U8).
 
 use super::failure;
-use crate::types::{AccountId, UnitTable};
+use crate::ledger::level::program_for;
+use crate::ledger::{LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_WITH_UNIT};
+use crate::types::{AccountId, FurtherUnit, Unit, UnitTable};
 use crate::wire::access::OrdinaryAccounts;
-use crate::wire::client::{CallBody, Failure, FailureCode, KNOWS_FURTHER_UNITS, ReplyBody, ReplyFrame};
+use crate::wire::client::{
+    CLIENT_PROTOCOL_NEWEST, CallBody, Failure, FailureCode, KNOWS_FURTHER_UNITS, READS_EXTENDED, ReplyBody, ReplyFrame,
+    client_protocol_for,
+};
 use crate::wire::frame::frame_of;
 
-/// The further units that a client knew when it made a call.
+/// Returns true if a client of this version can use the accounts of the bank's own unit. Releases before 0.3.0 know no
+/// units, and count in the smallest part of any.
+pub(super) fn uses_own_unit(client_version: u32, unit: Unit) -> bool {
+    !unit.is_extended() || !(client_protocol_for(LEVEL_WITH_UNIT)..READS_EXTENDED).contains(&client_version)
+}
+
+/// Returns true if a client of this version can use the accounts of a further unit.
+pub(super) fn uses_further_unit(client_version: u32, unit: Unit) -> bool {
+    client_version >= if unit.is_extended() { READS_EXTENDED } else { KNOWS_FURTHER_UNITS }
+}
+
+/// Returns true if a client of this version can use the unit of an account.
+pub(super) fn uses_unit_of(client_version: u32, units: &UnitTable, account: AccountId) -> bool {
+    match units.further_of(account) {
+        Some(unit) => uses_further_unit(client_version, unit),
+        None => uses_own_unit(client_version, units.own()),
+    }
+}
+
+/// Returns the further units that a client of this version is told.
+pub(super) fn further_units_for(client_version: u32, units: &UnitTable) -> impl Iterator<Item = &FurtherUnit> {
+    units.further().iter().filter(move |further| uses_further_unit(client_version, further.unit))
+}
+
+/// Returns the failure for a client whose program cannot use the unit in which `subject` counts.
+pub(super) fn unusable_unit(subject: impl std::fmt::Display, unit: Unit) -> Failure {
+    let program = program_for(if unit.is_extended() { LEVEL_FIFTH } else { LEVEL_FOURTH });
+    failure(FailureCode::Version, format!("{subject} counts in {unit}; use paxbank {program} or later for it"))
+}
+
+/// The units that a client knew when it made a call.
 #[derive(Clone, Copy)]
-pub(super) enum KnownUnits {
-    /// The client's program is older than further units.
-    Unsupported,
-    /// A person's amounts were parsed when the bank had this number of further units.
-    First(usize),
-    /// The call has no amounts that a person has typed.
-    All,
+pub(super) struct KnownUnits {
+    client_version: u32,
+    /// The number of further units that the client had been told when it parsed a person's amounts. `usize::MAX` if the
+    /// call has no such amounts.
+    further: usize,
 }
 
 impl KnownUnits {
+    /// The units of a program in this process.
+    pub(super) const ALL: Self = Self { client_version: CLIENT_PROTOCOL_NEWEST, further: usize::MAX };
+
     /// Returns the units that a call knows. `units_known` is the field of its frame.
     pub(super) fn of_call(client_version: u32, units_known: Option<u8>) -> Self {
-        match units_known {
-            _ if client_version < KNOWS_FURTHER_UNITS => Self::Unsupported,
-            Some(count) => Self::First(count.into()),
-            None => Self::All,
-        }
-    }
-
-    fn count(self) -> usize {
-        match self {
-            Self::Unsupported => 0,
-            Self::First(count) => count,
-            Self::All => usize::MAX,
-        }
+        Self { client_version, further: units_known.map_or(usize::MAX, usize::from) }
     }
 
     /// Checks that the client knows the units of all accounts in a call.
     pub(super) fn check_call(self, units: &UnitTable, ask: &CallBody) -> Result<(), Failure> {
         // The fast path, which reads no account.
-        if self.count() >= units.further().len() {
+        let known = further_units_for(self.client_version, units).take(self.further).count();
+        if known == units.further().len() && uses_own_unit(self.client_version, units.own()) {
             return Ok(());
         }
-        let unknown = ask.find_account(|account| units.position_of(*account) > self.count());
+        let unknown = ask.find_account(|account| self.check(units, *account).is_err());
         unknown.map_or(Ok(()), |account| self.check(units, account))
     }
 
     /// Checks that the client knows the unit of an account. The result is final only if the account exists (U1).
     pub(super) fn check(self, units: &UnitTable, account: AccountId) -> Result<(), Failure> {
-        if units.position_of(account) <= self.count() {
-            return Ok(());
+        if !uses_unit_of(self.client_version, units, account) {
+            return Err(unusable_unit(account, units.of(account)));
         }
-        let unit = units.of(account);
-        Err(match self {
-            Self::Unsupported => {
-                failure(FailureCode::Version, format!("{account} counts in {unit}; use paxbank 0.4.0 or later for it"))
-            }
-            Self::First(_) | Self::All => failure(
-                FailureCode::BadCall,
-                format!(
-                    "{account} counts in {unit}, and the amount was read in another unit; nothing was executed, check \
-                     the amount and try again"
-                ),
-            ),
-        })
+        let mut newer = further_units_for(self.client_version, units).skip(self.further);
+        let Some(FurtherUnit { unit, .. }) = newer.find(|further| further.covers(account)) else { return Ok(()) };
+        let message = format!(
+            "{account} counts in {unit}, and the amount was read in another unit; nothing was executed, check the amount \
+             and try again"
+        );
+        Err(failure(FailureCode::BadCall, message))
     }
 }
 
@@ -79,11 +98,11 @@ impl ReplyEncoder {
 
     pub(super) fn frame(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> Vec<u8> {
         let units = self.ordinary.units();
-        let further = units.further();
-        let is_news = client_version >= KNOWS_FURTHER_UNITS && further.len() > self.units_told;
+        let further = || further_units_for(client_version, &units);
+        let is_news = further().count() > self.units_told;
         if is_news {
-            self.units_told = further.len();
+            self.units_told = further().count();
         }
-        frame_of(&ReplyFrame::new(tag, told, if is_news { further.to_vec() } else { Vec::new() }))
+        frame_of(&ReplyFrame::new(tag, told, if is_news { further().copied().collect() } else { Vec::new() }))
     }
 }

@@ -16,7 +16,9 @@ use crate::actors::ledger::{AddUnit, UseLevel};
 use crate::actors::message::{AccountView, AdminCommand, Collected};
 use crate::ledger::block::level_of;
 use crate::ledger::level::program_for;
-use crate::ledger::{AccountState, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Run};
+use crate::ledger::{
+    AccountState, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Run,
+};
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Seq, Unit, UnitTableError};
 use crate::wire::client::{CallBody, Failure, FailureCode, Levels, LogEntry, ReplyBody, Status, client_protocol_for};
@@ -164,9 +166,18 @@ impl Service {
         }
     }
 
+    /// Raises the format level for a unit with more than two decimals (U8).
+    async fn ensure_room_for_decimals(&self, unit: Unit) -> Result<(), Failure> {
+        if unit.is_extended() { self.ensure_level(LEVEL_FIFTH, "more than two decimals").await } else { Ok(()) }
+    }
+
     /// Names the unit of the bank.
     pub(super) async fn name_unit(&self, unit: Unit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
+        // A bank that has a unit keeps it, and so needs no higher level.
+        if self.ports.ordinary.units().own().is_none() {
+            self.ensure_room_for_decimals(unit).await?;
+        }
         self.ensure_level(LEVEL_WITH_UNIT, "a unit").await?;
         let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Unit(unit), within).await?;
         let units = self.levels_at(height).await?.units();
@@ -186,6 +197,7 @@ impl Service {
     /// Adds a unit besides the bank's own (U1). Repeating the call has no effect.
     pub(super) async fn add_unit(&self, further: FurtherUnit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
+        self.ensure_room_for_decimals(further.unit).await?;
         self.ensure_level(LEVEL_FOURTH, "further units").await?;
         let until = Instant::now() + within;
         let mut collected = Collected { height: self.status().await?.height, not_heard: BTreeSet::new() };

@@ -16,7 +16,7 @@ pub(super) fn change_command(from: AccountId, held: &Held, old: TransferId) -> S
 }
 
 fn hold(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> ShellCommand {
-    let hold = paxbank("hold").arg(from).arg(to).arg(Unit::of(from).digits(*amount));
+    let hold = paxbank("hold").arg(from).arg(to).arg(Unit::of(from).typed(*amount));
     hold.option("until", json::time(*until_ms)).option_if("note", note.as_deref())
 }
 
@@ -26,7 +26,7 @@ pub(super) fn charge_command(
     hold: TransferId,
     Details { reference, note, .. }: &Details,
 ) -> String {
-    let charge = paxbank("transfer").arg(from).arg(to).arg(Unit::of(from).digits(amount)).option("from-hold", hold);
+    let charge = paxbank("transfer").arg(from).arg(to).arg(Unit::of(from).typed(amount)).option("from-hold", hold);
     charge.option_if("reference", reference.as_deref()).option_if("note", note.as_deref()).to_string()
 }
 

@@ -13,6 +13,7 @@ use crate::types::{Amount, FurtherUnit, Unit, UnitTable, UnitWord};
 const EXAMPLES: &str = "Examples:
   paxbank unit                        shows the units
   paxbank unit EUR:2                  sets the bank's own: from then on 12.50 is typed and shown
+  paxbank unit USD:6                  a call can cost 0.000015 USD
   paxbank unit kWh:0 --yes
   paxbank unit PTS:0 --for 'pts-*'    adds one: pts-alice@A counts points";
 
@@ -22,7 +23,8 @@ A bank counts in whole numbers of its smallest part, such as cents, until it has
 with --output json.
 
 The unit is set once and cannot be changed. Change shell scripts that pay first: 50 is refused then, because it could
-be 50.00 or 0.50.
+be 50.00 or 0.50. With three or more decimals, so is 1.000, which could be one or a thousand: write 1.00, or give
+--decimal-mark point. Each decimal divides the largest possible total by ten.
 
 With --for, the accounts whose names begin with a word and a hyphen count in a further unit. No such account may exist
 yet. Nothing can be paid from one unit into another, and paxbank supply creates the first amount.
@@ -34,7 +36,7 @@ version; 3 not in time, or a node could not be reached.";
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct NameUnit {
-    /// The name of the unit, up to 8 letters, and the number of its decimals, up to 2.
+    /// The name of the unit, up to 8 letters, and the number of its decimals, up to 9.
     #[arg(value_name = "NAME:DECIMALS")]
     unit: Option<Unit>,
     /// The accounts of a further unit, such as 'pts-*': a word of up to 8 letters and digits, a hyphen and a star.
@@ -70,8 +72,9 @@ impl NameUnit {
             }
             _ => return Ok(report(&known).into()),
         };
-        let human = format!("The unit is {what} (from node {node} at height {height}).");
-        let mut json = json_of(self.unit.unwrap_or_default());
+        let unit = self.unit.unwrap_or_default();
+        let human = format!("The unit is {what} (from node {node} at height {height}).{}", total_max_text(unit));
+        let mut json = json_of(unit);
         (json["height"], json["node"]) = (json!(height), json!(node));
         if let Some(word) = self.accounts {
             json["accounts"] = json!(word.pattern());
@@ -90,9 +93,10 @@ impl NameUnit {
         let standard = unit.other_standard_decimals();
         let standard = standard.map(|decimals| format!(" By ISO 4217, {} has {decimals} decimals.", unit.name()));
         let what = format!(
-            "An amount of {EXAMPLE}{accounts} is {} from then on, and shell scripts write it so.{}",
+            "An amount of {EXAMPLE}{accounts} is {} from then on, and shell scripts write it so.{}{}",
             unit.show(EXAMPLE),
-            standard.unwrap_or_default()
+            standard.unwrap_or_default(),
+            total_max_text(unit)
         );
         confirm(&what, &format!("{warning} Is it the right one?"))
     }
@@ -100,8 +104,18 @@ impl NameUnit {
 
 const EXAMPLE: Amount = Amount::new(1_250);
 
+/// The largest sum of all balances in one unit (U3).
+const TOTAL_MAX: Amount = Amount::new(u64::MAX);
+
+/// Returns a sentence about the largest total, if the unit has so many decimals that a bank may reach it.
+fn total_max_text(unit: Unit) -> String {
+    if unit.is_extended() { format!(" The total can be at most {}.", unit.show(TOTAL_MAX)) } else { String::new() }
+}
+
 fn report(units: &UnitTable) -> Report {
-    let line = |name: String, unit: Unit| format!("{name}: an amount of {EXAMPLE} is {}.", unit.show(EXAMPLE));
+    let line = |name: String, unit: Unit| {
+        format!("{name}: an amount of {EXAMPLE} is {}.{}", unit.show(EXAMPLE), total_max_text(unit))
+    };
     let own = match units.own() {
         Unit::NONE if units.further().is_empty() => "This bank has no unit: amounts are whole numbers.".to_owned(),
         Unit::NONE => "This bank has no unit of its own: amounts of other accounts are whole numbers.".to_owned(),
@@ -116,5 +130,9 @@ fn report(units: &UnitTable) -> Report {
 }
 
 fn json_of(unit: Unit) -> serde_json::Value {
-    json!({ "unit": (!unit.is_none()).then(|| unit.name()), "decimals": unit.decimals() })
+    let mut json = json!({ "unit": (!unit.is_none()).then(|| unit.name()), "decimals": unit.decimals() });
+    if unit.is_extended() {
+        json["total_max_in_unit"] = json!(unit.digits(TOTAL_MAX).to_string());
+    }
+    json
 }

@@ -93,7 +93,7 @@ fn a_mistake_is_named_by_its_line_and_nothing_of_the_file_counts() {
         ("[client.shop]\nmay = [\"setle\"]", "access.toml, line 2: there is no right \"setle\"; did you mean settle?"),
         ("[client.shop]\ndebit = [\"*\"]", "access.toml, line 2: \"*\" names no accounts: write *@* for all"),
         ("[client.shop]\ndebit = \"*@*\"", "access.toml, line 2: debit must be a list of accounts"),
-        ("[client.shop]\nmost = 0.125", "access.toml, line 2: most must be an amount, such as 50.00"),
+        ("[client.shop]\nmost = 0.1234567891", "access.toml, line 2: most must be an amount, such as 50.00"),
         ("[client.shop]\nmost = -1.5", "access.toml, line 2: most: the amount \"-1.5\" is negative"),
         ("[client.\"a b\"]", "access.toml, line 1: "),
         ("withdrawn = [\"shop\"]", "access.toml, line 1: a fingerprint is sha256: and 64 digits"),

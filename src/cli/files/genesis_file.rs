@@ -20,6 +20,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, number, whole_number};
 use crate::ledger::{Genesis, GenesisError};
+use crate::types::number::DecimalMark;
 use crate::types::{
     AccountId, Amount, AmountError, FurtherUnit, NameError, NodeId, SumError, Unit, UnitTable, UnitTableError, UnitWord,
 };
@@ -211,7 +212,9 @@ fn opening(
         let (read, expected) =
             if unit.is_none() { (whole_number(amount.get_ref()), AMOUNT) } else { (number(amount.get_ref()), SUM) };
         let digits = read.ok_or_else(|| file.wrong_type(key(), amount, expected))?;
-        let amount = match unit.read(&digits) {
+        // The point in a number of TOML stands before decimals. That in a text may not.
+        let mark = amount.get_ref().is_float().then_some(DecimalMark::Point);
+        let amount = match unit.read_with(&digits, mark) {
             Ok(amount) => amount,
             Err(SumError::Amount(why)) => return Err(GenesisFileError::Amount { place: place(), key: key(), why }),
             Err(_) => return Err(file.wrong_type(key(), amount, SUM).into()),

@@ -15,6 +15,7 @@ pub(crate) use self::rows::former_account;
 use crate::cli::files::genesis_file::beginning;
 use crate::cli::files::table::{ColumnUses, RoundNumber, TableOptions};
 use crate::ledger::{Genesis, GenesisError};
+use crate::types::names::error::{EMAIL_ADVICE, is_email_address};
 use crate::types::text::printable;
 use crate::types::text_file::TextError;
 use crate::types::{AccountId, Amount, NodeId, Unit, UnitTable};
@@ -77,13 +78,18 @@ impl GenesisTable {
         home: Option<NodeId>,
         options: &TableOptions,
     ) -> Result<Self, TableError> {
-        TableReader::new(nodes, home, options).read(input)
+        let (input, options) = options
+            .look_ahead(input, |input| TableReader::new(nodes, home, options).find_decimal_marks(input))
+            .map_err(|error| TableError { line: 1, what: format!("the table cannot be read: {error}") })?;
+        TableReader::new(nodes, home, &options).read(input)
     }
 
     /// Returns sentences about the parts of the table that may not have been read as its author expects.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let sum = |line| format!("line {line} has the sum of the rows above; by its name, it is read as an account");
-        self.columns.left_out().into_iter().chain(self.possible_sum.map(sum))
+        let address = self.renamed().into_iter().find(|renamed| is_email_address(&renamed.name));
+        let address = address.map(|renamed| format!("line {}: {EMAIL_ADVICE}", renamed.line));
+        self.columns.left_out().into_iter().chain(self.possible_sum.map(sum)).chain(address)
     }
 
     /// Returns the name of an account as the table spells it, without its home.

@@ -17,6 +17,7 @@ mod denomination;
 mod header;
 mod identifiers;
 mod long_numbers;
+mod marks;
 mod options;
 
 pub(crate) use amounts::Amounts;
@@ -26,6 +27,7 @@ pub(crate) use header::{ColumnUses, Header, heading};
 pub(crate) use identifiers::Identifiers;
 use identifiers::{is_changed, is_error};
 pub(crate) use long_numbers::{DIGITS_KEPT, RoundNumber, may_be_rounded};
+pub(crate) use marks::ProvenMark;
 pub(crate) use options::TableOptions;
 
 /// The error for a row that ends within a cell.

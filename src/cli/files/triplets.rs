@@ -9,7 +9,7 @@ use std::io::Read;
 use self::columns::LAYOUT;
 use self::rows::Table;
 use crate::cli::files::table::{
-    Cell, ColumnUses, RoundNumber, Separator, TableOptions, cells, heading, split_number, without_margins,
+    Cell, ColumnUses, ProvenMark, RoundNumber, Separator, TableOptions, cells, heading, split_number, without_margins,
 };
 use crate::ledger::{Details, DetailsError};
 use crate::types::text_file::{TextError, TextReader};
@@ -142,6 +142,12 @@ impl<R: Read> Reader<R> {
 
     pub(crate) fn with_options(input: R, options: TableOptions) -> Self {
         Self { lines: TextReader::new(input, ROW_BYTES_MAX), table: Table::new(options), count: 0, is_over: false }
+    }
+
+    /// Reads up to the end or the first invalid line, and returns the decimal marks of the tables.
+    pub(crate) fn find_decimal_marks(mut self) -> Vec<ProvenMark> {
+        self.by_ref().for_each(drop);
+        self.table.amounts.decimal_marks()
     }
 
     /// Returns the columns of the headers that were read so far.

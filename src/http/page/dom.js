@@ -63,14 +63,27 @@ const unitOf = (of = '') => of.unit ?? further.find(({ accounts }) => of.startsW
 
 export const unitName = (account) => unitOf(account).name;
 
+/** The decimals that a unit shows even if they are zeros: with more than two, those of its currency. */
+function decimalsShown({ name, decimals }) {
+    if (decimals <= 2 || !/^[A-Z]{3}$/.test(name)) return Math.min(decimals, 2);
+    return new Intl.NumberFormat('en', { style: 'currency', currency: name }).resolvedOptions().maximumFractionDigits;
+}
+
 /** An amount of an account, out of the digits of its smallest part: `12.50`. */
 export function digitsOf(amount, account) {
     const unit = unitOf(account);
     const [sign, digits] = /^(-?)(.*)$/.exec(amount).slice(1);
     const all = digits.padStart(unit.decimals + 1, '0');
     const at = all.length - unit.decimals;
-    return `${sign}${grouped(all.slice(0, at))}${unit.decimals ? `.${all.slice(at)}` : ''}`;
+    const decimals = all.slice(at).replace(/0+$/, '').padEnd(Math.min(decimalsShown(unit), unit.decimals), '0');
+    return `${sign}${grouped(all.slice(0, at))}${decimals && `.${decimals}`}`;
 }
+
+/** With three or more decimals, `1.000` and `1,000` could be one or a thousand. */
+const DOUBTFUL = ' *[1-9][0-9]{0,2}[.,][0-9]{3} *$';
+
+/** Digits as a field for an amount accepts them: `1.2500` for `1.250`. */
+export const certain = (digits) => (new RegExp(`^${DOUBTFUL}`).test(digits) ? `${digits}0` : digits);
 
 /** The same with its unit: `12.50 EUR`. */
 export const sum = (amount, account) => `${digitsOf(amount, account)}${unitName(account) && `\u00a0${unitName(account)}`}`;
@@ -80,17 +93,21 @@ export const typed = (account) => {
     const unit = unitOf(account);
     // `12 50` is rejected: it has no thousands, and could mean 12.50.
     const whole = '[0-9]+|[0-9]{1,3}([ \\u202f][0-9]{3})+';
-    return unit.decimals
-        ? { inputmode: 'decimal', pattern: ` *(${whole}|[0-9]{1,3}([.,'’][0-9]{3})+(?=[.,]))([.,][0-9]{1,${unit.decimals}})? *`, title: 'such as 12.50' }
-        : { inputmode: 'numeric', pattern: ` *(${whole}) *`, title: 'a whole number' };
+    if (!unit.decimals) return { inputmode: 'numeric', pattern: ` *(${whole}) *`, title: 'a whole number' };
+    const number = (zeros) => ` *(${whole}|[0-9]{1,3}([.,'’][0-9]{3})+(?=[.,]))([.,][0-9]{1,${unit.decimals}}${zeros})? *`;
+    if (unit.decimals <= 2) return { inputmode: 'decimal', pattern: number(''), title: 'such as 12.50' };
+    // The last point of `1.000.000` stands before no decimals.
+    const repeated = '.*(?<mark>[.,]).*\\k<mark>[0-9]* *$';
+    const title = 'such as 12.50. 1.250 could mean two sums: write 1250 or 1.2500';
+    return { inputmode: 'decimal', pattern: `(?!${DOUBTFUL}|${repeated})${number('0*')}`, title };
 };
 
 /** The digits of the smallest part that was typed so. */
 export function smallest(text, account) {
-    // In `1.000,00`, the cents follow the last separator. The field rejects three digits there, which would be
-    // ambiguous.
-    const [, whole, parts = ''] = /^(.*?)(?:[.,](\d{1,2}))?$/.exec(text.replace(/\s/g, ''));
-    return `${whole.replace(/\D/g, '')}${parts.padEnd(unitOf(account).decimals, '0')}`.replace(/^0+(?=\d)/, '');
+    // In `1.000,00`, the decimals follow the last separator. The field rejects what would be ambiguous.
+    const [, whole, parts = ''] = /^(.*?)(?:[.,](\d+))?$/.exec(text.replace(/\s/g, ''));
+    const { decimals } = unitOf(account);
+    return `${whole.replace(/\D/g, '')}${parts.padEnd(decimals, '0').slice(0, decimals)}`.replace(/^0+(?=\d)/, '');
 }
 
 /** `1 payment`, `2 payments`. */

@@ -1,7 +1,7 @@
 // The holds of an account, and forms that create, charge and release them.
 
 import { ask, learnClock, newId, order } from './ask.js';
-import { accountLink, digitsOf, el, isolated, moment, released, smallest, sum, typed, unitName } from './dom.js';
+import { accountLink, certain, digitsOf, el, isolated, moment, released, smallest, sum, typed, unitName } from './dom.js';
 
 /** How long money is held unless the reader chooses another day. */
 const USUAL_MS = 7 * 24 * 3600 * 1000;
@@ -80,7 +80,7 @@ export function holdsOf(account, rights) {
             const charged = smallest(new FormData(charge).get('amount'), from);
             pay({ from, to, amount: charged, unit: unitName(from), from_hold: id },
                 (payment) => act('/v1/transfers?within_ms=4000', payment, `${sum(charged, from)} is paid. The rest is free.`));
-        } }, amountField(digitsOf(amount, from), from), el('button', {}, 'Charge'),
+        } }, amountField(certain(digitsOf(amount, from)), from), el('button', {}, 'Charge'),
         maySpend(to) && el('button', { type: 'button', click: () => act(`/v1/holds/${id}/release`, { from, to }, 'The hold has ended. Nothing is paid.') }, 'Release'));
         return el('li', {}, el('a', { href: `#/payments/${id}` }, sum(amount, from)), ' of ', accountLink(from), ' for ', accountLink(to), `, until ${moment(until)}`, note && [' (', isolated(note), ')'],
             (maySpend(from) || maySpend(to)) && charge);

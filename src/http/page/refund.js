@@ -1,7 +1,7 @@
 // A form that gives back a payment, wholly or in part.
 
 import { ask, learnClock, order } from './ask.js';
-import { digitsOf, el, smallest, sum, unitName } from './dom.js';
+import { certain, digitsOf, el, smallest, sum, unitName } from './dom.js';
 import { amountField, mayDebit, once } from './holds.js';
 
 /** What is left to give back of a payment; 0 for anything else, such as a hold, a refusal or a refund. */
@@ -26,6 +26,6 @@ export function refundForm(payment, rights, said, done) {
         const outcome = await send(refund, (one) => order(said, '/v1/transfers?wait=settled&within_ms=8000', one, `${sum(refund.amount, payment.to)} is given back.`));
         if (outcome === 'approved') done();
         else form.elements.amount.value = amount;
-    } }, amountField(digitsOf(left, payment.to), payment.to), el('button', {}, 'Refund'));
+    } }, amountField(certain(digitsOf(left, payment.to)), payment.to), el('button', {}, 'Refund'));
     return el('details', {}, el('summary', {}, 'Give money back'), form);
 }

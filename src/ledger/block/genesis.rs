@@ -122,6 +122,7 @@ impl Genesis {
     /// Returns the format level that the chain begins with.
     pub fn level(&self) -> u8 {
         match self.units().further() {
+            _ if self.units().iter().any(Unit::is_extended) => LEVEL_FIFTH,
             _ if self.opening.keys().any(AccountId::is_extended) => LEVEL_FIFTH,
             [] if self.unit().is_none() => LEVEL_FIRST,
             [] => LEVEL_WITH_UNIT,

@@ -1,4 +1,4 @@
-//! Tests of extended names in a chain that has no room for them (N2).
+//! Tests of extended names and units in a chain that has no room for them (N2, U8).
 
 use super::tests::start;
 use super::{Home, HomeLimits, HomeStart};
@@ -7,7 +7,7 @@ use crate::ledger::{
     AccountState, Action, Bank, Block, BlockFault, Change, Deadline, Described, Details, Genesis, LEVEL_FIFTH,
     LEVEL_FOURTH, Opening, Operation, Order, Past, Request, Run, Supply, Wait,
 };
-use crate::types::{AccountId, Amount, Seq};
+use crate::types::{AccountId, Amount, FurtherUnit, Seq};
 
 fn account(name: &str) -> AccountId {
     name.parse().unwrap()
@@ -41,6 +41,16 @@ fn n2_blocks_and_a_genesis_with_an_extended_name_need_the_fifth_level() {
         assert_eq!(change(&bank_at(LEVEL_FOURTH), Change::Supply(supply)).level(), LEVEL_FIFTH);
         assert_eq!(genesis(&name).level(), LEVEL_FIFTH);
     }
+}
+
+#[test]
+fn u8_blocks_and_a_genesis_with_more_than_two_decimals_need_the_fifth_level() {
+    let (bank, unit) = (bank_at(LEVEL_FOURTH), "KWD".parse().unwrap());
+    for named in [Change::Unit(unit), Change::FurtherUnit(FurtherUnit::new("kw".parse().unwrap(), unit))] {
+        let fault = BlockFault::Level { found: LEVEL_FIFTH, level: LEVEL_FOURTH };
+        assert_eq!(bank.check(&change(&bank, named)), Err(fault));
+    }
+    assert_eq!(genesis("A").in_unit(unit).level(), LEVEL_FIFTH);
 }
 
 #[test]

@@ -5,7 +5,8 @@ use super::{ACCOUNT_NAME_BYTES_MAX, NODE_NAME_BYTES_MAX};
 /// Longest e-mail address (RFC 5321), in bytes.
 const EMAIL_BYTES_MAX: usize = 254;
 
-const EMAIL_ADVICE: &str = "do not name an account by an e-mail address: the chain keeps names and notes for ever, so \
+/// Advice for an account that is named by an e-mail address.
+pub(crate) const EMAIL_ADVICE: &str = "do not name an account by an e-mail address: the chain keeps names and notes for ever, so \
                             use the customer's number, as in customer:1042@NODE";
 
 /// Why a text is no name of a node or an account.
@@ -63,11 +64,12 @@ fn character_advice(name: &str) -> &'static str {
 }
 
 /// Returns advice after a semicolon if a text may be the domain of an e-mail address, and otherwise nothing.
-pub(super) fn advice_if_domain(text: &str) -> String {
+pub(crate) fn advice_if_domain(text: &str) -> String {
     if is_domain(text) { format!("; {EMAIL_ADVICE}") } else { String::new() }
 }
 
-fn is_email_address(text: &str) -> bool {
+/// Returns true if a text has the form of an e-mail address.
+pub(crate) fn is_email_address(text: &str) -> bool {
     text.len() <= EMAIL_BYTES_MAX
         && text.split_once('@').is_some_and(|(user, domain)| !user.is_empty() && is_domain(domain))
 }

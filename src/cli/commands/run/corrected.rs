@@ -79,7 +79,7 @@ impl Homes {
         let more = match too_much {
             Some(more) if more > Amount::ZERO => {
                 // The command has the amount as users type it.
-                let (sum, typed) = (unit.show(more), unit.digits(more));
+                let (sum, typed) = (unit.show(more), unit.typed(more));
                 let refund = paxbank("transfer").arg(to).arg(from).arg(typed).option("for", id);
                 format!("; take {sum} back with --for {id}: {refund}")
             }

@@ -69,6 +69,9 @@ impl Checked {
         let (kept, repeats) = (BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX)), Repeats::new());
         let (homes, unfit, refund, references, doubtful) = Default::default();
         let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful };
+        let (input, options) = options
+            .look_ahead(input, |input| Reader::with_options(input, options.clone()).find_decimal_marks())
+            .map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
         let mut reader = Reader::with_options(input, options);
         while let Some(line) = reader.next() {
             let line = line.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;

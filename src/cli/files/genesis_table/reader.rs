@@ -9,7 +9,7 @@ use super::sum_labels::SumLabel;
 use super::sums::{SumRows, sum_message};
 use super::{GenesisTable, Renamed, TableError};
 use crate::cli::files::table::{
-    Amounts, Header, Identifiers, TableOptions, heading, may_be_rounded, note_without_mark,
+    Amounts, Header, Identifiers, ProvenMark, TableOptions, heading, may_be_rounded, note_without_mark,
 };
 use crate::types::text_file::{TextError, TextReader};
 use crate::types::{AccountId, Amount, NodeId, Unit};
@@ -45,11 +45,22 @@ struct RowText {
 impl<'a> TableReader<'a> {
     pub(super) fn new(nodes: &'a BTreeSet<NodeId>, home: Option<NodeId>, options: &'a TableOptions) -> Self {
         let (header, table, line_by_account, sums) = Default::default();
-        let (names, balances) = (Identifiers::new("name"), Amounts::new(options.amounts_in.clone()));
+        let (names, balances) = (Identifiers::new("name"), Amounts::new(options));
         Self { nodes, home, options, header, table, line_by_account, names, balances, sums }
     }
 
     pub(super) fn read(mut self, input: impl Read) -> Result<GenesisTable, TableError> {
+        self.read_rows(input)?;
+        self.finish()
+    }
+
+    /// Reads up to the end or the first invalid row, and returns the decimal marks of the tables.
+    pub(super) fn find_decimal_marks(mut self, input: impl Read) -> Vec<ProvenMark> {
+        drop(self.read_rows(input));
+        self.balances.decimal_marks()
+    }
+
+    fn read_rows(&mut self, input: impl Read) -> Result<(), TableError> {
         let mut lines = TextReader::new(input, LINE_BYTES_MAX);
         while let Some(RowText { line, text, undecoded }) = self.next_row(&mut lines)? {
             let error = |what| TableError { line, what };
@@ -75,7 +86,7 @@ impl<'a> TableReader<'a> {
                 });
             }
         }
-        self.finish()
+        Ok(())
     }
 
     /// Returns the next line, and the lines after it that continue a quoted text.

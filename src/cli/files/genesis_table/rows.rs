@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::columns::GenesisColumnKind;
 use crate::cli::files::table::{Cell, Header, Separator, cells, is_empty, split_number, without_margins};
+use crate::types::names::error::advice_if_domain;
 use crate::types::{AccountId, NodeId};
 
 /// The cells of a row that define an account.
@@ -73,7 +74,9 @@ pub(super) fn account(
     let node = |text: &str| {
         let found = nodes.iter().find(|node| node.as_str() == text).copied();
         let all = nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
-        found.ok_or_else(|| format!("the home {text:?} is none of the nodes {all}; write one of them"))
+        found.ok_or_else(|| {
+            format!("the home {text:?} is none of the nodes {all}; write one of them{}", advice_if_domain(text))
+        })
     };
     let written = without_apostrophe(&row.account.text);
     // In alice@1,1,000 the second cell is not a home, but a part of the balance.

@@ -2,6 +2,9 @@
 //! `12.5`, so the rest of the column can decide. So can its title, or a flag.
 
 use super::denomination::{Denomination, is_name_of};
+use super::marks::DecimalMarks;
+use super::{ProvenMark, TableOptions};
+use crate::types::number::DecimalMark;
 use crate::types::{Amount, AmountError, SumError, Unit};
 
 /// The amounts of a column, read from top to bottom. Only amounts of the same unit explain each other.
@@ -14,11 +17,18 @@ pub(crate) struct Amounts {
     titled: Option<Denomination>,
     /// The first currency of a row, in a bank without a unit.
     currency: Option<String>,
+    marks: DecimalMarks,
 }
 
 impl Amounts {
-    pub(crate) fn new(given: Option<Denomination>) -> Self {
-        Self { given, ..Self::default() }
+    pub(crate) fn new(options: &TableOptions) -> Self {
+        let (given, marks) = (options.amounts_in.clone(), DecimalMarks::new(options.decimal_marks.clone()));
+        Self { given, marks, ..Self::default() }
+    }
+
+    /// Returns the decimal marks that the amounts so far prove, for each table.
+    pub(crate) fn decimal_marks(&self) -> Vec<ProvenMark> {
+        self.marks.proven()
     }
 
     /// Fails if the flag, the header, or the `currency` in a row names another unit than that of the row's account.
@@ -41,16 +51,17 @@ impl Amounts {
     /// Reads the next amount. Without a denomination, a whole number counts as whole units, which holds only if
     /// [`Self::end`] confirms it.
     pub(crate) fn read(&mut self, line: u64, unit: Unit, text: &str) -> Result<Amount, SumError> {
+        let mark = self.marks.mark_for(line, unit, text);
         match self.given.as_ref().or(self.titled.as_ref()) {
             Some(denomination) if denomination.is_cents => return read_cents(unit, text),
-            Some(_) => return read_units(unit, text),
+            Some(_) => return read_units(unit, text, mark),
             None => {}
         }
         let position = self.by_unit.iter().position(|amounts| amounts.unit == unit).unwrap_or_else(|| {
             self.by_unit.push(AmountsInUnit::new(unit));
             self.by_unit.len() - 1
         });
-        self.by_unit[position].read(line, text)
+        self.by_unit[position].read(line, text, mark)
     }
 
     /// Begins another table of the same file. It may come from another program, and count in other units.
@@ -61,6 +72,7 @@ impl Amounts {
         for amounts in &mut self.by_unit {
             *amounts = AmountsInUnit { ambiguous: amounts.end(), ..AmountsInUnit::new(amounts.unit) };
         }
+        self.marks.next_table();
         self.titled = titled.cloned();
         match self.given.as_ref().zip(titled) {
             Some((given, titled)) if given.is_cents != titled.is_cents => {
@@ -70,8 +82,11 @@ impl Amounts {
         }
     }
 
-    /// Returns the line of the first whole number that could mean two sums, and advice.
+    /// Returns the line of the first amount that could mean two sums, and advice.
     pub(crate) fn end(&mut self) -> Option<(u64, String)> {
+        if let Some(doubt) = self.marks.end() {
+            return Some(doubt);
+        }
         let ambiguous = self.by_unit.iter_mut().filter_map(|amounts| Some((amounts.end()?, amounts.unit)));
         let ((line, error), unit) = ambiguous.min_by_key(|((line, _), _)| *line)?;
         let name = unit.name();
@@ -80,8 +95,8 @@ impl Amounts {
     }
 }
 
-fn read_units(unit: Unit, text: &str) -> Result<Amount, SumError> {
-    match unit.read(text) {
+fn read_units(unit: Unit, text: &str, mark: Option<DecimalMark>) -> Result<Amount, SumError> {
+    match unit.read_with(text, mark) {
         Err(error @ SumError::Ambiguous { .. }) => unit.read(&format!("{text} {}", unit.name())).map_err(|_| error),
         read => read,
     }
@@ -111,15 +126,16 @@ impl AmountsInUnit {
         Self { unit, whole: None, has_decimals: false, keeps_zeros: false, ambiguous: None }
     }
 
-    fn read(&mut self, line: u64, text: &str) -> Result<Amount, SumError> {
+    fn read(&mut self, line: u64, text: &str, mark: Option<DecimalMark>) -> Result<Amount, SumError> {
         let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        match self.unit.read(text) {
+        match self.unit.read_with(text, mark) {
             Err(error @ SumError::Ambiguous { .. }) if are_digits(text) => {
                 self.whole.get_or_insert((line, error));
                 self.unit.read(&format!("{text}{}", self.unit.fraction()))
             }
             Ok(amount) if self.unit.decimals() > 0 => {
                 if let Some((whole, decimals)) = text.split_once(['.', ','])
+                    && (mark == DecimalMark::doubtful_in(text) || DecimalMark::doubtful_in(text).is_none())
                     && are_digits(whole)
                     && are_digits(decimals)
                 {
@@ -159,6 +175,34 @@ mod tests {
         assert_eq!(read("50 12.5"), Ok(vec![5_000, 1_250]));
         assert_eq!(read("12,55 0 1250 7EUR"), Ok(vec![1_255, 0, 125_000, 700]));
         assert_eq!(read("50 12.5 | 12.50"), Ok(vec![5_000, 1_250, 1_250]));
+    }
+
+    /// Returns the fils of a column in KWD after two readings, or the line that is rejected.
+    fn read_dinars(column: &str) -> Result<Vec<u64>, u64> {
+        let read = |decimal_marks| {
+            let (mut amounts, mut fils) =
+                (Amounts::new(&TableOptions { decimal_marks, ..Default::default() }), Vec::new());
+            for (line, text) in (1..).zip(column.split(' ')) {
+                match text {
+                    "|" => amounts.next_table(None).unwrap(),
+                    text => fils.push(amounts.read(line, "KWD".parse().unwrap(), text).unwrap().units()),
+                }
+            }
+            (amounts, fils)
+        };
+        let (mut amounts, fils) = read(read(Vec::new()).0.decimal_marks());
+        amounts.end().map_or(Ok(fils), |(line, _)| Err(line))
+    }
+
+    #[test]
+    fn u8_another_amount_of_its_table_settles_a_doubtful_mark() {
+        assert_eq!(read_dinars("1.250 0.125"), Ok(vec![1_250, 125]));
+        assert_eq!(read_dinars("1,250 1.250 2,500.750"), Ok(vec![1_250_000, 1_250, 2_500_750]));
+        assert_eq!(read_dinars("12,5 1.250 | 1.250 0.5"), Ok(vec![12_500, 1_250_000, 1_250, 500]));
+        assert_eq!(read_dinars("5 1.255 0.5"), Ok(vec![5_000, 1_255, 500]));
+        for (column, line) in [("1.250 12.500", 1), ("0.5 1.250 0,5", 2), ("0.5 | 1.250", 3), ("1.250 1,250", 1)] {
+            assert_eq!(read_dinars(column), Err(line), "{column}");
+        }
     }
 
     #[test]

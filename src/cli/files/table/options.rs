@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::Denomination;
+use super::{Denomination, ProvenMark};
 
 /// Facts about a table that its header does not tell.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +16,9 @@ pub(crate) struct TableOptions {
     /// What the amounts of the file count: with EUR, 25 is 25.00 EUR; with cents, it is 0.25 EUR.
     #[arg(long, value_name = "UNIT|cents")]
     pub amounts_in: Option<Denomination>,
+    /// The decimal marks of the tables in the file, if it was read before.
+    #[arg(skip)]
+    pub decimal_marks: Vec<ProvenMark>,
 }
 
 /// A column that the user has named.

@@ -18,12 +18,12 @@ pub(super) struct Table {
     pub(super) header: Option<Header<TransferColumnKind>>,
     pub(super) columns: ColumnUses,
     pub(super) references: Identifiers,
-    amounts: Amounts,
+    pub(super) amounts: Amounts,
 }
 
 impl Table {
     pub(super) fn new(options: TableOptions) -> Self {
-        let (references, amounts) = (Identifiers::new("reference"), Amounts::new(options.amounts_in.clone()));
+        let (references, amounts) = (Identifiers::new("reference"), Amounts::new(&options));
         Self { options, header: None, columns: ColumnUses::default(), references, amounts }
     }
 

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::Grants;
-use crate::types::{Amount, Unit, UnitTable};
+use crate::types::number::DecimalMark;
+use crate::types::{Amount, SumError, Unit, UnitTable};
 use crate::wire::access::ordinary::OrdinaryAccounts;
 use crate::wire::client::Transfer;
 
@@ -21,7 +22,7 @@ impl Grants {
 
     /// Returns the largest amount of one transfer in the bank's own unit. Zero if no limit is an amount in this unit.
     pub fn most_in(&self, unit: Unit) -> Option<Amount> {
-        let written = self.written_most().iter().filter_map(|written| unit.read(written).ok());
+        let written = self.written_most().iter().filter_map(|written| read_limit(unit, written).ok());
         written.chain(self.most.filter(|parts| *parts > Amount::ZERO)).min().or(self.most)
     }
 
@@ -31,7 +32,7 @@ impl Grants {
         let naming = self.written_most().iter().filter(|written| {
             written.trim_matches(|c: char| !c.is_ascii_alphabetic()).eq_ignore_ascii_case(unit.name())
         });
-        self.most.map(|_| naming.filter_map(|written| unit.read(written).ok()).min().unwrap_or_default())
+        self.most.map(|_| naming.filter_map(|written| read_limit(unit, written).ok()).min().unwrap_or_default())
     }
 
     /// Checks that no transfer is larger than the limit in its unit.
@@ -46,8 +47,9 @@ impl Grants {
 
     /// Explains why the limit `most` in this unit does not allow an amount.
     fn limit_text(&self, units: &UnitTable, unit: Unit, most: Amount, amount: Amount) -> String {
-        let is_invalid = |written: &str| units.iter().all(|unit| unit.read(written).is_err());
-        let has_no_limit = || unit != units.own() || self.written_most().iter().any(|one| unit.read(one).is_err());
+        let is_invalid = |written: &str| units.iter().all(|unit| read_limit(unit, written).is_err());
+        let has_no_limit =
+            || unit != units.own() || self.written_most().iter().any(|one| read_limit(unit, one).is_err());
         if most > Amount::ZERO || !has_no_limit() {
             return format!("may transfer at most {} at a time, and not {}", unit.show(most), unit.show(amount));
         }
@@ -62,4 +64,9 @@ impl Grants {
             }
         }
     }
+}
+
+/// Reads a limit of the access file. A point in `1.000` stands before decimals, as in every number of TOML.
+fn read_limit(unit: Unit, written: &str) -> Result<Amount, SumError> {
+    unit.read_with(written, written.contains('.').then_some(DecimalMark::Point))
 }

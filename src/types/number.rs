@@ -1,0 +1,131 @@
+//! Numbers as people write them: their digits, and the marks between thousands and before decimals.
+
+use std::borrow::Cow;
+use std::str::FromStr;
+use std::sync::OnceLock;
+
+/// Largest number of digits after the decimal mark. Those beyond the decimals of the unit must be zeros.
+pub(super) const DECIMAL_DIGITS_MAX: usize = 18;
+
+/// Dashes that people write for the decimals of a whole amount: `12,-`.
+const DASHES: [char; 3] = ['-', '–', '—'];
+
+/// The decimal mark that the user of this process has named.
+static SPOKEN: OnceLock<DecimalMark> = OnceLock::new();
+
+/// The character before the decimals. It settles whether `1.000` is one or a thousand.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DecimalMark {
+    Point,
+    Comma,
+}
+
+impl DecimalMark {
+    /// Returns the mark that the user of this process has named, if any.
+    pub(crate) fn spoken() -> Option<Self> {
+        SPOKEN.get().copied()
+    }
+
+    /// Makes this process read amounts with this mark.
+    #[cfg(feature = "cli")]
+    pub(crate) fn speak(self) {
+        SPOKEN.get_or_init(|| self);
+    }
+
+    /// Returns the mark of an amount such as `1.000` or `12,500`, which may stand before decimals or between thousands.
+    pub(crate) fn doubtful_in(amount: &str) -> Option<Self> {
+        let amount = normalize(amount);
+        let number = number_in(&amount);
+        let (whole, rest) = number.split_once(['.', ','])?;
+        let are_digits = [whole, rest].iter().all(|part| part.bytes().all(|byte| byte.is_ascii_digit()));
+        let is_doubtful = are_digits && whole.len() <= 3 && !whole.starts_with('0') && rest.len() == 3;
+        Self::last_in(number).filter(|_| is_doubtful)
+    }
+
+    /// Returns the decimal mark that the writer of an amount uses, if the amount proves it: `0.125`, `1,000,000`.
+    #[cfg(feature = "cli")]
+    pub(crate) fn proven_by(amount: &str) -> Option<Self> {
+        let amount = normalize(amount);
+        let last = Self::last_in(number_in(&amount)).filter(|_| Self::doubtful_in(&amount).is_none())?;
+        let (_, decimals) = split_decimals(number_in(&amount), DECIMAL_DIGITS_MAX)?;
+        Some(if decimals.is_empty() == (last == Self::Point) { Self::Comma } else { Self::Point })
+    }
+
+    fn last_in(number: &str) -> Option<Self> {
+        number.rmatches(['.', ',']).next()?.parse().ok()
+    }
+}
+
+impl FromStr for DecimalMark {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "." | "point" => Ok(Self::Point),
+            "," | "comma" => Ok(Self::Comma),
+            _ => Err("write point or comma"),
+        }
+    }
+}
+
+/// Returns an amount without the name or the sign of its unit.
+pub(super) fn number_in(amount: &str) -> &str {
+    amount.trim_matches(|c: char| !c.is_ascii_digit())
+}
+
+/// Returns an amount with the usual characters for its digits and signs: `￥１，０００` is `¥1,000`, and `1 250,- kr` is
+/// `1 250,0 kr`.
+pub(super) fn normalize(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() && !text.contains('-') {
+        return text.into();
+    }
+    let narrow = |c: char| match c {
+        // The full-width forms of East Asian keyboards.
+        '！'..='～' => char::from_u32(u32::from(c) - 0xfee0),
+        '￡' => Some('£'),
+        '￥' => Some('¥'),
+        '￦' => Some('₩'),
+        // Marks of direction, which surround amounts in Hebrew and Arabic sheets.
+        '\u{200e}' | '\u{200f}' | '\u{61c}' => None,
+        c => Some(c),
+    };
+    let text: String = text.chars().filter_map(narrow).collect();
+    let (number, rest) = text.split_at(text.rfind(|c: char| c.is_ascii_digit()).map_or(0, |at| at + 1));
+    // Dashes in the place of the decimals stand for zeros. In Sweden they follow a colon.
+    let dashes = rest.strip_prefix([',', '.', ':']).filter(|dashes| dashes.starts_with(DASHES));
+    match dashes {
+        Some(dashes) => format!("{number}{}0{}", rest[..1].replace(':', ","), dashes.trim_start_matches(DASHES)).into(),
+        None => text.into(),
+    }
+}
+
+/// Splits a number into its digits before and after the decimal mark, without marks between thousands. Returns `None`
+/// if the text is no number, or could mean two.
+pub(super) fn split_decimals(number: &str, decimals_max: usize) -> Option<(String, &str)> {
+    let is_between = |c: char| c.is_whitespace() || matches!(c, ',' | '.' | '\'' | '’');
+    let mut between = number.chars().filter(|c| !c.is_ascii_digit());
+    let (whole, decimals) = match number.rfind(['.', ',']) {
+        // The decimal mark cannot also separate thousands.
+        Some(at)
+            if (1..=decimals_max).contains(&(number.len() - at - 1)) && !number[..at].contains(&number[at..=at]) =>
+        {
+            (&number[..at], &number[at + 1..])
+        }
+        _ => (number, ""),
+    };
+    let groups: Vec<&str> = whole.split(is_between).collect();
+    let are_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let mut marks = whole.chars().filter(|c| !c.is_ascii_digit());
+    let first_mark = marks.next();
+    let are_long = |groups: &[&str], digits| groups.iter().all(|group| group.len() == digits);
+    // India groups by hundreds above the first thousand: 12,50,000.
+    let is_indian = matches!(&groups[..], [first, middle @ .., last]
+        if first_mark == Some(',') && first.len() <= 2 && are_long(middle, 2) && last.len() == 3);
+    let are_thousands = groups.len() == 1
+        || groups[0].len() <= 3
+            && !groups[0].starts_with('0')
+            && (are_long(&groups[1..], 3) || is_indian)
+            && marks.all(|c| Some(c) == first_mark);
+    let is_number = between.all(is_between) && groups.iter().all(|group| are_digits(group));
+    (is_number && are_thousands && (decimals.is_empty() || are_digits(decimals))).then(|| (groups.concat(), decimals))
+}
