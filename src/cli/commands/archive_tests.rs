@@ -119,7 +119,7 @@ fn a_byte_order_mark_and_other_line_endings_are_accepted() {
 #[test]
 fn a_changed_opening_balance_or_amount_fails_the_hash_check() {
     let mut lines = file();
-    let newer = lines[0].replace("\"format\":1", "\"format\":9,\"blocks\":2");
+    let newer = lines[0].replace("\"format\":1", "\"format\":99,\"blocks\":2");
     assert_eq!(fault(&[newer]).0, 2, "not damaged, but of a newer program");
     lines[0] = lines[0].replace("\"A\":100", "\"A\":101");
     assert!(fault(&lines).1.starts_with("bank, line 1: it names the bank "));
