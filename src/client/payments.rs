@@ -98,10 +98,10 @@ impl Client {
     /// cannot decide now, by the first site by name that can. [`Receipt::payer`] names the part that decided. Sites
     /// that are cut off from each other may both pay the reference: see [`Findings::duplicate_of`](super::Findings).
     ///
-    /// A retry of such a payment gets the answer of the site that has its id. Retry it out of [`Receipt::payer`] if that
-    /// is a share: then no other site pays it while that one is silent. While a site that may have the id is silent, a
-    /// refusal of the home is an unknown outcome, and [`Receipt::not_heard`] names the site. Any id may be a retry,
-    /// unless this client has generated it, and has not sent it before.
+    /// A retry of such a payment gets the answer of the site that has its id. Retry it out of [`Receipt::payer`] if
+    /// that is a share: then no other site pays it while that one is silent. While a site that may have the id is
+    /// silent, a refusal of the home is an unknown outcome, and [`Receipt::not_heard`] names the site. Any id may be a
+    /// retry, unless this client has generated it, and has not sent it before.
     ///
     /// # Errors
     /// As [`Client::transfer`].

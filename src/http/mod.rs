@@ -11,6 +11,7 @@ mod accounts;
 mod answer;
 mod batches;
 mod body;
+mod cancel;
 mod chain;
 mod clients;
 mod demo;
@@ -180,7 +181,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(batches::make_transfers)
                 .service(payments::find_transfers)
                 .service(payments::get_transfer)
-                .service(payments::cancel_transfer)
+                .service(cancel::cancel_transfer)
                 .service(lists::list_payments)
                 .service(holds::hold_money)
                 .service(holds::release_hold)

@@ -16,7 +16,7 @@ use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{DAY_MS, Key, OneKey};
 use super::units::{check_unambiguous, check_units};
-use super::waiting::{TimeoutParams, WaitParams, Within};
+use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{self, Client, ClientError, Details, Draft, DraftError, Payment, Receipt};
 use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, SiteError, Wait};
@@ -30,8 +30,8 @@ pub(super) struct NewPayment {
     /// The account that pays.
     pub(super) from: AccountId,
     /// The site that pays, out of its share of the account [default: the account's own node]. With a reference, the
-    /// account's own node pays, and another site only while that node cannot decide. Retry such a payment at the site
-    /// that has answered.
+    /// account's own node pays, and another site only while that node cannot decide. Retry such a payment at the
+    /// site that has answered.
     #[serde(default)]
     pub(super) at: Option<NodeId>,
     /// The payee.
@@ -314,70 +314,12 @@ pub(super) async fn get_transfer(
     Ok(web::Json(OutcomeJson::look_up(&client, *id, payer, within_ms.0).await?))
 }
 
-fn payer(from: AccountId, at: Option<NodeId>) -> Result<client::Payer, Problem> {
+pub(super) fn payer(from: AccountId, at: Option<NodeId>) -> Result<client::Payer, Problem> {
     client::Payer::new(from, at).map_err(|error| Problem::usage(error.to_string()))
 }
 
-/// The payer of a payment.
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = Payer)]
-pub(super) struct PayerBody {
-    /// The account that should pay or be opened.
-    from: AccountId,
-    /// The only site that was asked to pay; its answer is final [default: all sites are asked].
-    #[serde(default)]
-    at: Option<NodeId>,
-}
-
-/// Cancels a payment: every site refuses it for good, unless it was approved. `refused` and `approved` are final.
-#[utoipa::path(
-    tag = "payments",
-    params(("id" = TransferId, Path, description = "The id of the request."), TimeoutParams),
-    request_body = PayerBody,
-    responses(
-        (status = 200, description = "The outcome: `refused`, or `approved` if it was too late.", body = OutcomeJson),
-        (status = 504, description = "A site did not answer in time, and may still pay. Retry.", body = OutcomeJson),
-        Problems,
-    )
-)]
-#[post("/transfers/{id}/cancel")]
-pub(super) async fn cancel_transfer(
-    caller: HttpCaller,
-    id: web::Path<TransferId>,
-    timeout: web::Query<TimeoutParams>,
-    payer: Body<PayerBody>,
-) -> Result<HttpResponse, Problem> {
-    let PayerBody { from, at } = payer.0;
-    let (id, payer, within) = (*id, self::payer(from, at)?, timeout.within_ms.0);
-    let cancel = move |client: Borrowed| async move {
-        check_cancellable(&client, id, from, within).await?;
-        Ok::<_, Problem>(client.cancel_of(id, payer, within).await?)
-    };
-    let receipt = caller.run_to_completion(cancel).await??;
-    let outcome = OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt, from) };
-    let is_known = outcome.outcome != OutcomeCode::Unknown;
-    let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
-    Ok(HttpResponse::build(status).json(outcome))
-}
-
-/// Rejects a cancellation that no retry would complete: of an account whose node the bank lacks, or of an unused id that
-/// no site accepts for another day.
-async fn check_cancellable(client: &Client, id: TransferId, from: AccountId, within: Duration) -> Result<(), Problem> {
-    match client.check_node(from.home(), within).await {
-        Err(error @ ClientError::UnknownNode(_)) => return Err(Problem::usage(format!("from: {error}"))),
-        checked => checked?,
-    }
-    if is_far_ahead(id) && client.find_from(id, from.purse(), within).await?.found.is_empty() {
-        return Err(Problem::usage(format!(
-            "the time in the id {id} is more than a day ahead, so no site accepts it yet; nothing is cancelled: check \
-             the id, and the clocks"
-        )));
-    }
-    Ok(())
-}
-
-fn is_far_ahead(id: TransferId) -> bool {
+/// Returns true if no home accepts a new id with this time for another day.
+pub(super) fn is_far_ahead(id: TransferId) -> bool {
     id.unix_ms() > wall_clock_ms() + DAY_MS
 }
 

@@ -1,0 +1,76 @@
+//! The request that cancels a payment at every site that could make it.
+
+use std::time::Duration;
+
+use actix_web::http::StatusCode;
+use actix_web::{HttpResponse, post, web};
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use super::answer::{Problem, Problems};
+use super::body::Body;
+use super::clients::{Borrowed, HttpCaller};
+use super::payments::{self, is_far_ahead};
+use super::waiting::TimeoutParams;
+use crate::client::json::{OutcomeCode, OutcomeJson};
+use crate::client::{Client, ClientError};
+use crate::types::{AccountId, NodeId, TransferId};
+
+/// The payer of a payment.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = Payer)]
+pub(super) struct PayerBody {
+    /// The account that should pay or be opened.
+    from: AccountId,
+    /// The only site that was asked to pay; its answer is final [default: all sites are asked].
+    #[serde(default)]
+    at: Option<NodeId>,
+}
+
+/// Cancels a payment: every site refuses it for good, unless it was approved. `refused` and `approved` are final.
+#[utoipa::path(
+    tag = "payments",
+    params(("id" = TransferId, Path, description = "The id of the request."), TimeoutParams),
+    request_body = PayerBody,
+    responses(
+        (status = 200, description = "The outcome: `refused`, or `approved` if it was too late.", body = OutcomeJson),
+        (status = 504, description = "A site did not answer in time, and may still pay. Retry.", body = OutcomeJson),
+        Problems,
+    )
+)]
+#[post("/transfers/{id}/cancel")]
+pub(super) async fn cancel_transfer(
+    caller: HttpCaller,
+    id: web::Path<TransferId>,
+    timeout: web::Query<TimeoutParams>,
+    payer: Body<PayerBody>,
+) -> Result<HttpResponse, Problem> {
+    let PayerBody { from, at } = payer.0;
+    let (id, payer, within) = (*id, payments::payer(from, at)?, timeout.within_ms.0);
+    let cancel = move |client: Borrowed| async move {
+        check_cancellable(&client, id, from, within).await?;
+        Ok::<_, Problem>(client.cancel_of(id, payer, within).await?)
+    };
+    let receipt = caller.run_to_completion(cancel).await??;
+    let outcome = OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt, from) };
+    let is_known = outcome.outcome != OutcomeCode::Unknown;
+    let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
+    Ok(HttpResponse::build(status).json(outcome))
+}
+
+/// Rejects a cancellation that no retry would complete: of an account whose node the bank lacks, or of an unused id
+/// that no site accepts for another day.
+async fn check_cancellable(client: &Client, id: TransferId, from: AccountId, within: Duration) -> Result<(), Problem> {
+    match client.check_node(from.home(), within).await {
+        Err(error @ ClientError::UnknownNode(_)) => return Err(Problem::usage(format!("from: {error}"))),
+        checked => checked?,
+    }
+    if is_far_ahead(id) && client.find_from(id, from.purse(), within).await?.found.is_empty() {
+        return Err(Problem::usage(format!(
+            "the time in the id {id} is more than a day ahead, so no site accepts it yet; nothing is cancelled: check \
+             the id, and the clocks"
+        )));
+    }
+    Ok(())
+}
