@@ -44,6 +44,7 @@ mod own_ids;
 mod pages;
 mod paid_twice;
 mod partitions;
+mod printed_commands;
 #[cfg(feature = "http")]
 mod recipes;
 mod redis_archives;
