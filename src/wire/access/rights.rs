@@ -1,12 +1,14 @@
 //! The rights of clients at a node, as its access file grants them. A client that the file does not name has none.
 
 mod accounts;
+mod denial;
 mod limits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::accounts::Accounts;
 use self::accounts::any_covers;
+pub use self::denial::Denial;
 use crate::types::{AccountId, Amount, ClientName};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::ordinary::OrdinaryAccounts;
@@ -125,9 +127,15 @@ impl Grants {
     /// Checks that the client may make this call, in a bank where each account with the name of a share is one.
     ///
     /// # Errors
-    /// The missing right, in words that follow the name of the client.
-    pub fn allow(&self, ask: &CallBody) -> Result<(), String> {
+    /// The missing right.
+    pub fn check(&self, ask: &CallBody) -> Result<(), Denial> {
         self.allow_in(&OrdinaryAccounts::default(), ask)
+    }
+
+    /// Like [`Grants::check`], with the error as text.
+    #[doc(hidden)]
+    pub fn allow(&self, ask: &CallBody) -> Result<(), String> {
+        self.check(ask).map_err(|denial| denial.to_string())
     }
 
     /// Checks that the client may make this call, in a bank with these ordinary accounts. The result does not reveal
@@ -136,9 +144,9 @@ impl Grants {
     /// Some answers also leave out what the client may not read.
     ///
     /// # Errors
-    /// The missing right, in words that follow the name of the client.
-    pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &CallBody) -> Result<(), String> {
-        let unless = |is_allowed: bool, what: &dyn Fn() -> String| if is_allowed { Ok(()) } else { Err(what()) };
+    /// The missing right.
+    pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &CallBody) -> Result<(), Denial> {
+        let unless = |is_allowed: bool, denial| if is_allowed { Ok(()) } else { Err(denial) };
         match ask.row().right {
             Right::Known => Ok(()),
             Right::Debit(transfers, details) => {
@@ -150,26 +158,15 @@ impl Grants {
                 transfers.iter().enumerate().try_for_each(allow)?;
                 self.allow_amounts(ordinary, transfers)
             }
-            Right::Cancel(account) => {
-                // The answer reveals what the account can spend.
-                let spends = any_covers(&self.debit, account, ordinary);
-                unless(spends, &|| format!("may not cancel what concerns {account}; nothing was changed"))
-            }
-            Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), &|| {
-                format!("may not open {account}; nothing was changed")
-            }),
-            Right::Freeze(account) => unless(self.may_freeze_in(ordinary, account), &|| {
-                format!("may not freeze, close or open {account}; nothing was changed")
-            }),
-            Right::Read(account) => unless(self.may_read_in(ordinary, account), &|| format!("may not read {account}")),
-            Right::ReadAll => unless(self.may_read_all(), &|| {
-                "may not read all accounts, which chain, logs and genesis show".to_owned()
-            }),
-            Right::Settle => unless(self.settle, &|| "may not settle; nothing was changed".to_owned()),
-            Right::Members => {
-                unless(self.members, &|| "may not change the bank's nodes or format; nothing was changed".to_owned())
-            }
-            Right::Supply => unless(self.supply, &|| "may not make more money; nothing was changed".to_owned()),
+            // The answer reveals what the account can spend.
+            Right::Cancel(account) => unless(any_covers(&self.debit, account, ordinary), Denial::Cancel(account)),
+            Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), Denial::Open(account)),
+            Right::Freeze(account) => unless(self.may_freeze_in(ordinary, account), Denial::Freeze(account)),
+            Right::Read(account) => unless(self.may_read_in(ordinary, account), Denial::Read(account)),
+            Right::ReadAll => unless(self.may_read_all(), Denial::ReadAll),
+            Right::Settle => unless(self.settle, Denial::Settle),
+            Right::Members => unless(self.members, Denial::Members),
+            Right::Supply => unless(self.supply, Denial::Supply),
         }
     }
 
@@ -180,13 +177,13 @@ impl Grants {
         ordinary: &OrdinaryAccounts,
         Transfer(_, from, to, amount): &Transfer,
         is_out_of_hold: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), Denial> {
         let is_payee = is_out_of_hold && any_covers(&self.debit, *to, ordinary);
         if is_out_of_hold && *amount == Amount::ZERO && !is_payee {
-            return Err(format!("may not release what is held for {to}; nothing was changed"));
+            return Err(Denial::Release(*to));
         }
         if !is_payee && !any_covers(&self.debit, *from, ordinary) {
-            return Err(format!("may not debit {from}; nothing was executed"));
+            return Err(Denial::Debit(*from));
         }
         Ok(())
     }

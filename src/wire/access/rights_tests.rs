@@ -69,7 +69,8 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
     let ordinary = OrdinaryAccounts::default();
     ordinary.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
     let mut till = Grants { debit: accounts(&["*@*"]), ..Grants::default() };
-    let allow = |till: &Grants, from, amount| till.allow_in(&ordinary, &pay(from, amount));
+    let allow =
+        |till: &Grants, from, amount| till.allow_in(&ordinary, &pay(from, amount)).map_err(|denial| denial.to_string());
     assert_eq!(allow(&till, "pts-shop@A", 1 << 40), Ok(()));
     till.most = Some(Amount::new(5_000));
     assert!(allow(&till, "pts-shop@A", 1).unwrap_err().starts_with("may transfer no PTS"));
@@ -85,7 +86,7 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
     assert!(allow(&till, "card@A", 1).unwrap_err().contains("its limit \"40 CHF\" in the access file is no amount"));
     let CallBody::Transfers { transfers, .. } = pay("pts-shop@A", 501) else { unreachable!() };
     let up_to = CallBody::PayUpTo { within_ms: 1, until_ms: 1, transfer: transfers[0], details: Default::default() };
-    assert!(till.allow_in(&ordinary, &up_to).unwrap_err().contains("at most 500 PTS"));
+    assert!(till.allow_in(&ordinary, &up_to).unwrap_err().to_string().contains("at most 500 PTS"));
 }
 
 #[test]
@@ -120,6 +121,7 @@ fn a_call_is_allowed_as_a_whole_or_not_at_all() {
     let shop = Grants { debit: accounts(&["sales@*"]), most: Some(Amount::new(100)), ..Grants::default() };
     assert_eq!(shop.allow(&pay("sales@A", 100)), Ok(()));
     assert_eq!(shop.allow(&pay("A", 1)).unwrap_err(), "may not debit A; nothing was executed");
+    assert_eq!(shop.check(&pay("A", 1)), Err(Denial::Debit("A".parse().unwrap())));
     assert!(shop.allow(&pay("sales@A", 101)).unwrap_err().contains("at most 100"));
     let both = match (pay("sales@A", 1), pay("A", 1)) {
         (CallBody::Transfers { mut transfers, wait, within_ms }, CallBody::Transfers { transfers: other, .. }) => {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::Grants;
+use super::{Denial, Grants};
 use crate::types::number::DecimalMark;
 use crate::types::{Amount, SumError, Unit, UnitTable};
 use crate::wire::access::ordinary::OrdinaryAccounts;
@@ -36,13 +36,13 @@ impl Grants {
     }
 
     /// Checks that no transfer is larger than the limit in its unit.
-    pub(super) fn allow_amounts(&self, ordinary: &OrdinaryAccounts, transfers: &[Transfer]) -> Result<(), String> {
+    pub(super) fn allow_amounts(&self, ordinary: &OrdinaryAccounts, transfers: &[Transfer]) -> Result<(), Denial> {
         let units = ordinary.units();
         let Some(most_own) = self.most_in(units.own()) else { return Ok(()) };
         let most_of = |from| units.further_of(from).and_then(|unit| self.most_in_further(unit)).unwrap_or(most_own);
         let too_large = transfers.iter().find(|Transfer(_, from, _, amount)| *amount > most_of(*from));
         let Some(Transfer(_, from, _, amount)) = too_large else { return Ok(()) };
-        Err(format!("{}; nothing was executed", self.limit_text(&units, units.of(*from), most_of(*from), *amount)))
+        Err(Denial::Limit(self.limit_text(&units, units.of(*from), most_of(*from), *amount)))
     }
 
     /// Explains why the limit `most` in this unit does not allow an amount.

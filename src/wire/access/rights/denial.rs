@@ -1,0 +1,42 @@
+//! The reasons why a client may not make a call.
+
+use crate::types::AccountId;
+
+/// The right that a call lacks. The text follows the name of the client.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Denial {
+    /// `debit` does not cover this payer.
+    #[error("may not debit {0}; nothing was executed")]
+    Debit(AccountId),
+    /// `debit` does not cover this payee of a hold.
+    #[error("may not release what is held for {0}; nothing was changed")]
+    Release(AccountId),
+    /// `debit` does not cover the account of the id to cancel.
+    #[error("may not cancel what concerns {0}; nothing was changed")]
+    Cancel(AccountId),
+    /// An amount is larger than `most`. The text explains the limit.
+    #[error("{0}; nothing was executed")]
+    Limit(String),
+    /// `open` does not cover this account.
+    #[error("may not open {0}; nothing was changed")]
+    Open(AccountId),
+    /// The client may not change the state of this account.
+    #[error("may not freeze, close or open {0}; nothing was changed")]
+    Freeze(AccountId),
+    /// `read` does not cover this account.
+    #[error("may not read {0}")]
+    Read(AccountId),
+    /// The answer would show all accounts.
+    #[error("may not read all accounts, which chain, logs and genesis show")]
+    ReadAll,
+    /// The client may not start a settlement.
+    #[error("may not settle; nothing was changed")]
+    Settle,
+    /// The client may not change the bank itself.
+    #[error("may not change the bank's nodes or format; nothing was changed")]
+    Members,
+    /// The client may not create money.
+    #[error("may not make more money; nothing was changed")]
+    Supply,
+}
