@@ -45,3 +45,8 @@ pub(crate) fn link_refusal_text(refusal: &LinkRefusal) -> String {
         _ => refusal.to_string(),
     }
 }
+
+/// Returns all reasons for a status as one text, so that none hides another.
+pub(crate) fn join_reasons(reasons: [Option<String>; 2]) -> Option<String> {
+    reasons.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+}

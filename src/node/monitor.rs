@@ -6,6 +6,7 @@ use actix::Recipient;
 use tokio::sync::oneshot;
 
 use super::NotRunning;
+use crate::actors::advice::join_reasons;
 use crate::actors::board::ReadStatus;
 use crate::actors::client_connection::Service;
 use crate::actors::counts::Counts;
@@ -76,7 +77,7 @@ impl Monitor {
     /// Returns the complete status, or `None` if the store does not respond.
     pub async fn whole_status(&self) -> Option<Status> {
         let Ok(ReplyBody::Status(status)) = self.service.answer(CallBody::Status).await else { return None };
-        let reason = status.reason.or(self.clock.send(ReadClock).await.unwrap_or_default().trouble);
+        let reason = join_reasons([status.reason, self.clock.send(ReadClock).await.unwrap_or_default().trouble]);
         Some(Status { reason, ..status })
     }
 

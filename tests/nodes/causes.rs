@@ -41,6 +41,9 @@ async fn an_interrupted_drain_says_so_and_is_given_up_by_a_site_that_is_cut_off(
         drain.args(["drain", name, "--deadline", "60s", "--output", output, "--nodes", &bank.client_address(name)]);
         let drain = drain.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
         until_readiness(&Http::of(&bank, name).await, 503).await;
+        // The missing majority does not hide the drain.
+        let has_both = |reason: &String| reason.contains("no majority") && reason.contains("drained: ");
+        bank.until(name, |status| status.reason.as_ref().is_some_and(has_both)).await;
         let kill = format!("kill {signal} {}", drain.id().unwrap());
         assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
         let ended = drain.wait_with_output().await.unwrap();

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::caller::Reads;
 use super::units::{KnownUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
-use crate::actors::advice::store_error_text;
+use crate::actors::advice::{join_reasons, store_error_text};
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
@@ -184,7 +184,7 @@ impl Answerer {
             None => ClockView::default(),
         };
         status.clock_ms = Some(now_ms.filter(|_| for_ids).unwrap_or_else(wall_clock_ms));
-        status.reason = status.reason.take().or(trouble);
+        status.reason = join_reasons([status.reason.take(), trouble]);
     }
 }
 
