@@ -149,8 +149,14 @@ impl Client {
         let action = Action::Set { account, state: change.state };
         let request =
             SiteRequest { kind: SiteRequestKind::Freeze, sent_id: self.sent_id(change.id), named: account, action };
-        let receipt =
-            self.decide_at_one_site(request, change.time_left(), |part, _| self.send_state(part, change)).await?;
+        let send = |part, _| async move {
+            match self.send_state(part, change).await {
+                // The chain has no room for the account's shares, so only its home can freeze it (N2).
+                Err(error) if is_impossible_share(part, &error) => self.send_state(account, change).await,
+                result => result,
+            }
+        };
+        let receipt = self.decide_at_one_site(request, change.time_left(), send).await?;
         Ok(self.with_reach(Receipt { payer: None, ..receipt }, account, change).await)
     }
 

@@ -2,7 +2,9 @@
 //! votes.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use paxos_banking::client::{self, ClientError, ClientOptions};
 use paxos_banking::ledger::{AccountState, Answer, Change, Wait};
 use paxos_banking::node::server::Server;
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileAck};
@@ -146,4 +148,15 @@ async fn an_older_client_reads_the_chain_but_not_a_log_that_is_ahead_of_it() {
     assert!(matches!(old.ask(chain).await, ReplyBody::Chain { .. }));
     assert!(matches!(old.ask(log.clone()).await, ReplyBody::Failed(Failure { code: FailureCode::Version, .. })));
     assert!(matches!(bank.client("C", OF_0_3_0).await.ask(log).await, ReplyBody::Entries { .. }));
+}
+
+#[actix_rt::test]
+async fn n2_a_freeze_waits_for_the_home_if_the_chain_has_no_room_for_the_shares() {
+    let mut bank = MixedBank::start(OF_0_4_0).await;
+    let client = client::Client::new([bank.servers["A"].client_address().to_string()], ClientOptions::default());
+    let (client, card) = (client.unwrap(), account("a-card-with-a-name-of-32-letters@C"));
+    bank.servers.remove("C").unwrap().stop().await;
+    let frozen = client.set_state(client.new_id(), card, AccountState::Frozen, Wait::Local, Duration::from_secs(2));
+    let error = frozen.await.unwrap_err();
+    assert!(matches!(error, ClientError::NoNode(_)), "the home may be back in a moment: {error:?}");
 }
