@@ -107,6 +107,11 @@ impl Order {
         }
     }
 
+    /// Returns true if the order only takes something back: it cancels an id, or reopens an account.
+    pub(crate) fn is_withdrawal(&self) -> bool {
+        matches!(self, Self::Cancel { .. } | Self::Set { state: AccountState::Open, .. })
+    }
+
     /// Returns the ids of the requests, in their order.
     pub(crate) fn ids(&self) -> Vec<TransferId> {
         match self {

@@ -14,8 +14,9 @@ use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
 use crate::ledger::effect::{Effect, Slot};
-use crate::ledger::{Bank, Home, HomeAction};
+use crate::ledger::{Bank, Home, HomeAction, LEVEL_NEWEST};
 use crate::paxos::handshake::{Identity, Link};
+use crate::paxos::message::level_read_by;
 use crate::paxos::reconcile::Reconcile;
 use crate::paxos::{Acceptor, Learner, Proposer};
 use crate::store::record::Peer;
@@ -81,6 +82,7 @@ impl Start {
         let (home, effects) = Home::new(me, bank.voters(), config.limits, home).map_err(damaged)?;
         let home = home.with_extras(extras).of_store(incarnation, admitted);
         let home = home.having_voted_for(slot.as_ref().map(|slot| &*slot.block));
+        let home = home.with_levels(rises_to, level_read_by_all(me, &bank, &known_peers));
 
         let summary = summarize(me, &bank, &known_peers);
         let start = Self {
@@ -209,6 +211,12 @@ impl Start {
         let actor = PersistenceActor::new(store, journal, root, self.config.timing.persistence);
         context.run(actor.watching_for(ledger, self.bank.voters().majority() == 1))
     }
+}
+
+/// Returns the newest format level that the programs of all nodes could read when they were last connected.
+fn level_read_by_all(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> u8 {
+    let read_by = |node| level_read_by(known_peers.get(&node).map_or(0, |peer| peer.newest));
+    bank.nodes().filter(|node| *node != me).map(read_by).fold(LEVEL_NEWEST, Ord::min)
 }
 
 /// Returns the summary of the bank. Its nodes include this one, which may not belong to the bank yet.

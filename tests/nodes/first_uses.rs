@@ -1,6 +1,7 @@
 //! Tests of a new bank in which a site that is cut off is the first to use something that needs a higher format level
 //! (L12).
 
+use paxos_banking::types::TransferId;
 use serde_json::{Value, json};
 
 use crate::bank::{Bank, NAMES, Stores};
@@ -55,6 +56,7 @@ async fn l12_the_first_hold_at_a_cut_off_site_outlasts_a_restart() {
     assert_eq!(bank.json(&["check", "--store", &store]).await.0, 0);
     bank.run("C").await;
     heal(&bank).await;
+    assert_eq!(level_at(&bank, "A").await, 4, "nodes that join later could not raise it");
     assert_eq!(ends(&bank, 0, "balance C").await["held"], 60);
     ends(&bank, 0, &format!("transfer C B 45 --from-hold {} --wait settled", hold["id"].as_str().unwrap())).await;
     assert_eq!(ends(&bank, 0, "balance C").await["settled"], 45);
@@ -87,4 +89,25 @@ async fn l12_the_first_long_name_at_a_cut_off_site_raises_a_chain_that_has_risen
     heal(&bank).await;
     ends(&bank, 0, &format!("transfer A {customer} 5 --wait settled")).await;
     assert_eq!(level_at(&bank, "A").await, 5);
+}
+
+#[tokio::test]
+async fn n2_a_short_account_with_long_shares_is_cancelled_and_reopened_without_the_fifth_level() {
+    let mut bank = Bank::start(Stores::Redb, 100).await;
+    let card = "a-card-with-a-name-of-32-letters@A";
+    ends(&bank, 0, &format!("open {card}")).await;
+    let loaded = ends(&bank, 0, &format!("transfer A {card} 9 --wait settled")).await;
+    let id = TransferId::from_parts(loaded["id"].as_str().unwrap().parse::<TransferId>().unwrap().unix_ms(), 7);
+    for command in [format!("cancel {id} {card}"), format!("freeze {card}"), format!("reopen {card}")] {
+        ends(&bank, 0, &command).await;
+    }
+    bank.settled().await;
+    assert_eq!(level_at(&bank, "A").await, 4, "clients of 0.4.0 still read the chain");
+
+    bank.kill("B").await;
+    bank.run("B").await;
+    bank.all_ready().await;
+    ends(&bank, 0, &format!("transfer {card} C 1 --at B --wait settled")).await;
+    let late = ends(&bank, 1, &format!("transfer {card} C 1 --at B --id {id}")).await;
+    assert_eq!(late["reason"]["code"], "cancelled", "{late}");
 }

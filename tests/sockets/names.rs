@@ -80,6 +80,11 @@ async fn n3_an_earlier_client_gets_no_extended_name_and_no_wrong_sum() {
     ] {
         assert_too_old(&mut old, ask).await;
     }
+    let cancelled = new.new_id();
+    new.cancel(cancelled, account(CARD), PATIENCE).await.unwrap();
+    let mut at_site = client_of_version(servers["B"].client_address(), 6).await;
+    let traced = at_site.ask(CallBody::Trace { id: cancelled }).await;
+    assert!(matches!(&traced, ReplyBody::Traces { traces, .. } if traces.is_empty()), "{traced:?}");
     let mut older = client_of_version(address, 5).await;
     assert_too_old(&mut older, CallBody::Balance { account: account(CARD), read, seen, within_ms }).await;
     let own = CallBody::Balance { account: account("A"), read, seen, within_ms };

@@ -98,7 +98,11 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
             }
             true
         }
-        ReplyBody::Traces { traces, .. } => retain_some(traces, |found| are_short([found.from, found.to])),
+        ReplyBody::Traces { traces, .. } => {
+            // An id is cancelled at all sites, and the home of the account reports that under a short name.
+            traces.retain(|found| !(found.from.is_extended_share() && found.was_never_seen()));
+            retain_some(traces, |found| are_short([found.from, found.to]))
+        }
         ReplyBody::Referred(found) => retain_some(found, |payment| are_short([payment.from, payment.to])),
         ReplyBody::Statement(page) => name_accounts_of_shares(page),
         ReplyBody::Accounts(page) => !page.accounts.iter().any(|listed| listed.account.is_extended()),

@@ -209,9 +209,11 @@ impl Service {
         Ok(order)
     }
 
-    /// Returns true if the format level of the chain has room for the names in an order (N2).
+    /// Returns true if the names in an order need no higher format level (N2).
     fn has_room_for_names(&self, order: &Order) -> bool {
-        self.ports.ordinary.level() >= LEVEL_FIFTH || !order.is_extended()
+        // Clients cancel and reopen at all sites, also for accounts that use nothing new. The level stays for that.
+        let needs_no_block = order.is_withdrawal() && self.ports.rises_to >= LEVEL_FIFTH;
+        self.ports.ordinary.level() >= LEVEL_FIFTH || needs_no_block || !order.is_extended()
     }
 
     /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).

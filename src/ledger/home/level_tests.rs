@@ -53,6 +53,22 @@ fn l12_a_home_settles_the_raise_and_then_the_entries_that_waited_for_it() {
 }
 
 #[test]
+fn l12_another_proposer_raises_the_level_for_a_home_that_reaches_no_majority() {
+    let mut ahead = home_that_is_ahead();
+    let (mut other, _) = Home::new(node("B"), 2, HomeLimits::default(), start()).unwrap();
+    let mut changes = Vec::new();
+    while ahead.log().len() > 0 {
+        let promise = |name, home: &Home| (node(name), Arc::new(Candidate { accepted: None, log: home.offer() }));
+        let logs = Logs::Collected([promise("A", &ahead), promise("B", &other)].into());
+        let Value::Built(block) = other.compose(&logs).value else { panic!("the log of A is never settled") };
+        drop((ahead.apply(&block), other.apply(&block)));
+        changes.push(block.change().cloned());
+        assert!(changes.len() <= 4, "{changes:?}");
+    }
+    assert_eq!(changes, [Some(2), Some(3), Some(LEVEL_FOURTH), None].map(|level| level.map(Change::Level)));
+}
+
+#[test]
 fn l12_a_restarted_home_raises_the_chain_to_the_level_of_its_log() {
     let before = home_that_is_ahead();
     let stored = HomeStart { log: before.log().copied().collect(), ..start() };
