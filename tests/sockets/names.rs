@@ -34,7 +34,7 @@ async fn assert_lists_have_short_names(old: &mut bank::Client) {
     let ReplyBody::Accounts(page) = old.ask(CallBody::Accounts(query)).await else { panic!() };
     let listed: Vec<_> = page.accounts.iter().map(|listed| (listed.account, listed.total.units())).collect();
     assert_eq!(listed, [(account("A"), 30), (account(CARD), 40)]);
-    let ReplyBody::Payments(page) = old.ask(CallBody::Payments(Box::new(PaymentsQuery::default()))).await else {
+    let ReplyBody::Payments(page) = old.ask(CallBody::Payments(Box::<PaymentsQuery>::default())).await else {
         panic!()
     };
     let payers: Vec<_> = page.payments.iter().map(|payment| (payment.from, payment.at)).collect();

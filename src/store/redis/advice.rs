@@ -128,7 +128,7 @@ impl RedisServer<'_> {
     /// Returns the commands that recover the store of a node from a file that the server did not load.
     pub(super) fn recover_store(&self, node: NodeId, unloaded: UnloadedFile, files: &ServerFiles) -> String {
         let found = files.path(unloaded);
-        let move_aside = |path: &Path| format!("mv {} {}", quoted_path(path), quoted_path(&unused_path(path, "old")));
+        let move_aside = |path: &Path| format!("mv {} {}", quoted_path(path), quoted_path(unused_path(path, "old")));
         let stop = format!("{} SHUTDOWN NOSAVE", self.cli());
         let used = if self.info.has_log_in_parts() { &files.log_parts } else { &files.log };
         let recovery = match unloaded {
