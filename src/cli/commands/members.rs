@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::confirm::confirm;
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
 use crate::client::{Client, FromNode};
@@ -26,6 +27,9 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
 
+const INTERRUPTED: &str =
+    "the change may still happen: paxbank members shows that. Run the command again, which is safe";
+
 const REPLACE_EXAMPLES: &str = "Examples:
   paxbank members replace C
   paxbank members replace C --yes --deadline 3m";
@@ -38,7 +42,7 @@ clients.
 The unsettled approvals of the node are lost. If its old store is found later, a node that is started with it stops.
 
 Exit status: 0 the node is back, 2 wrong use, or the node has not lost its store, 3 not in time: run it again, which
-is safe.";
+is safe; 130 interrupted.";
 
 /// Lists the nodes of the bank, adds or removes a node, and readmits a node that has lost its store.
 #[derive(Args)]
@@ -68,7 +72,7 @@ A running node stops approving, settles everything, and leaves; then stop it. If
 unsettled approvals are lost: paxbank members lost lists them, if its store still exists. Its name is not used again.
 
 Exit status: 0 the node has left, 2 wrong use, or the node stopped before it had left, 3 not in time: run it again,
-which is safe.";
+which is safe; 130 interrupted.";
 
 /// Removes a node from the bank. Another one serves its customers.
 #[derive(Args)]
@@ -98,7 +102,8 @@ impl Remove {
                 false => confirm(&loss_warning(gone), "Is it off for good?")?,
             }
         }
-        let FromNode { node, told } = client.remove_as(gone, heir, is_running, self.deadline.deadline).await?;
+        let FromNode { node, told } =
+            unless_interrupted(client.remove_as(gone, heir, is_running, self.deadline.deadline), INTERRUPTED).await?;
         let rest = match is_running {
             true => format!("All that it had approved is settled: stop it. {heir} serves its customers."),
             false => format!(
@@ -123,7 +128,7 @@ const ADD_NOTES: &str = "\
 Start the node first: it waits to be added. Its accounts are opened as usual (paxbank open alice@D), and have nothing
 at first. With an even number of nodes, the one that was added last has no vote until one more is added.
 
-Exit status: 0 the node takes part, 2 wrong use, 3 not in time: run it again, which is safe.";
+Exit status: 0 the node takes part, 2 wrong use, 3 not in time: run it again, which is safe; 130 interrupted.";
 
 /// Adds a node to the bank.
 #[derive(Args)]
@@ -140,7 +145,8 @@ struct Add {
 impl Add {
     async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
-        let FromNode { node, told } = client.add(self.node, self.deadline.deadline).await?;
+        let FromNode { node, told } =
+            unless_interrupted(client.add(self.node, self.deadline.deadline), INTERRUPTED).await?;
         let settings = settings(&client, self.deadline.deadline).await?;
         let human = format!(
             "{} takes part, and serves customers (from node {node} at height {told}). Add this to the settings of the others, or one that loses \
@@ -245,7 +251,8 @@ impl Replace {
         if !self.yes {
             confirm(&loss_warning(lost), "Is its old store gone for good?")?;
         }
-        let FromNode { node, told } = client.replace(lost, self.deadline.deadline).await?;
+        let FromNode { node, told } =
+            unless_interrupted(client.replace(lost, self.deadline.deadline), INTERRUPTED).await?;
         let mut human =
             format!("{lost} is back with a new store, and serves its customers (from node {node} at height {told}).");
         let members = client.members(self.deadline.deadline).await?.told;

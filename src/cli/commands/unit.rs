@@ -5,6 +5,7 @@ use serde_json::json;
 
 use super::confirm::confirm;
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::FromNode;
 use crate::client::json::FurtherUnitJson;
@@ -30,7 +31,7 @@ With --for, the accounts whose names begin with a word and a hyphen count in a f
 yet. Nothing can be paid from one unit into another, and paxbank supply creates the first amount.
 
 Exit status: 0 shown or set; 2 wrong use, or the bank has another unit, or the word is taken, or a node runs too old a
-version; 3 not in time, or a node could not be reached.";
+version; 3 not in time, or a node could not be reached; 130 interrupted.";
 
 /// Shows the units of the bank, or sets one permanently.
 #[derive(Args)]
@@ -55,6 +56,7 @@ impl NameUnit {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let (client, within) = (self.nodes.client()?, self.deadline.deadline);
         let known = client.units(within).await?;
+        let consequence = "the unit may still be set: paxbank unit shows that";
         let (what, FromNode { node, told: height }) = match (self.unit, self.accounts) {
             (Some(unit), Some(word)) => {
                 let further = FurtherUnit::new(word, unit);
@@ -62,13 +64,13 @@ impl NameUnit {
                     known.with([further]).map_err(|error| Failure::usage(error.to_string()))?;
                     self.confirm(unit)?;
                 }
-                (further.to_string(), client.add_unit(further, within).await?)
+                (further.to_string(), unless_interrupted(client.add_unit(further, within), consequence).await?)
             }
             (Some(unit), None) if unit != known.own() => {
                 if known.own().is_none() {
                     self.confirm(unit)?;
                 }
-                (unit.to_string(), client.name_unit(unit, within).await?)
+                (unit.to_string(), unless_interrupted(client.name_unit(unit, within), consequence).await?)
             }
             _ => return Ok(report(&known).into()),
         };
