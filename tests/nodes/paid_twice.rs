@@ -31,9 +31,16 @@ async fn pay(bank: &Bank, id: TransferId, (part, amount): (&str, u64), reference
 /// Checks the refunds that `find` and `payments` show for the payments of an order, by their sites B and A.
 async fn assert_refunds(bank: &Bank, reference: &str, expected: [Option<u64>; 2]) {
     for command in [format!("find --reference {reference}"), format!("payments --reference {reference}")] {
-        let mut payments = ends(bank, 0, &command).await["payments"].as_array().unwrap().clone();
+        let found = ends(bank, 0, &command).await;
+        let mut payments = found["payments"].as_array().unwrap().clone();
         payments.sort_by_key(|payment| payment["time_ms"].as_u64());
-        let refunded: Vec<_> = payments.iter().map(|payment| payment["refunded"].as_u64()).collect();
+        // `find` lists the refunds beside the payments.
+        let refunds = found["refunds"].as_array().unwrap_or(&payments);
+        let refund_of = |paid: &serde_json::Value| {
+            let is_same = |other: &&serde_json::Value| ["id", "from", "at"].iter().all(|key| other[key] == paid[key]);
+            refunds.iter().find(is_same)?["refunded"].as_u64()
+        };
+        let refunded: Vec<_> = payments.iter().map(refund_of).collect();
         assert_eq!(refunded, expected, "{command}: {payments:?}");
         let lines = text(bank, &command).await;
         assert!(expected.iter().flatten().all(|sum| lines.contains(&format!("; {sum} of it came back"))), "{lines}");

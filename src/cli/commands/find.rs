@@ -1,7 +1,7 @@
 //! `paxbank find`: finds payments by their reference.
 
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::Zone;
@@ -54,6 +54,7 @@ impl Find {
         }
         let mut json = json::value(&json::PaymentsJson::from(&findings));
         json["node"] = json!(heard.first());
+        set_refunds_apart(&mut json);
         let status = match (found.is_empty(), not_heard.is_empty()) {
             (false, _) => 0,
             (true, true) => 1,
@@ -61,6 +62,17 @@ impl Find {
         };
         Ok(Finished { report: Some(Report { human: human.join("\n"), json }), status })
     }
+}
+
+/// Moves the refunds of the payments into a list of their own. Scripts compare the payments, which do not change once
+/// they are settled.
+fn set_refunds_apart(json: &mut Value) {
+    let payments = json["payments"].as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut);
+    let refunded = payments.filter_map(|payment| {
+        let (sum, text) = payment.remove("refunded").zip(payment.remove("refunded_text"))?;
+        Some(json!({ "id": payment["id"], "from": payment["from"], "refunded": sum, "refunded_text": text }))
+    });
+    json["refunds"] = refunded.collect();
 }
 
 fn line(referred: &Referred) -> String {
