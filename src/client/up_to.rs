@@ -1,5 +1,6 @@
-//! Payments of as much as the payer has, up to a price.
+//! Payments of as much as the payer has, up to a price, and payments that a site decides alone.
 
+use std::slice::{from_mut, from_ref};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,7 +11,7 @@ use super::error::{Unknown, Why};
 use super::payments::interrupted;
 use super::transfers::{DescribedTransfer, UpToPrice};
 use super::{Client, ClientError, Outcome, Payment, Receipt, Transfer, moment_after};
-use crate::ledger::{Action, Verdict, Wait};
+use crate::ledger::{Action, Manner, Verdict, Wait};
 
 impl Client {
     /// Pays as much as the payer has, up to the amount of `payment`, its *price*. [`Receipt::paid`] is the amount of an
@@ -24,9 +25,64 @@ impl Client {
     /// As [`Client::transfer`]. [`ClientError::Failed`] if the payment has other details than a reference and a note,
     /// and [`ClientError::WrongPlace`] if the home runs 0.3.0 or older.
     pub async fn pay_up_to(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        let pay =
-            |part, left| async move { self.pay_up_to_at(&Payment { from: part, ..payment.clone() }, wait, left).await };
-        let receipt = match payment.is_order_at_site() {
+        self.pay_briefly(payment, Manner::UP_TO, wait, deadline).await
+    }
+
+    /// Has the site of the payer decide a payment, whatever its reference: the site of a share ([`AccountId::at`]), or
+    /// else the account's own node. Send every retry to the same site.
+    ///
+    /// If the site has too little, it asks the others for 1.5 seconds at most, and not at all if it knows that it is cut
+    /// off. Then it refuses for good, with [`Cause::CutOff`]. Sites that are cut off from each other may both pay a
+    /// reference. Otherwise like [`Client::pay`].
+    ///
+    /// [`AccountId::at`]: crate::types::AccountId::at
+    /// [`Cause::CutOff`]: crate::ledger::Cause::CutOff
+    ///
+    /// # Errors
+    /// As [`Client::pay_up_to`]. [`ClientError::WrongPlace`] if the site runs 0.4.0 or older.
+    pub async fn pay_alone(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.pay_briefly(payment, Manner { pays_part: false, is_alone: true }, wait, deadline).await
+    }
+
+    /// Like [`Client::pay_up_to`], decided by the site of the payer as in [`Client::pay_alone`].
+    ///
+    /// # Errors
+    /// As [`Client::pay_alone`].
+    pub async fn pay_up_to_alone(
+        &self,
+        payment: &Payment,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        self.pay_briefly(payment, Manner { pays_part: true, is_alone: true }, wait, deadline).await
+    }
+
+    /// Sends a payment, a hold or a charge in the manner that a user has chosen.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn send_as(
+        &self,
+        (payment, manner): (&Payment, Manner),
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        match manner == Manner::default() {
+            true => self.send(payment, wait, deadline).await,
+            false => self.pay_briefly(payment, manner, wait, deadline).await,
+        }
+    }
+
+    /// Makes a payment whose site waits only briefly for money.
+    async fn pay_briefly(
+        &self,
+        payment: &Payment,
+        manner: Manner,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let pay = |part, left| async move {
+            self.pay_briefly_at(&Payment { from: part, ..payment.clone() }, manner, wait, left).await
+        };
+        let receipt = match payment.is_order_at_site() && !manner.is_alone {
             true => {
                 let order = self.site_request(SiteRequestKind::OrderUpTo, payment);
                 let pay_order = |part, left| async move {
@@ -39,17 +95,26 @@ impl Client {
         Ok(Receipt { rest: receipt.paid.and_then(|paid| payment.amount.checked_sub(paid)), ..receipt })
     }
 
-    /// Sends a payment up to a price to the home of its debit account.
-    async fn pay_up_to_at(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+    /// Sends such a payment to the home of its debit account.
+    async fn pay_briefly_at(
+        &self,
+        payment: &Payment,
+        manner: Manner,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let left = || until.saturating_duration_since(Instant::now());
         let Payment { id, from, to, amount: price, .. } = *payment;
-        let order = UpToPrice(DescribedTransfer(Transfer(id, from, to, price), &payment.details));
+        let order = UpToPrice(DescribedTransfer(Transfer(id, from, to, price), &payment.details), manner);
         let mut result =
             self.orders(&[order], Wait::Local, (left(), true)).await.pop().unwrap_or_else(|| Ok(interrupted(id)));
-        self.describe_earlier_up_to(payment, &mut result).await;
+        match manner.pays_part {
+            true => self.describe_earlier_up_to(payment, &mut result).await,
+            false => self.describe_earlier(from_ref(payment), from_mut(&mut result)).await,
+        }
         let mut receipt = result?;
-        if has_expired(&receipt) {
+        if manner.pays_part && has_expired(&receipt) {
             receipt = Receipt { payer: receipt.payer, ..self.resolve_up_to(payment, left()).await? };
         }
         let Outcome::Approved(approval) = &mut receipt.outcome else { return Ok(receipt) };
@@ -63,7 +128,7 @@ impl Client {
                 *approval = settled;
             }
         }
-        Ok(Receipt { paid: Some(paid), ..receipt })
+        Ok(Receipt { paid: manner.pays_part.then_some(paid), ..receipt })
     }
 
     /// Searches the chain for a payment up to a price, whose id its home has forgotten.

@@ -92,8 +92,8 @@ pub(super) async fn make_transfers(
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
-    if let Some(index) = transfers.iter().position(|new| new.up_to) {
-        let advice = "send a payment with `up_to` on its own, to /v1/transfers";
+    if let Some(index) = transfers.iter().position(|new| new.up_to || new.alone) {
+        let advice = "send a payment with `up_to` or `alone` on its own, to /v1/transfers";
         return Err(Problem::usage(format!("transfers[{index}]: {advice}; nothing is paid")));
     }
     let terms = (wait.into(), within_ms.left(&request));

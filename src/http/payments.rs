@@ -19,7 +19,7 @@ use super::units::{check_unambiguous, check_units};
 use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{self, Client, ClientError, Details, Draft, DraftError, Payment, Receipt};
-use crate::ledger::{Action, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, SiteError, Wait};
+use crate::ledger::{Action, Manner, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, SiteError, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -64,6 +64,11 @@ pub(super) struct NewPayment {
     /// out of holds, or in batches.
     #[serde(default)]
     pub(super) up_to: bool,
+    /// The site `at` decides, whatever the reference or the key, and does not wait for a line that is down. If it has
+    /// too little then, the reason is `cut_off`. Send retries to the same site. Not for refunds, out of holds, or in
+    /// batches.
+    #[serde(default)]
+    pub(super) alone: bool,
 }
 
 /// A payment that can be sent, with the id that the request gave it, or the outcome of a payment that cannot be sent.
@@ -104,7 +109,7 @@ impl NewPayment {
 
     /// Joins the body and the header Idempotency-Key.
     fn draft(self, key: Option<&Key>, client: &Client) -> Result<Draft, Box<OutcomeJson>> {
-        let Self { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to, .. } = self;
+        let Self { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to, alone, .. } = self;
         let ended = |kind, id: Option<TransferId>, code, why| {
             let id = id.unwrap_or_else(|| client.new_id_for(from));
             Box::new(OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why))).moving(
@@ -137,6 +142,11 @@ impl NewPayment {
         if up_to && (refund_of.is_some() || from_hold.is_some()) {
             let why = "`up_to` cannot be combined with `refund_of` or `from_hold`";
             return Err(refused(id, "details", why.to_owned()));
+        }
+        if alone && (at.is_none() || refund_of.is_some() || from_hold.is_some()) {
+            let why =
+                "`alone` needs the site that decides in `at`, and cannot be combined with `refund_of` or `from_hold`";
+            return Err(ended(OutcomeCode::NotSent, id, "at", why.to_owned()));
         }
         let details = Details { from_hold, ..details };
         Ok(Draft { id, site: at, details, ..Draft::new(from, to, amount.amount) })
@@ -171,17 +181,18 @@ pub(super) async fn make_transfer(
     check_unambiguous(&caller, std::iter::once(&payment.0.amount)).await?;
     let pay = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment.0)).await?;
-        let up_to = payment.0.up_to;
+        let manner = Manner { pays_part: payment.0.up_to, is_alone: payment.0.alone };
         let checked = payment.0.prepare((key, false), &client, within_ms.0).await?;
         let left = until.saturating_duration_since(Instant::now());
-        match checked {
-            Ok(payment) if up_to => {
-                let pay = async |payment: Payment, left| client.pay_up_to(&payment, wait.into(), left).await;
-                send_with(&client, payment, (wait.into(), left), pay).await
-            }
-            Ok(payment) => send(&client, payment, wait.into(), left).await,
-            Err(refused) => Ok(*refused),
-        }
+        let (given, payment) = match checked {
+            Ok(checked) => checked,
+            Err(refused) => return Ok(*refused),
+        };
+        let (client, payment, wait) = (&client, &payment, wait.into());
+        let pay =
+            |id, left| async move { client.send_as((&Payment { id, ..payment.clone() }, manner), wait, left).await };
+        let asked = (payment.action_as(manner), Some(&payment.details));
+        send_until_decided(client, (payment.id, given.is_some()), asked, (wait, left), pay).await
     };
     let outcome = caller.run_to_completion(pay).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))

@@ -19,6 +19,9 @@ impl Deadline {
     pub const NEVER: Self = Self(u64::MAX);
 }
 
+/// The code of [`Cause::CutOff`]. In stores and messages, a colon and the amount follow it.
+const CUT_OFF: &str = "cut_off";
+
 /// Defines [`Cause`], its codes and their parser from one list.
 macro_rules! causes {
     ($($(#[$doc:meta])* $name:ident = $code:literal,)*) => {
@@ -32,6 +35,9 @@ macro_rules! causes {
             $($(#[$doc])* $name,)*
             /// Only for approvals: the reference was used before, by the payment with this id.
             PaidBefore(TransferId),
+            /// A site that decides alone has too little, and got no more in time. By its chain, the account has this
+            /// much at all sites.
+            CutOff(Amount),
             /// A cause of a later version.
             Other(Box<str>),
         }
@@ -42,6 +48,7 @@ macro_rules! causes {
                 match self {
                     $(Self::$name => $code,)*
                     Self::PaidBefore(_) => "paid_before",
+                    Self::CutOff(_) => CUT_OFF,
                     Self::Other(code) => code,
                 }
             }
@@ -49,7 +56,10 @@ macro_rules! causes {
             fn from_code(code: &str) -> Self {
                 match code {
                     $($code => Self::$name,)*
-                    _ => Self::Other(code.into()),
+                    _ => match code.split_once(':').map(|(name, units)| (name, units.parse())) {
+                        Some((CUT_OFF, Ok(units))) => Self::CutOff(Amount::new(units)),
+                        _ => Self::Other(code.into()),
+                    },
                 }
             }
         }
@@ -106,7 +116,10 @@ impl Cause {
 
 impl Serialize for Cause {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.code())
+        match self {
+            Self::CutOff(total) => serializer.collect_str(&format_args!("{CUT_OFF}:{}", total.units())),
+            _ => serializer.serialize_str(self.code()),
+        }
     }
 }
 

@@ -20,7 +20,7 @@ pub enum Order {
     Transfers(Vec<Request>, Deadline),
     /// Makes payments with details, holds, or groups of payments.
     Payments(Vec<Described>),
-    /// Pays as much as the payer has, up to a price.
+    /// Pays as much as the payer has, up to a price, or decides a payment without sites that cannot be reached.
     UpTo(Box<UpTo>),
     /// Opens an account.
     Open(Opening),
@@ -53,7 +53,9 @@ pub(crate) enum OrderError {
     HoldOutOfHold,
     #[error("the id 0 is reserved for expired holds; use another id")]
     ReservedId,
-    #[error("a payment up to a price cannot be a refund or a hold, end a hold, or begin a group")]
+    #[error(
+        "a payment up to a price, or one that a site decides alone, cannot be a refund or a hold, end a hold, or begin a group"
+    )]
     UpTo,
     #[error("money can be held for at most 400 days")]
     HeldTooLong,

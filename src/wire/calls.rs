@@ -81,9 +81,10 @@ impl CallBody {
             Self::Pay { transfers, details, .. } => {
                 ("transfer", version_of_pay(details), Right::Debit(transfers, details), Name, Transfers(transfers))
             }
-            Self::PayUpTo { transfer, .. } => {
+            Self::PayUpTo { transfer, .. } | Self::PayAlone { transfer, .. } => {
                 let transfers = std::slice::from_ref(transfer);
-                ("transfer", 6, Right::Debit(transfers, &[]), Name, Transfers(transfers))
+                let version = if matches!(self, Self::PayAlone { .. }) { super::version::DECIDES_ALONE } else { 6 };
+                ("transfer", version, Right::Debit(transfers, &[]), Name, Transfers(transfers))
             }
             Self::Cancel { id, account } => ("cancel", 3, Right::Cancel(*account), About(account), Order(*id)),
             Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),

@@ -33,7 +33,7 @@ pub use super::version::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
     TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
 };
-pub(crate) use super::version::{KNOWS_FURTHER_UNITS, READS_EXTENDED, RECALLS, STANDS_IN};
+pub(crate) use super::version::{DECIDES_ALONE, KNOWS_FURTHER_UNITS, READS_EXTENDED, RECALLS, STANDS_IN};
 pub use super::welcome::Welcome;
 use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance};
 use crate::types::codec::{DecodeError, Reader};
@@ -369,6 +369,21 @@ pub enum CallBody {
         store: Incarnation,
         /// Time limit in milliseconds.
         within_ms: u64,
+    },
+    /// Makes a payment that this site decides, also while it is cut off. Answered like [`CallBody::PayUpTo`]. Version 7.
+    PayAlone {
+        /// Waiting time in milliseconds, as for transfers.
+        within_ms: u64,
+        /// Deadline, as for [`CallBody::Pay`].
+        until_ms: u64,
+        /// The transfer.
+        transfer: Transfer,
+        /// Reference and note.
+        #[serde(default, skip_serializing_if = "Details::is_empty")]
+        details: Details,
+        /// True if the amount is a price, of which the payer pays as much as it has.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        up_to: bool,
     },
 }
 

@@ -8,6 +8,8 @@ mod redis;
 
 mod access;
 mod all_sites;
+#[cfg(feature = "http")]
+mod alone;
 mod bank;
 mod cards;
 mod certificates;

@@ -60,6 +60,13 @@ fn asks() -> Vec<Example> {
             transfer: Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
             details: Details::new("R-1042", "", None).unwrap(),
         },
+        PayAlone: "call.pay_alone" => CallBody::PayAlone {
+            within_ms: 5_000,
+            until_ms: 17_000,
+            transfer: Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
+            details: Details::default(),
+            up_to: true,
+        },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => CallBody::Open {
             id: id('V'), account: account("x@A"), wait: Wait::Settled, within_ms: 5_000,

@@ -80,7 +80,7 @@ impl ClientConnection {
             Some(count) => {
                 let payments_wait = match ask {
                     CallBody::Transfers { wait, .. } | CallBody::Pay { wait, .. } => Some(wait),
-                    CallBody::PayUpTo { .. } => Some(Wait::Local),
+                    CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
                     _ => None,
                 };
                 let (order, within) = read_order(ask);

@@ -18,7 +18,7 @@ use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::{Collected, SubmitOrder};
 use crate::ledger::{
     AccountState, Answer, Answers, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_WITH_EXTRAS,
-    LEVEL_WITH_UNIT, Opening, Order, Past, Wait,
+    LEVEL_WITH_UNIT, Manner, Opening, Order, Past, Wait,
 };
 use crate::store::index::{PastQuery, Question};
 use crate::types::Height;
@@ -44,7 +44,11 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
             (read_payments(transfers, details, wait, Deadline(until_ms)), within(within_ms))
         }
         CallBody::PayUpTo { within_ms, until_ms, transfer, details } => {
-            (Ok(read_up_to(transfer, details, Deadline(until_ms))), within(within_ms))
+            (Ok(read_up_to(transfer, details, Deadline(until_ms), Manner::UP_TO)), within(within_ms))
+        }
+        CallBody::PayAlone { within_ms, until_ms, transfer, details, up_to } => {
+            let manner = Manner { pays_part: up_to, is_alone: true };
+            (Ok(read_up_to(transfer, details, Deadline(until_ms), manner)), within(within_ms))
         }
         CallBody::Open { id, account, wait, within_ms } => {
             (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))

@@ -1,13 +1,13 @@
-//! Payments up to a price. If the payer has less than the price at this node, the connection starts settlements, which
-//! may bring more money, and tries again after each. The last try pays what is there.
+//! Payments up to a price, and payments that a site decides alone. If the payer has too little at this node, the
+//! connection starts settlements, which may bring more money, and tries again after each. The last try decides.
 
 use std::time::Duration;
 
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 use tokio::time::Instant;
 
-use super::{ClientConnection, Failure};
-use crate::ledger::{Answer, Answers, Deadline, Described, Details, Order, Past, UpTo, Wait};
+use super::{ClientConnection, Failure, Service};
+use crate::ledger::{Answer, Answers, Deadline, Described, Details, Manner, Order, Past, UpTo, Wait};
 use crate::wire::client::Transfer;
 
 /// Maximum time for which a payment up to a price waits for money from other nodes. A customer waits at the till.
@@ -18,15 +18,15 @@ const SETTLEMENTS_MAX: u32 = 8;
 
 /// A payment up to a price that may have to be tried again.
 pub(super) struct Gathering {
-    payment: Described,
+    order: UpTo,
     last_try_at: Instant,
     settlements: u32,
 }
 
-/// Returns the order for a payment up to a price.
-pub(super) fn read_up_to(transfer: Transfer, details: Details, until: Deadline) -> Order {
+/// Returns the order for the first try of a payment.
+pub(super) fn read_up_to(transfer: Transfer, details: Details, until: Deadline, manner: Manner) -> Order {
     let payment = Described { request: transfer.request(Wait::Local), until, details, past: Past::default() };
-    Order::UpTo(Box::new(UpTo { payment, is_last_try: false }))
+    Order::UpTo(Box::new(UpTo { payment, manner, is_last_try: false }))
 }
 
 impl ClientConnection {
@@ -38,7 +38,7 @@ impl ClientConnection {
             Duration::from_millis(up_to.payment.until.0.saturating_sub(self.service.ports.steady.now().0));
         let left = call.until.saturating_duration_since(Instant::now()).min(to_deadline);
         let last_try_at = Instant::now() + GATHER_WITHIN.min(left / 2);
-        call.gathering = Some(Box::new(Gathering { payment: up_to.payment.clone(), last_try_at, settlements: 0 }));
+        call.gathering = Some(Box::new(Gathering { order: UpTo::clone(up_to), last_try_at, settlements: 0 }));
     }
 
     /// Starts a settlement and another try if these answers leave a payment up to a price undecided. Returns false if
@@ -51,17 +51,31 @@ impl ClientConnection {
             return false;
         }
         let (service, within) = (self.service.clone(), gathering.last_try_at.saturating_duration_since(Instant::now()));
-        let collected = async move { service.collect(within).await };
+        let is_alone = gathering.order.manner.is_alone;
+        let collected = async move {
+            // No settlement can end, so a customer would wait in vain (A2).
+            if is_alone && service.is_cut_off().await {
+                return None;
+            }
+            service.collect(within).await.ok()
+        };
         ctx.spawn(collected.into_actor(self).map(move |collected, actor, ctx| {
             gathering.settlements += 1;
-            let is_last_try = collected.is_err() || gathering.settlements == SETTLEMENTS_MAX;
-            let mut payment = gathering.payment.clone();
-            payment.past.not_heard = collected.ok().map(|collected| collected.not_heard);
+            let is_last_try = collected.is_none() || gathering.settlements == SETTLEMENTS_MAX;
+            let mut order = UpTo { is_last_try, ..gathering.order.clone() };
+            order.payment.past.not_heard = collected.map(|collected| collected.not_heard);
             if let Some(call) = actor.calls.get_mut(&slot).filter(|_| !is_last_try) {
                 call.gathering = Some(gathering);
             }
-            actor.submit_late(slot, Ok(Order::UpTo(Box::new(UpTo { payment, is_last_try }))), ctx);
+            actor.submit_late(slot, Ok(Order::UpTo(Box::new(order))), ctx);
         }));
         true
+    }
+}
+
+impl Service {
+    /// Returns true if this node and the peers that it has a link with are no majority.
+    async fn is_cut_off(&self) -> bool {
+        self.status().await.is_ok_and(|status| (status.peers_up.len() + 1) * 2 <= status.homes.len())
     }
 }

@@ -55,7 +55,12 @@ async fn u5_an_order_that_was_checked_before_its_unit_arrived_is_left_undecided(
     let both = Order::Transfers(vec![money, seats], Deadline::NEVER);
     ledger.do_send(checked(&recorder, 10, both, 0));
     ledger.do_send(checked(&recorder, 20, Order::Payments(vec![payment.clone()]), 0));
-    ledger.do_send(checked(&recorder, 30, Order::UpTo(Box::new(UpTo { payment, is_last_try: true })), 0));
+    ledger.do_send(checked(
+        &recorder,
+        30,
+        Order::UpTo(Box::new(UpTo { payment, manner: crate::ledger::Manner::UP_TO, is_last_try: true })),
+        0,
+    ));
     assert_eq!(answers(&recorder).await, [10, 11, 20, 30].map(|tag| (tag, Answer::Busy)));
 
     ledger.do_send(checked(&recorder, 40, Order::Transfers(vec![money], Deadline::NEVER), 0));

@@ -9,7 +9,7 @@ use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
 use crate::client::render::{action_text_of, details_text, outcome_text, refunded_text, rest_text};
 use crate::client::{Client, ClientError, Draft, DraftError, Outcome, Payment, Receipt, Unknown, Why};
-use crate::ledger::{Action, Cause, Details, Reason, Wait};
+use crate::ledger::{Action, Cause, Details, Manner, Reason, Wait};
 use crate::types::shell::{option, paxbank};
 use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, TransferId};
@@ -23,6 +23,7 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer B A 5 --for ID      gives back 5 of the payment with this id
   paxbank transfer card@A shop@B --up-to 50      pays what the card has, 50 at most, and prints the rest
   paxbank transfer alice@A shop@B 5 --at B      site B pays, even if A is unreachable
+  paxbank transfer alice@A shop@B 5 --at B --alone --reference R-7      B decides, at once if it is cut off
   paxbank transfer A B 20 --id ID      retry with the printed id: it is executed once";
 
 const NOTES: &str = "\
@@ -40,6 +41,9 @@ With --at a site pays out of what it can spend of the account. If that is too li
 sites. The same id at another site is another payment. With a reference, the account's own node pays instead, and
 another site only while that node cannot. If that node has just paid it, or is cut off, the reference can be paid
 twice: paxbank find shows it. A retry with --id gets the answer of the site that has the id.
+
+With --alone, the site of --at decides, also about a reference. It waits 1.5 seconds at most for money from other
+sites, and not at all if it knows that it is cut off. Repeat such a payment only at the same site.
 
 If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
 other nodes. The command waits up to 5 seconds longer for that answer.
@@ -65,6 +69,9 @@ pub(in crate::cli) struct MakeTransfer {
     /// The site that pays, out of what it can spend of the account [default: the account's own node].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
+    /// The site of --at decides, whatever the reference, and does not wait for a line that is down.
+    #[arg(long, requires = "at", conflicts_with_all = ["refund_of", "from_hold"])]
+    alone: bool,
     /// The id of the transfer, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
@@ -113,7 +120,8 @@ impl MakeTransfer {
         let amount = self.amount.read(&client, from, self.deadline.deadline, signals.next()).await?;
         let details = Details { from_hold: self.from_hold, ..details };
         let draft = Draft { id, site, details, ..Draft::new(from, to, amount) };
-        pay(&client, (draft, wait.into(), self.up_to), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
+        pay(&client, (draft, wait.into(), manner), self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 }
 
@@ -125,13 +133,13 @@ pub(super) async fn ask<T>(
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
-    pay(client, (draft, wait, false), within, stop, typed).await
+    pay(client, (draft, wait, Manner::default()), within, stop, typed).await
 }
 
-/// Like [`ask`]. With `is_up_to`, the amount is a price, of which the payer pays as much as it has.
+/// Like [`ask`], in any manner.
 async fn pay<T>(
     client: &Client,
-    (draft, wait, is_up_to): (Draft, Wait, bool),
+    (draft, wait, manner): (Draft, Wait, Manner),
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
@@ -144,19 +152,15 @@ async fn pay<T>(
     let Payment { to, amount, ref details, .. } = prepared;
     let payment = |id| Payment { id, ..prepared.clone() };
     // Any site may make a payment with a reference, so the messages name the account.
-    let (action, is_order) = (prepared.action(), prepared.is_order_at_site());
+    let (action, is_order) = (prepared.action_as(manner), prepared.is_order_at_site() && !manner.is_alone);
     let from = action.account();
     // The first blank comes before the amount.
-    let describe =
-        |action| action_text_of(&action).replacen(' ', " up to ", is_up_to.into()) + &details_text(Some(details));
+    let describe = |action| {
+        action_text_of(&action).replacen(' ', " up to ", manner.pays_part.into()) + &details_text(Some(details))
+    };
     let what = describe(action);
     let sending = Sending { client, what: &what, action, id: given, within, typed };
-    let send = |id, within| async move {
-        match is_up_to {
-            true => client.pay_up_to(&payment(id), wait, within).await,
-            false => client.send(&payment(id), wait, within).await,
-        }
-    };
+    let send = |id, within| async move { client.send_as((&payment(id), manner), wait, within).await };
     let (id, result) = sending.run(send, stop).await?;
     let other_site = paying_share(&result).filter(|_| is_order);
     let what = other_site.map_or(what, |from| describe(Action::Transfer { from, to, amount }));
@@ -186,7 +190,7 @@ async fn pay<T>(
         (result, _) => {
             // A payment from a hold is found again without naming its site.
             let share = stand_in.or(Some(from).filter(|from| from.is_share() && details.from_hold.is_none()));
-            let site = share.map(|share| share.home());
+            let site = share.map(|share| share.home()).filter(|_| !manner.is_alone);
             finished(&what, (id, from, site), wait, result, typed)?
         }
     };

@@ -32,6 +32,12 @@ pub(crate) struct ReasonJson {
     /// `spendable` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) spendable_text: Option<Digits>,
+    /// With `cut_off`: what the account has at all sites, as far as the site that refused knows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) total: Option<Amount>,
+    /// `total` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) total_text: Option<Digits>,
     /// The account that does not exist, or that exists already.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) account: Option<AccountId>,
@@ -51,7 +57,20 @@ impl ReasonJson {
     /// Returns a reason with a code and a message only.
     pub(crate) fn new(code: &str, message: Option<String>) -> Self {
         let (height, spendable, spendable_text, account, home, not_heard, ids_from_ms) = Default::default();
-        Self { code: code.into(), message, height, spendable, spendable_text, account, home, not_heard, ids_from_ms }
+        let (total, total_text) = Default::default();
+        Self {
+            code: code.into(),
+            message,
+            height,
+            spendable,
+            spendable_text,
+            total,
+            total_text,
+            account,
+            home,
+            not_heard,
+            ids_from_ms,
+        }
     }
 
     /// Adds the time from which the home accepts new ids again.
@@ -88,6 +107,13 @@ impl ReasonJson {
     pub(crate) fn because(reason: &Reason, cause: Option<&Cause>, unit: Unit) -> Self {
         match cause {
             Some(cause) if cause.replaces_reason() => Self::new(cause.code(), Some(cause_text(cause, reason, unit))),
+            Some(cause @ Cause::CutOff(total)) => Self {
+                code: cause.code().into(),
+                message: Some(cause_text(cause, reason, unit)),
+                total: Some(*total),
+                total_text: Some(Digits(*total)),
+                ..Self::without_cause(reason, unit)
+            },
             Some(cause) => {
                 let general = Self::without_cause(reason, unit);
                 // The reason lists all other nodes for programs of version 0.1.0, but this refusal needed none of them.

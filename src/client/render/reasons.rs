@@ -45,6 +45,11 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         }
         Cause::OtherUnit => "the two accounts count in different units; an exchange is two payments that are made together".to_owned(),
         Cause::Withheld => "only those who may read the payer's account are told why".to_owned(),
+        Cause::CutOff(total) => format!(
+            "at this site, {}; as far as it knows, the account has {} at all sites",
+            reason_text_in(reason, unit),
+            unit.show(*total)
+        ),
         Cause::Other(code) => format!("{code}, which a later version of paxbank explains"),
     }
 }

@@ -1,9 +1,11 @@
 //! The kinds of requests that a home decides, and their calls.
 
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{AccountState, Details, Wait};
+use crate::ledger::{AccountState, Details, Manner, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, DESCRIBED_MAX, READS_EXTENDED, TRANSFERS_MAX, Transfer};
+use crate::wire::client::{
+    CLIENT_PROTOCOL_VERSION, CallBody, DECIDES_ALONE, DESCRIBED_MAX, READS_EXTENDED, TRANSFERS_MAX, Transfer,
+};
 
 /// Settings for all requests of a call.
 #[derive(Clone, Copy)]
@@ -153,14 +155,21 @@ impl ClientOrder for Together<'_> {
     }
 }
 
-/// A payment of as much as the payer has, up to the amount of the transfer.
+/// A payment up to the amount of the transfer, or one that its site decides alone.
 #[derive(Clone, Copy)]
-pub(in crate::client) struct UpToPrice<'a>(pub(in crate::client) DescribedTransfer<'a>);
+pub(in crate::client) struct UpToPrice<'a>(pub(in crate::client) DescribedTransfer<'a>, pub(in crate::client) Manner);
 
 impl ClientOrder for UpToPrice<'_> {
     const PER_CALL_MAX: usize = 1;
     const VERSION: u32 = 6;
     const TOO_OLD: &'static str = "it cannot pay up to a price; run a later version of paxbank there";
+
+    fn version_of_call(&self) -> (u32, &'static str) {
+        match self.1.is_alone {
+            true => (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there"),
+            false => (Self::VERSION, Self::TOO_OLD),
+        }
+    }
 
     fn id(&self) -> TransferId {
         self.0.id()
@@ -175,8 +184,12 @@ impl ClientOrder for UpToPrice<'_> {
     }
 
     fn ask(orders: &[Self], Terms { within_ms, until_ms, .. }: Terms) -> CallBody {
-        let Self(DescribedTransfer(transfer, details)) = orders[0];
-        CallBody::PayUpTo { within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfer, details: details.clone() }
+        let Self(DescribedTransfer(transfer, details), Manner { pays_part, is_alone }) = orders[0];
+        let (until_ms, details) = (until_ms.unwrap_or(u64::MAX), details.clone());
+        match is_alone {
+            true => CallBody::PayAlone { within_ms, until_ms, transfer, details, up_to: pays_part },
+            false => CallBody::PayUpTo { within_ms, until_ms, transfer, details },
+        }
     }
 }
 

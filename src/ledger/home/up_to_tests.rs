@@ -108,7 +108,7 @@ fn up_to(id: u128, from: &str, price: u64) -> UpTo {
     let (from, to, amount) = (account(from), account("shop@A"), Amount::new(price));
     let request = Request { id: id.into(), from, to, amount, wait: Wait::Local };
     let payment = Described { request, until: Deadline::NEVER, details: Details::default(), past: Past::default() };
-    UpTo { payment, is_last_try: false }
+    UpTo { payment, manner: Manner::UP_TO, is_last_try: false }
 }
 
 impl UpTo {
@@ -116,6 +116,11 @@ impl UpTo {
     fn collected(mut self, not_heard: &[&str]) -> Self {
         self.payment.past.not_heard = Some(not_heard.iter().map(|name| node(name)).collect());
         self
+    }
+
+    /// Makes it a payment of the whole price, which the site decides alone.
+    fn alone(self) -> Self {
+        Self { manner: Manner { pays_part: false, is_alone: true }, ..self }
     }
 
     fn last(self) -> Self {
@@ -301,4 +306,32 @@ fn l14_the_first_payment_at_a_site_opens_the_share() {
     assert_eq!(till.pay(&up_to(1, "bob..B@A", 20).collected(&[])), (approved(2, None), Some(9)));
     let of_nobody = till.pay(&up_to(2, "nobody..B@A", 20).collected(&[]));
     assert!(matches!(of_nobody, (Answer::Refused(Reason::UnknownAccount { .. }), None)), "{of_nobody:?}");
+}
+
+#[test]
+fn a2_a_site_that_decides_alone_pays_the_whole_price_or_refuses_for_good() {
+    let mut till = Till::new();
+    let refused = |answer: &Answer, has| matches!(answer, Answer::Refused(Reason::InsufficientFunds { spendable, .. }) if spendable.units() == has);
+    assert_eq!(till.pay(&up_to(1, "alice@A", 60).alone()), (Answer::Pending, None));
+    assert!(refused(&till.pay(&up_to(1, "alice@A", 60).alone().last()).0, 40));
+    assert_eq!(till.has("alice@A"), 40);
+    till.settle(&[("alice..A@B", "alice@A", 50)]);
+    assert!(refused(&till.pay(&up_to(1, "alice@A", 60).alone()).0, 40), "the money came too late");
+    assert!(is_approved(&till.pay(&up_to(2, "alice@A", 60).alone()).0));
+    assert_eq!(till.has("alice@A"), 30);
+}
+
+#[test]
+fn a2_a_price_that_the_whole_purse_lacks_claims_no_money() {
+    let mut till = Till::new();
+    assert_eq!(till.pay(&up_to(1, "alice@A", 91).alone()).0, Answer::Pending);
+    assert_eq!(till.gives(), 40);
+    assert!(matches!(till.pay(&up_to(1, "alice@A", 91).alone().collected(&[])).0, Answer::Refused(_)));
+}
+
+#[test]
+fn a2_a_part_that_was_paid_is_not_taken_for_the_whole_price() {
+    let mut till = Till::new();
+    assert_eq!(till.pay(&up_to(1, "card@A", 50).last()).1, Some(30));
+    assert_eq!(till.pay(&up_to(1, "card@A", 50).alone()), (Answer::Conflict, None));
 }

@@ -1,0 +1,93 @@
+//! Tests of payments that one site decides alone (A1, A2).
+
+use serde_json::{Value, json};
+
+use crate::bank::Bank;
+use crate::http::{Http, bank};
+use crate::proxy::Way;
+use crate::shares::run_json;
+
+const KEY: &str = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
+
+/// Runs a command that must end with this exit status.
+async fn ends(bank: &Bank, status: i32, command: &str) -> Value {
+    let (actual, answer) = run_json(bank, command).await;
+    assert_eq!(actual, status, "{command}: {answer}");
+    answer
+}
+
+/// Returns a bank in which ann and bob have 40 each at A.
+async fn with_cards() -> Bank {
+    let bank = bank(100, &["C"]).await;
+    for card in ["ann@A", "bob@A"] {
+        ends(&bank, 0, &format!("open {card} --wait settled")).await;
+        ends(&bank, 0, &format!("transfer A {card} 40 --wait settled")).await;
+    }
+    bank.settled().await;
+    bank
+}
+
+fn sale(card: &str, amount: u64) -> Value {
+    json!({ "from": card, "to": "C", "amount": amount, "at": "C", "alone": true })
+}
+
+#[tokio::test]
+async fn a1_a_till_sells_with_order_numbers_and_keys_through_an_outage() {
+    let mut bank = with_cards().await;
+    let till = Http::of(&bank, "C").await;
+    // The site decides although the home is up, and gets half of the card's money.
+    let (_, first) = till.post("/v1/transfers?wait=settled", &sale("ann@A", 1)).await;
+    assert_eq!(
+        (&first["origin"], first["height"].is_u64(), &first["rest"]),
+        (&json!("C"), true, &Value::Null),
+        "{first}"
+    );
+    bank.settled().await;
+    bank.set_around("C", Way::Cut);
+    bank.until("C", |status| status.peers_up.is_empty()).await;
+
+    let (status, keyed) = till.post_with("/v1/transfers", &sale("ann@A", 4), &[KEY]).await;
+    assert_eq!((status, &keyed["origin"]), (200, &json!("C")), "{keyed}");
+    assert_eq!(till.post_with("/v1/transfers", &sale("ann@A", 4), &[KEY]).await.1["id"], keyed["id"]);
+    let order = "transfer ann@A C 5 --at C --alone --reference R-1";
+    let paid = ends(&bank, 0, order).await;
+    assert_eq!(paid["origin"], "C");
+
+    let refused = ends(&bank, 1, "transfer ann@A C 25 --at C --alone").await;
+    let of = |answer: &Value| ["code", "spendable", "total", "not_heard"].map(|field| answer["reason"][field].clone());
+    assert_eq!(of(&refused), [json!("cut_off"), json!(10), json!(30), json!(["A", "B"])], "{refused}");
+    let (status, stranger) = till.post("/v1/transfers", &sale("bob@A", 1)).await;
+    assert_eq!((status, of(&stranger)), (409, [json!("cut_off"), json!(0), json!(40), json!(["A", "B"])]));
+    let part = ends(&bank, 0, "transfer ann@A C 25 --at C --alone --up-to").await;
+    assert_eq!((&part["amount"], &part["rest"]), (&json!(10), &json!(15)));
+    assert_eq!(ends(&bank, 1, "transfer ann@A C 1 --at C --alone --up-to").await["reason"]["code"], "cut_off");
+    assert_eq!(ends(&bank, 1, "transfer eve@A C 1 --at C --alone").await["reason"]["code"], "unknown_account");
+
+    bank.kill("C").await;
+    bank.set_around("C", Way::Open);
+    bank.run("C").await;
+    bank.all_ready().await;
+    bank.settled().await;
+    assert_eq!(ends(&bank, 0, order).await["id"], paid["id"]);
+    let again = format!("transfer ann@A C 25 --at C --alone --id {}", refused["id"].as_str().unwrap());
+    assert_eq!(of(&ends(&bank, 1, &again).await), of(&refused));
+    assert_eq!(ends(&bank, 0, "balance ann@A").await["total"], 20);
+    ends(&bank, 0, "verify").await;
+}
+
+#[tokio::test]
+async fn a2_a_site_refuses_as_usual_if_it_hears_all_and_decides_before_it_notices_a_cut() {
+    let bank = with_cards().await;
+    let till = Http::of(&bank, "C").await;
+    let refused = ends(&bank, 1, "transfer ann@A C 41 --at C --alone").await;
+    assert_eq!(
+        (&refused["reason"]["code"], &refused["reason"]["spendable"]),
+        (&json!("insufficient_funds"), &json!(40))
+    );
+    let (status, nowhere) =
+        till.post("/v1/transfers", &json!({ "from": "A", "to": "C", "amount": 1, "alone": true })).await;
+    assert_eq!((status, &nowhere["outcome"]), (409, &json!("not_sent")), "{nowhere}");
+    assert_eq!(till.post("/v1/batches", &json!({ "transfers": [sale("ann@A", 1)] })).await.0, 400);
+    bank.set_around("C", Way::Frozen);
+    assert_eq!(ends(&bank, 1, "transfer bob@A C 5 --at C --alone").await["reason"]["code"], "cut_off");
+}
