@@ -157,7 +157,7 @@ impl Client {
     pub(super) fn site_with_id(&self, request: SiteRequest, survey: &Survey) -> Option<(Known, AccountId)> {
         let (id, parts) = (request.sent_id?, self.parts_of(Payer::Account(request.account())));
         let answers = parts.into_iter().filter_map(|part| Some((survey.known(id, part)?, part)));
-        // Of equal answers the home's counts, but a site that stood in has refused before the home did.
+        // The home wins a tie, but a site that stood in has refused before the home did.
         let best = answers.max_by_key(|(known, part)| (*known, part.is_share() == (*known == Known::Refused)));
         best.filter(|(known, _)| *known > Known::Forgotten)
     }

@@ -33,7 +33,7 @@ const PATIENCE_MIN: Duration = Duration::from_millis(250);
 /// Maximum number of ids for which a node without `recall` is asked. Each one may cost it a search of its chain.
 const TRACED_MAX: usize = 16;
 
-/// What a request needs of its site.
+/// The ability that a request needs of its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Need {
     /// The site writes to its log.

@@ -16,7 +16,7 @@ use crate::ledger::effect::Effect;
 use crate::ledger::{Action, Answer, Cause, Details, Grounds, Reason, Request, Ticket, Wait};
 use crate::types::{Amount, NodeId};
 
-/// What a site does with a payment for which it lacks money. By default, it waits for the other sites.
+/// The way in which a site decides a payment that lacks money. By default, the site waits for the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Manner {
     /// The amount is a price, and the payer pays as much of it as it has.

@@ -13,7 +13,7 @@ pub(crate) struct TableOptions {
     /// Leaves out the columns with these titles.
     #[arg(long = "ignore-column", value_name = "TITLE,...", value_delimiter = ',')]
     pub ignored: Vec<String>,
-    /// What the amounts of the file count: with EUR, 25 is 25.00 EUR; with cents, it is 0.25 EUR.
+    /// The unit of the amounts in the file: with EUR, 25 is 25.00 EUR; with cents, it is 0.25 EUR.
     #[arg(long, value_name = "UNIT|cents")]
     pub amounts_in: Option<Denomination>,
     /// The decimal marks of the tables in the file, if it was read before.
