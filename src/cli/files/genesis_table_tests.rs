@@ -138,6 +138,15 @@ fn rows_of_sums_are_rejected_wherever_they_stand_and_all_are_named() {
 }
 
 #[test]
+fn a_row_of_sums_may_have_its_label_in_the_first_column_and_a_count_below_the_cards() {
+    let table = |last: &str| rows_at_a(&format!("customer,card,balance|Anna,1001,25|Ben,1002,30|{last}"));
+    assert!(table("Total,2,55").unwrap_err().starts_with("line 4: is this the sum of the rows above"));
+    for last in ["Total,1003,40", "Total,'1003,55", "Carl,1003,55"] {
+        assert!(table(last).is_ok(), "{last}");
+    }
+}
+
+#[test]
 fn an_amount_or_a_word_alone_makes_no_account_a_sum() {
     for rows in [
         "xmas-1,25|xmas-2,25|xmas-3,50",
@@ -169,9 +178,11 @@ fn an_export_is_read_by_its_code_and_its_current_balance() {
         "Gift card code,Test mode card,Special terms,Currency,Current value,Created in order|X1,No,,EUR,25,Q7ZT3",
         "ID;Code;Customer name;Amount;Balance;Redeemed by|7;X1;Anna;50;25;#N/A",
         "#,GAN,Value,Uses|1,X1,25,3",
+        "Code,Opening balance,Current balance|X1,50,25",
         "Name,Phone number,Balance|X1,+49 30 1,25",
         "code,type,kind,value|X1,card,amount,25",
         "Code,Balance,Message|X1,25,\"Dear Anna,||all the best\"",
+        "Code,Balance,Message,Uses|X1,25,\"Dear Anna|all the best\",3",
     ] {
         assert_eq!(rows_at_a(table), Ok("X1,25".to_owned()), "{table}");
     }
@@ -184,6 +195,8 @@ fn an_export_is_read_by_its_code_and_its_current_balance() {
             "Code,Amount,Amount left|X1,50,25",
             "line 1: the balance may be in any of \"Amount\", \"Amount left\"; name the",
         ),
+        ("Code,Opening balance,Closing balance|X1,50,25", "the balance may be in any of \"Opening balance\","),
+        ("Code,Value,Used|X1,50,25", "the balance may be in any of \"Value\", \"Used\""),
         ("Code,Initial value|X1,50", "or give --column account=TITLE --column balance=TITLE"),
         ("Code,Balance,Currency|X1,5,EUR|X2,5,USD", "line 3: X2@A: the currency is \"USD\", not \"EUR\""),
         ("Code,Balance,Expires|X1,4,50,", "line 2: \"4,50\" has a comma between its digits"),

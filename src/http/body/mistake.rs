@@ -17,7 +17,10 @@ pub(super) fn describe(error: &serde_json::Error, text: &[u8]) -> String {
     }
     let lines_before = text.split_inclusive(|byte| *byte == b'\n').take(line.saturating_sub(1));
     let read = lines_before.map(<[u8]>::len).sum::<usize>() + column;
-    match path_at_end(text.get(..read).unwrap_or(text)) {
+    let read = text.get(..read).unwrap_or(text);
+    // If the last value of an object is rejected after it was read, the parser has passed the closing brace.
+    let read = read.strip_suffix(b"}").filter(|_| !what.starts_with("missing field")).unwrap_or(read);
+    match path_at_end(read) {
         path if path.is_empty() => what.to_owned(),
         path => format!("{what} (in `{}`)", brief(&path, 80)),
     }
@@ -94,6 +97,25 @@ mod tests {
         ] {
             assert_eq!(message(text.as_bytes()).unwrap(), expected);
         }
+    }
+
+    #[test]
+    fn a_last_value_that_is_rejected_after_it_was_read_is_named() {
+        #[derive(Debug, Deserialize)]
+        #[serde(try_from = "u8")]
+        struct Rejected;
+
+        impl TryFrom<u8> for Rejected {
+            type Error = &'static str;
+
+            fn try_from(_: u8) -> Result<Self, Self::Error> {
+                Err("too many")
+            }
+        }
+
+        let text = br#"[{"count":1}]"#;
+        let error = serde_json::from_slice::<Vec<std::collections::BTreeMap<String, Rejected>>>(text).unwrap_err();
+        assert_eq!(describe(&error, text), "too many (in `[0].count`)");
     }
 
     #[test]

@@ -133,6 +133,8 @@ async fn assert_a_single_rounded_number_is_not_paid_again(bank: &Bank) {
         let (status, rejected, _) = send("6035710007919310").await;
         let message = rejected["error"]["message"].as_str().unwrap_or_default();
         assert!(status == 2 && message.contains("line 2: the same amount was paid for 6035710007919317"), "{rejected}");
+        assert_eq!(send("60357100079193177").await.0, 0);
+        assert_eq!(send("60357100079193200").await.0, 2, "rounded up");
         // Other numbers end in 0 by chance, and an apostrophe vouches for one.
         for number in ["6035710015838620", "'6035710007919310", "6035710007919310"] {
             assert_eq!(send(number).await.0, 0, "{number}");
@@ -146,6 +148,6 @@ async fn tables_load_what_they_say() {
     assert_an_export_is_shown_and_then_loaded_with_its_notes(&bank).await;
     assert_similar_names_share_no_account(&bank).await;
     assert_a_single_rounded_number_is_not_paid_again(&bank).await;
-    // 75 for the export, 20 and 70 for the customers, and three cards and three invoices of 25.
-    assert_eq!(bank.json(&["balance", "A", "--read", "fresh"]).await.1["spendable"], 1_000 - 75 - 20 - 70 - 150);
+    // 75 for the export, 20 and 70 for the customers, and four cards and four invoices of 25.
+    assert_eq!(bank.json(&["balance", "A", "--read", "fresh"]).await.1["spendable"], 1_000 - 75 - 20 - 70 - 200);
 }

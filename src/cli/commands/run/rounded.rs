@@ -33,8 +33,11 @@ impl DoubtfulPayment<'_> {
         let RoundNumber { line, digits } = self.number;
         let (kept, zeros) = digits.split_at(DIGITS_KEPT);
         let (width, mut node) = (zeros.len(), self.home);
-        for tail in 0..if width == 1 { 10 } else { 100 } {
-            let number = format!("{kept}{tail:0width$}");
+        let cut = (0..if width == 1 { 10 } else { 100 }).map(|tail| format!("{kept}{tail:0width$}"));
+        // Some programs round 17 digits up. With 16, the numbers just below are too often those of earlier cards.
+        let below = kept.parse::<u64>().ok().filter(|_| width == 2).and_then(|kept| kept.checked_sub(1));
+        let raised = below.into_iter().flat_map(|below| (50..100).map(move |tail| format!("{below}{tail}")));
+        for number in cut.chain(raised) {
             // A bank that cannot answer will say so when the payment is sent.
             let Ok(found) = client.referred_at(Some(node), &(self.reference)(&number), within).await else {
                 break;
@@ -43,7 +46,7 @@ impl DoubtfulPayment<'_> {
             node = found.node;
             match found.told.iter().any(self.is_alike) {
                 false => {}
-                true if tail == 0 => break,
+                true if number == *digits => break,
                 true => {
                     return Err(Failure::usage(format!(
                         "{shown}, line {line}: the same amount was paid for {number}, so a spreadsheet may have kept only \

@@ -99,7 +99,8 @@ impl<'a> TableReader<'a> {
                 break;
             }
             // A quote that was not closed must not swallow the next account. The row is rejected then.
-            let Some(next) = lines.next_line()?.filter(|next| !header.has_amount(&next.notes())) else { break };
+            let continues = |next: &str| !header.has_amount(next) || header.closes_quote_before_amount(next);
+            let Some(next) = lines.next_line()?.filter(|next| continues(&next.notes())) else { break };
             row.text = format!("{} {}", row.text, next.notes());
             row.undecoded = row.undecoded.or(next.text().err());
         }
@@ -141,6 +142,12 @@ impl<'a> TableReader<'a> {
         let currency = row.currency.as_ref().map_or("", |cell| &cell.text);
         self.balances.check_unit(unit, currency).map_err(|what| format!("{account}: {what}"))?;
         let balance = self.balances.read(line, unit, amount).map_err(|error| format!("{account}: {error}"))?;
+        // Below the cards, a row of sums may have their count.
+        let first = row.first.as_ref().map(|cell| SumLabel::of(&cell.text));
+        let has_label = matches!(first, Some(SumLabel::Certain | SumLabel::Likely)) && label != SumLabel::Denied;
+        if has_label && self.sums.is_sum_of_all(balance, false) {
+            return Err(sum_message("above"));
+        }
         self.add_name(line, written, account)?;
         self.sums.add(line, written, label, balance, row.home.is_some() || written.contains('@'));
         let (_, total) = self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));

@@ -14,6 +14,8 @@ pub(super) struct Row<'a> {
     pub(super) balance: Cell<'a>,
     pub(super) currency: Option<Cell<'a>>,
     pub(super) note: Option<Cell<'a>>,
+    /// The first cell, unless it is the account. A row of sums has its label there.
+    pub(super) first: Option<Cell<'a>>,
     separator: Separator,
 }
 
@@ -37,7 +39,7 @@ pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>)
             [account, rest @ .., balance] if rest.len() < 2 && balance.text.contains(|c: char| c.is_ascii_digit()) => {
                 let home = rest.first().filter(|home| !home.text.is_empty()).cloned();
                 let (account, balance) = (account.clone(), balance.clone());
-                Ok(Some(Row { account, home, balance, currency: None, note: None, separator }))
+                Ok(Some(Row { account, home, balance, currency: None, note: None, first: None, separator }))
             }
             _ => Err(no_row()),
         };
@@ -51,7 +53,8 @@ pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>)
         (Some(account), Some(balance)) => {
             let [home, currency, note] =
                 [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
-            Ok(Some(Row { account, home, balance, currency, note, separator }))
+            let first = cells.first().filter(|_| header.position(GenesisColumnKind::Account) != Some(0)).cloned();
+            Ok(Some(Row { account, home, balance, currency, note, first, separator }))
         }
         (None, _) => Err("the account is missing; write its name, or delete the row if it has a sum".to_owned()),
         (Some(account), None) => {

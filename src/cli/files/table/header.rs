@@ -104,6 +104,12 @@ impl<K: Copy + PartialEq> Header<K> {
         amount.is_some_and(|cell| Unit::may_read(&cell.text) && !self.titles.iter().any(|title| *title == cell.text))
     }
 
+    /// Returns true if a line ends a quoted text before the column of the amounts, as `all the best",3` does.
+    pub(crate) fn closes_quote_before_amount(&self, line: &str) -> bool {
+        let cells = self.split(line).unwrap_or_default();
+        cells.iter().take(self.amount_position().unwrap_or(0)).any(|cell| !cell.is_quoted && cell.text.ends_with('"'))
+    }
+
     fn separator_of(&self, row: &str) -> Separator {
         if self.separator == Separator::Blanks { Separator::of(row) } else { self.separator }
     }
