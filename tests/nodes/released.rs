@@ -88,6 +88,23 @@ async fn an_embedded_store_of_0_1_0_opens_whole() {
 }
 
 #[tokio::test]
+async fn a_row_with_a_colon_keeps_its_account_in_a_bank_that_began_with_an_earlier_release() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack("0.1.0-embedded", directory.path());
+    let (node, client) = start(&["--store", &format!("redb:{}", directory.path().display())]).await;
+    let paxbank = async |command: &str| {
+        let mut paxbank = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        paxbank.args(command.split(' ')).args(["--nodes", &node.client_address]).current_dir(directory.path());
+        let output = paxbank.output().await.unwrap();
+        assert!(output.status.success(), "{command}: {output:?}");
+    };
+    // Loads have a reference, for which this chain has no room yet.
+    std::fs::write(directory.path().join("cards.csv"), "card,balance\nshop:18,0\n").unwrap();
+    paxbank("open ./cards.csv --home A").await;
+    assert_balances(&client, [("A", 880), ("bob@A", 344), ("shop-18@A", 0)]).await;
+}
+
+#[tokio::test]
 async fn a_redis_with_an_archive_of_0_1_0_opens_whole() {
     let (server, directory) = (RedisServer::start(), tempfile::tempdir().unwrap());
     unpack("0.1.0-redis", directory.path());

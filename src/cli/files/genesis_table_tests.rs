@@ -140,8 +140,10 @@ fn rows_of_sums_are_rejected_wherever_they_stand_and_all_are_named() {
 #[test]
 fn a_row_of_sums_may_have_its_label_in_the_first_column_and_a_count_below_the_cards() {
     let table = |last: &str| rows_at_a(&format!("customer,card,balance|Anna,1001,25|Ben,1002,30|{last}"));
-    assert!(table("Total,2,55").unwrap_err().starts_with("line 4: is this the sum of the rows above"));
-    for last in ["Total,1003,40", "Total,'1003,55", "Carl,1003,55"] {
+    for last in ["Total,2,55", "Subtotal,1,30", "Berlin Total,2,55"] {
+        assert!(table(last).unwrap_err().starts_with("line 4: is this the sum of the rows above"), "{last}");
+    }
+    for last in ["Berlin Total,1003,40", "Total,'1003,55", "Carl,1003,55"] {
         assert!(table(last).is_ok(), "{last}");
     }
 }

@@ -77,7 +77,7 @@ impl TableOpener {
     /// Opens and loads the accounts of a table.
     pub(super) async fn run(&self, table: &GenesisTable) -> Finished {
         let bar = progress(table.accounts().len() as u64, "accounts");
-        let rows = iter(cards(table)).map(|card| self.open_and_load(card));
+        let rows = iter(cards(table)).map(|card| self.open_row(card));
         let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
         summary(&rows, table, self.from)
@@ -139,20 +139,32 @@ impl TableOpener {
         }))
     }
 
-    async fn open_and_load(&self, card: Card<'_>) -> RowResult {
-        let Card { account, balance, .. } = card;
+    /// Opens and loads a row. In a bank whose format level allows no colon in a name, the row has its former account.
+    async fn open_row(&self, card: Card<'_>) -> RowResult {
+        let row = self.open_and_load(&card).await;
+        let lacks_level = row.opened.is_none() && row.failure.as_ref().is_some_and(|failure| failure.code == "version");
+        match former_account(card.account).filter(|former| lacks_level && !former.is_extended()) {
+            Some(account) => {
+                self.open_and_load(&Card { account, spelling: Spelling::new(account, card.name), ..card }).await
+            }
+            None => row,
+        }
+    }
+
+    async fn open_and_load(&self, card: &Card<'_>) -> RowResult {
+        let Card { account, balance, .. } = *card;
         let mut row = RowResult { account, balance, opened: None, loaded: None, failure: None };
         let steps = async {
-            if let Some(paid) = self.find_former_load(&card).await? {
+            if let Some(paid) = self.find_former_load(card).await? {
                 (row.account, row.opened) = (paid.to, Some(Done::Before));
                 row.loaded = (paid.amount == balance).then_some(Done::Before);
                 return row.loaded.map(|_| ()).ok_or_else(|| other_amount(paid.to, paid.amount));
             }
-            let opened = self.open(&card).await?;
+            let opened = self.open(card).await?;
             row.opened = Some(opened);
             match self.from.filter(|_| balance > Amount::ZERO) {
-                Some(from) => row.loaded = Some(self.load(from, &card, opened).await?),
-                None if opened == Done::Before => self.check_opening(&card).await?,
+                Some(from) => row.loaded = Some(self.load(from, card, opened).await?),
+                None if opened == Done::Before => self.check_opening(card).await?,
                 None => {}
             }
             Ok::<_, Failure>(())
@@ -204,14 +216,14 @@ impl TableOpener {
         Ok(if matches!(receipt.cause, Some(Cause::PaidBefore(_))) { Done::Before } else { Done::Now })
     }
 
-    /// Returns the payment with which an earlier release has loaded a row, if it gave the account another name.
+    /// Returns the payment that has loaded a row before names could have a colon.
     async fn find_former_load(&self, card: &Card<'_>) -> Result<Option<Referred>, Failure> {
         let former = former_account(card.account).filter(|_| card.balance > Amount::ZERO);
         let (Some(from), Some(former)) = (self.from, former) else { return Ok(None) };
         let _permit = self.searches.acquire().await;
         let found = self.client.referred_at(Some(from.home()), &load_reference(former), self.within).await?;
         let spelling = Spelling::new(former, card.name);
-        Ok(found.told.into_iter().find(|paid| paid.to == former && spelling.customer_of(paid.id) == Customer::Unknown))
+        Ok(found.told.into_iter().find(|paid| paid.to == former && spelling.customer_of(paid.id) != Customer::Other))
     }
 
     /// Returns the payment with which any payer has loaded an account. Fails if a node that may have one is silent.

@@ -144,8 +144,9 @@ impl<'a> TableReader<'a> {
         let balance = self.balances.read(line, unit, amount).map_err(|error| format!("{account}: {error}"))?;
         // Below the cards, a row of sums may have their count.
         let first = row.first.as_ref().map(|cell| SumLabel::of(&cell.text));
-        let has_label = matches!(first, Some(SumLabel::Certain | SumLabel::Likely)) && label != SumLabel::Denied;
-        if has_label && self.sums.is_sum_of_all(balance, false) {
+        let is_sum = first == Some(SumLabel::Certain)
+            || first == Some(SumLabel::Likely) && self.sums.is_sum_of_all(balance, false);
+        if is_sum && label != SumLabel::Denied {
             return Err(sum_message("above"));
         }
         self.add_name(line, written, account)?;
