@@ -73,6 +73,12 @@ impl SiteRequest {
         matches!(self.kind, SiteRequestKind::Hold | SiteRequestKind::Freeze)
     }
 
+    /// Returns true if this request leaves the site of `part`, although that has its id. A site that cannot write may
+    /// have a freeze only in its memory, while the other sites go on paying.
+    fn avoids(&self, part: AccountId, survey: &Survey) -> bool {
+        self.kind == SiteRequestKind::Freeze && !survey.can_decide(part.home(), Need::Log)
+    }
+
     /// Returns the outcome of this request if its id has this settled approval.
     fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
         let Verdict::Approved(approval) = found.verdict else { return None };
@@ -130,7 +136,8 @@ impl Client {
         }
         let is_clear = |survey: &Survey, request: &SiteRequest| match (request.sent_id, request.kind) {
             (Some(id), _) | (None, SiteRequestKind::EndOfHold(id)) => {
-                !self.parts_with(survey, (id, request.account()), Some(Known::Approved)).is_empty()
+                let parts = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
+                parts.into_iter().any(|part| !request.avoids(part, survey))
             }
             (None, _) => survey.can_decide(request.account().home(), Need::Money),
         };
@@ -145,7 +152,9 @@ impl Client {
             Some((_, part)) => Route::To(part),
             None => self.first_choice(request, survey, patience).await,
         };
-        let has_site = matches!(route, Route::To(part) if survey.known(id, part).is_some());
+        // A site that has refused may have been silent at a later try, which another site has approved.
+        let is_open = |known| known != Known::Refused;
+        let has_site = matches!(route, Route::To(part) if survey.known(id, part).is_some_and(is_open));
         if has_site && !request.can_be_made_twice() {
             return route;
         }
@@ -156,7 +165,8 @@ impl Client {
     /// Returns the part whose site has the id of a request, with its memory of it.
     pub(super) fn site_with_id(&self, request: SiteRequest, survey: &Survey) -> Option<(Known, AccountId)> {
         let (id, parts) = (request.sent_id?, self.parts_of(Payer::Account(request.account())));
-        let answers = parts.into_iter().filter_map(|part| Some((survey.known(id, part)?, part)));
+        let parts = parts.into_iter().filter(|part| !request.avoids(*part, survey));
+        let answers = parts.filter_map(|part| Some((survey.known(id, part)?, part)));
         // The home wins a tie, but a site that stood in has refused before the home did.
         let best = answers.max_by_key(|(known, part)| (*known, part.is_share() == (*known == Known::Refused)));
         best.filter(|(known, _)| *known > Known::Forgotten)
@@ -208,7 +218,8 @@ impl Client {
     pub(super) async fn suspects(&self, request: SiteRequest, survey: &Survey, patience: Duration) -> Vec<AccountId> {
         let Some(id) = request.sent_id else { return Vec::new() };
         let parts = [None, Some(Known::Forgotten)].map(|known| self.parts_with(survey, (id, request.account()), known));
-        let mut suspects = Vec::new();
+        let mut suspects = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
+        suspects.retain(|part| request.avoids(*part, survey));
         for part in parts.concat() {
             if !part.is_share() || self.may_exist(part, survey, patience).await {
                 suspects.push(part);
@@ -217,7 +228,7 @@ impl Client {
         suspects
     }
 
-    /// Returns false if all sites that can decide say that their chains lack an account.
+    /// Returns false if all sites that can decide say that their chains lack an account, and not all are cut off.
     pub(super) async fn may_exist(&self, account: AccountId, survey: &Survey, patience: Duration) -> bool {
         let sites: Vec<_> = survey.able_sites().filter(|_| !patience.is_zero()).collect();
         let until = Instant::now() + patience;
@@ -227,7 +238,10 @@ impl Client {
                 return true;
             }
         }
-        sites.is_empty()
+        // The other nodes may have opened the account in a block that these sites lack.
+        let nodes = self.directory.homes().into_keys().filter(|node| self.directory.serving_node(*node) == *node);
+        let count = nodes.count();
+        sites.iter().all(|site| survey.is_outvoted(*site, count))
     }
 
     /// Returns the outcome of a request if a block has its id for one of these parts.

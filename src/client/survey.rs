@@ -95,6 +95,11 @@ impl Survey {
         matches!(self.errors.get(&site), Some(UnknownNode(_) | WrongPlace(_) | Failed(_)))
     }
 
+    /// Returns true if the nodes to which a site has no link are a majority of all `nodes`, and can make blocks.
+    pub(super) fn is_outvoted(&self, site: NodeId, nodes: usize) -> bool {
+        self.reports.get(&site).is_none_or(|report| (report.peers_up.len() + 1) * 2 < nodes)
+    }
+
     /// Returns true if a site says that it has stopped.
     pub(super) fn has_stopped(&self, site: NodeId) -> bool {
         self.reports.get(&site).is_some_and(|report| report.condition == Condition::Stopped)

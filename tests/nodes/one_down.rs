@@ -292,6 +292,18 @@ async fn each_command_chooses_another_site_while_the_home_cannot_write() {
 }
 
 #[tokio::test]
+async fn l9_a_repeated_freeze_leaves_a_home_that_could_not_write_it() {
+    let bank = bank_with_card().await;
+    let id = bank.client().new_id().to_string();
+    bank.redis["A"].kill();
+    // A has not noticed yet, and approves the freeze in its memory.
+    bank.paxbank(&["freeze", "card@A", "--id", &id, "--deadline", "2s"]).await;
+    bank.until("A", |status| status.reason.is_some()).await;
+    assert_eq!(ends(&bank, 0, &format!("freeze card@A --id {id}")).await["origin"], "B");
+    assert_eq!(ends(&bank, 1, "transfer card@A B 1 --at B").await["reason"]["code"], "frozen");
+}
+
+#[tokio::test]
 async fn each_command_chooses_another_site_while_the_home_has_stopped() {
     choose_another_site(Down::Stopped).await;
 }

@@ -88,6 +88,26 @@ async fn s10_an_order_that_a_site_decided_in_place_of_the_home_stays_with_that_s
 }
 
 #[tokio::test]
+async fn s10_a_home_that_lacks_the_block_with_a_new_share_does_not_pay_its_order_again() {
+    let mut bank = bank().await;
+    for part in ["new@A", "new..A@C"] {
+        ends(&bank, 0, &format!("open {part}")).await;
+        bank.settled().await;
+        ends(&bank, 0, &format!("transfer A {part} 50")).await;
+    }
+    bank.settled().await;
+    bank.kill("A").await;
+    let order = "transfer new@A B 25 --at B --reference first";
+    let first = ends(&bank, 0, order).await;
+    assert_eq!(first["origin"], "B");
+    bank.kill("B").await;
+    bank.kill("C").await;
+    bank.run("A").await;
+    bank.ready("A").await;
+    is_unknown(&bank, &format!("{order} --id {}", id(&first)), "B").await;
+}
+
+#[tokio::test]
 async fn s10_a_hold_and_its_end_stay_with_the_site_that_made_them() {
     let bank = bank().await;
     let (http, client) = (Http::of(&bank, "B").await, bank.client());
@@ -123,6 +143,24 @@ async fn s10_a_hold_and_its_end_stay_with_the_site_that_made_them() {
     heal(&bank, "C").await;
     assert_eq!(entry(&ends(&bank, 0, &charge).await), entry(&charged));
     assert_eq!(entry(&release().await.1), entry(&released));
+}
+
+#[tokio::test]
+async fn s10_the_settled_approval_of_a_silent_home_counts_more_than_the_refusal_of_a_site() {
+    let mut bank = bank().await;
+    bank.kill("A").await;
+    let order = "transfer card@A B 70 --at C --reference order";
+    let again = format!("{order} --id {}", id(&ends(&bank, 1, order).await));
+    bank.run("A").await;
+    bank.all_ready().await;
+    ends(&bank, 0, "transfer A card@A 70").await;
+    bank.kill("B").await;
+    let paid = ends(&bank, 0, &again).await;
+    bank.run("B").await;
+    bank.all_ready().await;
+    bank.settled().await;
+    bank.kill("A").await;
+    assert_eq!(entry(&ends(&bank, 0, &again).await), entry(&paid));
 }
 
 #[tokio::test]
