@@ -48,6 +48,20 @@ pub(super) struct SiteRequest {
     pub(super) action: Action,
 }
 
+/// The 12 bits after the time in each id that a client generates. No UUID of version 7 has them.
+const MARK: u128 = 0xb47 << 68;
+const MARK_BITS: u128 = 0xfff << 68;
+
+/// Marks the random bits of a new id as those of a client.
+pub(super) fn with_mark(random: u128) -> u128 {
+    random & !MARK_BITS | MARK
+}
+
+/// Returns true if a client has probably generated this id. No site stands in for a silent home with any other.
+pub(super) fn has_mark(id: TransferId) -> bool {
+    u128::from(id) & MARK_BITS == MARK
+}
+
 /// The way to the outcome of a request.
 pub(super) enum Route {
     /// The site of this part decides.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::deciding::{Route, SiteRequest, SiteRequestKind};
+use super::deciding::{Route, SiteRequest, SiteRequestKind, has_mark};
 use super::survey::{Need, Survey};
 use super::{Client, ClientError, Payer};
 use crate::types::{AccountId, TransferId};
@@ -39,7 +39,8 @@ impl Client {
             return Route::To(named);
         }
         // A retry names the site that stood in. The home would pay again what that site has not settled.
-        if let Some(id) = request.sent_id
+        // With an id of the caller's own, the home sells on while the named site is down.
+        if let Some(id) = request.sent_id.filter(|id| has_mark(*id))
             && survey.known(id, named).is_none()
             && survey.known(id, account).is_some()
             && self.may_exist(named, survey, patience).await

@@ -237,7 +237,7 @@ impl Client {
 
     fn generate_id(&self, home: Option<NodeId>) -> TransferId {
         let random = locked(&self.entropy).wide();
-        self.directory.clocks.generate_id(home, random)
+        self.directory.clocks.generate_id(home, deciding::with_mark(random))
     }
 
     /// Returns the nodes that answered at the addresses that this client was given.

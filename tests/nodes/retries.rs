@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use paxos_banking::client::{Details, Outcome, Payment};
 use paxos_banking::ledger::{AccountState, Wait};
-use paxos_banking::types::Amount;
+use paxos_banking::types::{Amount, TransferId};
 use serde_json::{Value, json};
 
 use crate::bank::{Bank, account, node};
@@ -76,6 +76,9 @@ async fn s10_an_order_that_a_site_decided_in_place_of_the_home_stays_with_that_s
         ends(&bank, 0, &format!("transfer card@A B 60 --reference other --at C --id {other}")).await["origin"],
         "A"
     );
+    let own = TransferId::from_parts(other.unix_ms(), 7);
+    let order = format!("transfer card@A C 1 --reference own --at B --id {own}");
+    assert_eq!(ends(&bank, 0, &order).await["origin"], "A", "a shop with ids of its own sells on");
     for _ in 0..2 {
         is_unknown(&bank, &format!("{paid} --at C"), "B").await;
     }
