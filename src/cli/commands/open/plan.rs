@@ -7,7 +7,7 @@ use crate::cli::Report;
 use crate::cli::files::genesis_table::GenesisTable;
 use crate::cli::genesis::renamed_json;
 use crate::client::render::{set_amount, set_unit};
-use crate::ledger::NOTE_BYTES_MAX;
+use crate::ledger::details::NOTE_BYTES_MAX;
 use crate::types::text::{brief, printable};
 use crate::types::{AccountId, Amount, Unit};
 
