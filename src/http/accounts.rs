@@ -8,7 +8,7 @@ use super::answer::{NumberParam, Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{ManyKey, id_of};
-use super::payments::{send_until_decided, status_of};
+use super::payments::{send_until_decided, status_of, too_early};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::json::{self, BalanceJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::client::{Client, ClientError, ReadLevel};
@@ -60,7 +60,7 @@ pub(super) async fn open_account(
                 OutcomeCode::Refused,
                 ReasonJson::new(error.code(), Some(error.to_string())),
             )),
-            Err(error) => Err(error),
+            Err(error) => too_early(id, error),
         }
     };
     let opened = caller.run_to_completion(open).await??;

@@ -239,11 +239,6 @@ pub(super) async fn send_until_decided<F: Future<Output = Result<Receipt, Client
     let id = Cell::new(id);
     match client.send_with_valid_id((&id, is_given), asked.0, within, send, |_| {}).await {
         Err(error @ ClientError::NoNode(_)) => Err(Problem::no_home(asked.0.account(), &error)),
-        // The home accepts an id with a future time only when the clocks have reached that time, even in a retry.
-        Err(error @ ClientError::NotReady(_)) if is_given && is_far_ahead(id.get()) => {
-            let reason = ReasonJson::new("clock", Some(error.to_string()));
-            Ok(OutcomeJson::without_entry(id.get(), OutcomeCode::NotSent, reason).asked(&asked.0, asked.1))
-        }
         result => Ok(outcome_of_receipt(id.get(), asked, wait, result)?),
     }
 }
@@ -262,10 +257,21 @@ pub(super) fn outcome_of_receipt(
             let reason = ReasonJson::new(error.code(), Some(conflict(id, action.account(), has_reference)));
             OutcomeJson::without_entry(id, OutcomeCode::Refused, reason)
         }
-        Err(error) => return Err(error),
+        Err(error) => return Ok(too_early(id, error)?.asked(&action, details)),
     };
     let outcome = outcome.asked(&action, details);
     Ok(OutcomeJson { from: payer.or(outcome.from), ..outcome })
+}
+
+/// Returns the outcome of a request that failed for the future time in its id, or else the error. The home accepts such an
+/// id only when the clocks have reached that time, so a retry does not help.
+pub(super) fn too_early(id: TransferId, error: ClientError) -> Result<OutcomeJson, ClientError> {
+    match error {
+        ClientError::NotReady(_) if is_far_ahead(id) => {
+            Ok(OutcomeJson::without_entry(id, OutcomeCode::NotSent, ReasonJson::new("clock", Some(error.to_string()))))
+        }
+        _ => Err(error),
+    }
 }
 
 fn conflict(id: TransferId, from: AccountId, has_reference: bool) -> String {

@@ -45,6 +45,18 @@ async fn a_refusal_blames_only_what_was_sent_and_no_healthy_node() {
 }
 
 #[tokio::test]
+async fn an_id_that_is_centuries_ahead_is_no_failure_of_the_server() {
+    let bank = bank(100, &["A"]).await;
+    let (http, id) = (Http::of(&bank, "A").await, "40000000000000000000000000");
+    let group = [json!({ "from": "A", "to": "B", "amount": 1, "id": id })];
+    let (status, opened) = http.post("/v1/accounts?within_ms=1000", &json!({ "account": "x@A", "id": id })).await;
+    assert_eq!((status, &opened["reason"]["code"]), (409, &json!("clock")), "{opened}");
+    let (status, paid) =
+        http.post("/v1/batches?within_ms=1000", &json!({ "transfers": group, "together": true })).await;
+    assert_eq!((status, &paid["outcomes"][0]["reason"]["code"]), (409, &json!("clock")), "{paid}");
+}
+
+#[tokio::test]
 async fn an_amount_with_a_fraction_pays_nothing() {
     let bank = bank(1 << 60, &["A"]).await;
     let http = Http::of(&bank, "A").await;
