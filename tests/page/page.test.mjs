@@ -99,7 +99,7 @@ test('a payment that is refused for its deadline does not blame money that is th
     await pay(page, 'A', 'B', 1);
     await page.getByText('Not paid: its home did not decide in time.').waitFor();
     await pay(page, 'A', 'B', 51);
-    await page.getByText(/Not paid\. A has only 50/).waitFor();
+    await page.getByText(/Not paid: its home can spend only 50.* of A, and did not reach/).waitFor();
 });
 
 test('a customer shops at all sites, also while one is cut off, and the last unit is sold once', async (test) => {

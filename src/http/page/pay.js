@@ -83,7 +83,7 @@ function refusal({ from, amount, at }, { code, message = '', spendable_text: has
     const who = at ? `site ${at}` : 'its home';
     if (code === 'insufficient_funds') return `Not paid. ${from} has only ${sum(has, from)}.`;
     if (code !== 'too_late') return `Not paid: ${message}.`;
-    if (has != null && BigInt(has) < BigInt(amount)) return `Not paid. ${from} has only ${sum(has, from)}, and ${who} did not reach the others to ask for more.`;
+    if (has != null && BigInt(has) < BigInt(amount)) return `Not paid: ${who} can spend only ${sum(has, from)} of ${from}, and did not reach the others to ask for more.`;
     return `Not paid: ${who} did not decide in time. Please pay again.`;
 }
 
