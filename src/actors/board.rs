@@ -334,7 +334,7 @@ impl Board {
                     self.down_since.entry(peer).or_insert_with(Instant::now);
                 }
             }
-            Happened::FromNode(HelloHeard { peer, knows, height, client_address, newest, .. }) => {
+            Happened::Heard(HelloHeard { peer, knows, height, client_address, newest, .. }) => {
                 self.peer_versions.insert(peer, newest);
                 if knows.is_some() {
                     self.confirmed_by.insert(peer);
@@ -510,7 +510,7 @@ mod tests {
         let client_address = Some("there:2".to_owned());
         send_event(
             &board,
-            Happened::FromNode(HelloHeard {
+            Happened::Heard(HelloHeard {
                 peer,
                 knows,
                 height: Height(3),
@@ -567,9 +567,9 @@ mod tests {
             newest: 4,
             members: Height(0),
         };
-        send_event(&board, Happened::FromNode(heard(node("C"), None)));
+        send_event(&board, Happened::Heard(heard(node("C"), None)));
         assert!(reason().await.ends_with("(refused: another bank), C"), "C was heard, and did not know this node");
-        send_event(&board, Happened::FromNode(heard(node("C"), knows)));
+        send_event(&board, Happened::Heard(heard(node("C"), knows)));
         assert!(reason().await.ends_with("; missing: B (refused: another bank)"), "{}", reason().await);
         send_event(&board, Happened::Admitted);
         let text = reason().await;

@@ -108,7 +108,7 @@ impl PeerLinkActor {
                         self.neighbours.send(RoleMessage::Delivered(peer, message));
                     }
                 }
-                LinkAction::FromNode { knows, height, client_address, newest, members } => {
+                LinkAction::Heard { knows, height, client_address, newest, members } => {
                     let heard = HelloHeard { peer, knows, height, client_address, newest, members };
                     self.neighbours.send(heard.into());
                 }

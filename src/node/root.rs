@@ -200,7 +200,7 @@ impl Handler<ToRoot> for Root {
             }
             ToRoot::Ready => self.emit(Happened::Ready),
             ToRoot::LinkChanged(link) => self.on_link_changed(link),
-            ToRoot::HelloHeard(hello) => self.emit(Happened::FromNode(hello)),
+            ToRoot::HelloHeard(hello) => self.emit(Happened::Heard(hello)),
             ToRoot::Applied(block) => {
                 let has_other_nodes = block.change().is_some_and(Change::has_other_nodes);
                 self.emit(Happened::Applied(block));

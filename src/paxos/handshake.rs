@@ -30,7 +30,7 @@ pub enum LinkAction {
     /// Deliver this message to its role.
     Deliver(Message),
     /// The content of the peer's HELLO, for the reconciliation and the node.
-    FromNode {
+    Heard {
         /// The incarnation of this node that the peer knows.
         knows: Option<Incarnation>,
         /// Its height.
@@ -347,7 +347,7 @@ impl Link {
         self.version = hello.newest.clamp(PROTOCOL_VERSION, PROTOCOL_NEWEST);
         self.known.epoch = Some(hello.epoch);
         self.known.height = self.known.height.max(hello.height);
-        effects.push(act(LinkAction::FromNode {
+        effects.push(act(LinkAction::Heard {
             knows: hello.known.incarnation,
             height: hello.height,
             client_address: hello.client_address.clone().filter(|address| is_address(address)),

@@ -330,7 +330,7 @@ fn hello_tells_the_height_so_that_a_lost_commit_is_noticed() {
     let mut b = link("B", "A", 1);
     let _ = b.on_connection(true);
     let heard = b.receive(hello.into()).into_iter().find_map(|effect| match effect {
-        Effect::Act(LinkAction::FromNode { height, .. }) => Some(height),
+        Effect::Act(LinkAction::Heard { height, .. }) => Some(height),
         _ => None,
     });
     assert_eq!((heard, b.hello().known.height), (Some(Height(8)), Height(8)));
@@ -430,7 +430,7 @@ fn an_invalid_client_address_is_not_passed_on() {
         let hello = Hello { client_address: Some(address.to_owned()), ..hello.clone() };
         let effects = a.receive(Message::from(hello));
         effects.into_iter().find_map(|effect| match effect {
-            Effect::Act(LinkAction::FromNode { client_address, .. }) => Some(client_address),
+            Effect::Act(LinkAction::Heard { client_address, .. }) => Some(client_address),
             _ => None,
         })
     };

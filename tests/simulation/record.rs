@@ -414,7 +414,7 @@ impl Record {
                 self.report(result);
             }
             Happened::Halted(reason) => self.halted(node, process, &reason),
-            Happened::Admitted | Happened::Link(_) | Happened::FromNode(_) => {}
+            Happened::Admitted | Happened::Link(_) | Happened::Heard(_) => {}
         }
     }
 

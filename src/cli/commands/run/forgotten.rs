@@ -48,7 +48,7 @@ pub(super) struct ForgottenPayments {
 /// Next step for a line.
 pub(super) enum Next {
     /// Send the line with this id.
-    CallBody(TransferId),
+    Ask(TransferId),
     /// Do nothing: the line was paid with this id.
     Paid(TransferId, Approval),
 }
@@ -92,7 +92,7 @@ impl ForgottenPayments {
             let height = Some(height).filter(|height| *height > Height(0));
             return Ok(Next::Paid(id, Approval { origin: line.triplet.from.home(), seq, height }));
         }
-        Ok(Next::CallBody(self.ids.id(line.key, step)))
+        Ok(Next::Ask(self.ids.id(line.key, step)))
     }
 
     /// Records the approval of a line, which needs no search from now on.

@@ -150,7 +150,7 @@ impl Homes {
     fn find_ids(&self, slice: &Slice, open: &mut Vec<usize>) {
         open.retain(|index| {
             let (id, end) = match self.forgotten.next(&slice.lines[*index]) {
-                Ok(Next::CallBody(id)) => (id, End::UnderWay),
+                Ok(Next::Ask(id)) => (id, End::UnderWay),
                 Ok(Next::Paid(id, approval)) => (id, End::Approved(approval)),
                 Err(trouble) => (slice.transfer(*index).0, End::forgotten(&trouble.to_string())),
             };

@@ -91,7 +91,7 @@ pub(super) async fn send(
 fn end_of_paid(next: Next) -> (TransferId, End) {
     match next {
         Next::Paid(id, approval) => (id, End::Approved(approval)),
-        Next::CallBody(id) => {
+        Next::Ask(id) => {
             let why =
                 "other lines of this file were paid under this run id, without this one; pay it in a file of its own";
             (id, End::conflict(why.to_owned()))
