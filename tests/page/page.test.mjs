@@ -82,7 +82,7 @@ test('a site that is cut off pays alone, and what it paid is settled once the ne
     await pay(page, 'C', 'A', 40);
     await page.getByText('It is paid.').waitFor();
     await pay(page, 'C', 'A', 70);
-    await page.getByText(/Not paid\. C has only 60/).waitFor();
+    await page.getByText(/Not paid: its home can spend only 60.* of C, and did not reach/).waitFor();
     await shoot(page, 'cut');
     // By keyboard.
     for (const other of ['A', 'B']) await page.getByRole('button', { name: `Heal the link between ${other} and C` }).press('Enter');
