@@ -1,4 +1,4 @@
-//! Records requests and answers of a client as lines of a history (docs/client-history.md).
+//! Records requests and answers of a client as lines of a history (docs/internals/client-history.md).
 
 use super::error::{ClientError, Outcome};
 use super::reads::FromNode;

@@ -17,7 +17,7 @@
 //! - [`address`]: selects a store
 //! - `index`: the file from which statements and lists are read; `durable`: files that survive a power failure
 //!
-//! This module implements the word "durable" in the rules R3, R7, R8, R10, R11 and R13 of `docs/protocol.md`.
+//! This module implements the word "durable" in the rules R3, R7, R8, R10, R11 and R13 of `docs/internals/protocol.md`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -4,8 +4,8 @@
 //! same checksum at the same position. So a damaged version byte is detected as damage, and an intact record of a newer
 //! version is reported as newer.
 //!
-//! `docs/wire/storage.md` lists the bytes of each kind. `tests/wire_golden` fails if they change: existing stores would
-//! need a new version, and a reader for the old one.
+//! `docs/internals/wire/storage.md` lists the bytes of each kind. `tests/wire_golden` fails if they change: existing
+//! stores would need a new version, and a reader for the old one.
 
 use serde::de::DeserializeOwned;
 use serde::ser::SerializeSeq as _;

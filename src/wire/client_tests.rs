@@ -52,7 +52,8 @@ fn a_full_call_of_the_longest_names_fits_its_frame() {
 
 #[test]
 fn the_status_of_an_older_node_decodes_without_program_clock_and_writes() {
-    // The status of an early 0.1.0 node. docs/wire/client.md promises that a field that may be nil may be missing.
+    // The status of an early 0.1.0 node. docs/internals/wire/client.md promises that a field that may be nil may be
+    // missing.
     const OLDER: &str = "82 a3 74 61 67 07 a4 74 6f 6c 64 81 a6 73 74 61 74 75 73 8b a4 6e 6f 64 65 a1 41 a5 73 74 61 74 65 \
                          a5 72 65 61 64 79 a6 72 65 61 73 6f 6e c0 a6 68 65 69 67 68 74 01 a3 74 69 70 c4 20 37 4d 0d 63 \
                          df 71 92 69 f7 b5 da 7c 89 d7 e5 be 7e ce e3 42 b8 5e 02 a3 be 71 5c 7f e4 09 76 e6 a3 6c 6f 67 \

@@ -6,8 +6,8 @@
 //! - [`client::common_version`]: the version of the protocol that a connection uses.
 //! - `connect`, `socket`: connections with and without TLS. [`access`]: who connects, and what they may do.
 //!
-//! [`crate::paxos::Message`] has the messages between nodes. `docs/wire` describes every byte, and `tests/wire_golden`
-//! checks that page.
+//! [`crate::paxos::Message`] has the messages between nodes. `docs/internals/wire` describes every byte, and
+//! `tests/wire_golden` checks that page.
 
 pub mod access;
 mod access_status;

@@ -15,7 +15,8 @@
 //! - `summary`: statistics of a campaign.
 //!
 //! A campaign runs one scenario with many seeds. `operators` is a campaign of its own: `customers` repeat and cancel
-//! their `orders`, and `receipts` compares the answers with the chain. Rules such as R10 are in `docs/protocol.md`.
+//! their `orders`, and `receipts` compares the answers with the chain. Rules such as R10 are in
+//! `docs/internals/protocol.md`.
 #![allow(clippy::unwrap_used)]
 
 mod answers;

@@ -1,7 +1,8 @@
 //! Checks of a finished simulation run. The library's [`Witness`] compares the answers that clients got with the chain
 //! and the logs. This module adds checks that need the disks, or the time at which a client stopped waiting.
 //!
-//! The home of an account is the node that approves or refuses its payments. `docs/protocol.md` has the rules.
+//! The home of an account is the node that approves or refuses its payments. `docs/internals/protocol.md` has the
+//! rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 

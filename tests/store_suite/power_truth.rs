@@ -1,4 +1,4 @@
-//! Checks the result of a start after a loss of power or after damage, by the rules of `docs/protocol.md`.
+//! Checks the result of a start after a loss of power or after damage, by the rules of `docs/internals/protocol.md`.
 
 use std::collections::BTreeSet;
 

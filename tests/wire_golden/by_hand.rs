@@ -1,4 +1,4 @@
-//! An implementation of MessagePack, frames and hashes from `docs/wire` alone. It uses nothing of the crate.
+//! An implementation of MessagePack, frames and hashes from `docs/internals/wire` alone. It uses nothing of the crate.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};

@@ -1,11 +1,11 @@
-//! Reads the pages that the tests compare with the code: the examples in `docs/wire/vectors.md`, and the tables in
-//! `docs/limits.md` and `docs/bounds.md`.
+//! Reads the pages that the tests compare with the code: the examples in `docs/internals/wire/vectors.md`, and the
+//! tables in `docs/limits.md` and `docs/internals/bounds.md`.
 
 use std::collections::BTreeMap;
 
-const DOCUMENT: &str = include_str!("../../docs/wire/vectors.md");
+const DOCUMENT: &str = include_str!("../../docs/internals/wire/vectors.md");
 const LIMITS: &str = include_str!("../../docs/limits.md");
-const BOUNDS: &str = include_str!("../../docs/bounds.md");
+const BOUNDS: &str = include_str!("../../docs/internals/bounds.md");
 
 /// Returns the bytes of each example by its name.
 ///

@@ -1,6 +1,6 @@
-//! Compares the pages of `docs/wire` with the code. Each example is encoded here, and the pages must contain exactly
-//! these bytes. They must also decode to the same value. Finally, a client that was written from the pages alone talks
-//! to real nodes.
+//! Compares the pages of `docs/internals/wire` with the code. Each example is encoded here, and the pages must contain
+//! exactly these bytes. They must also decode to the same value. Finally, a client that was written from the pages
+//! alone talks to real nodes.
 #![allow(clippy::unwrap_used)]
 
 mod bank;
@@ -41,14 +41,16 @@ fn the_document_holds_every_example_byte_for_byte() {
         }
         faults.push(format!("    {name}: {}", document::hex(&example.bytes)));
     }
-    assert!(faults.is_empty(), "docs/wire does not hold what the code writes:\n{}", faults.join("\n"));
+    assert!(faults.is_empty(), "docs/internals/wire does not hold what the code writes:\n{}", faults.join("\n"));
 }
 
 #[test]
 fn every_example_of_the_document_reads_back_as_its_value() {
     let examples = examples();
     for (name, bytes) in document::examples() {
-        let Some(example) = examples.get(name.as_str()) else { panic!("{name} is in docs/wire and not here") };
+        let Some(example) = examples.get(name.as_str()) else {
+            panic!("{name} is in docs/internals/wire and not here")
+        };
         example.read_back(&bytes);
     }
 }

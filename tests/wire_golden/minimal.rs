@@ -1,5 +1,5 @@
-//! A minimal client, which was written from `docs/wire` alone, like the code in `by_hand.rs`. If real nodes understand
-//! it, the document is complete.
+//! A minimal client, which was written from `docs/internals/wire` alone, like the code in `by_hand.rs`. If real nodes
+//! understand it, the document is complete.
 
 use tokio::time::Instant;
 

@@ -26,7 +26,7 @@ const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
-A history has a line of JSON for each call of a client, with the times of call and return (docs/client-history.md).
+A history has a line of JSON for each call of a client, with its times (docs/internals/client-history.md).
 The chains and unsettled logs of all nodes that can be reached are fetched and computed again. Then: each approved
 transfer is there once, as it was reported; a refused one never; one of unknown outcome at most once; the same id has
 one outcome; entries of a home are in the order in which clients saw them; a refusal, and a fresh read, count what was

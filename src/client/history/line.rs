@@ -1,4 +1,5 @@
-//! The file format of a history: one JSON object on each line, for one call of a client (docs/client-history.md).
+//! The file format of a history: one JSON object on each line, for one call of a client
+//! (docs/internals/client-history.md).
 
 use std::collections::BTreeSet;
 use std::io::BufRead;
@@ -53,7 +54,7 @@ pub enum Told {
 /// A call of a client, which is one line of the file. `op`, `result` and `reason` determine which fields are set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[allow(missing_docs, reason = "docs/client-history.md has a table of them")]
+#[allow(missing_docs, reason = "docs/internals/client-history.md has a table of them")]
 pub struct Line {
     pub client: String,
     pub call: u64,
@@ -297,7 +298,9 @@ impl Line {
             "amount_zero" => Reason::AmountZero,
             "same_account" => Reason::SameAccount,
             "not_home" => Reason::NotHome { home: require(self.node, "node")? },
-            other => return Err(format!("{other:?} is not a valid reason; docs/client-history.md lists them")),
+            other => {
+                return Err(format!("{other:?} is not a valid reason; docs/internals/client-history.md lists them"));
+            }
         })
     }
 

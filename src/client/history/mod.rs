@@ -4,7 +4,7 @@
 //! - [`Chain`] has the settled state at each height. It is a part of the [`Evidence`].
 //! - [`Witness::judge`] compares a history with the evidence, and returns each [`Violation`] of a [`Rule`].
 //!
-//! docs/client-history.md describes the file format.
+//! docs/internals/client-history.md describes the file format.
 //!
 //! Times come from one monotonic clock, and only their order counts. The time of a call is read before it is sent, and
 //! the time of a return after its answer has arrived. So if one call returned before another one began, it really was

@@ -64,7 +64,7 @@ impl Rule {
         }
     }
 
-    /// Returns the rules in docs/protocol.md that it belongs to.
+    /// Returns the rules in docs/internals/protocol.md that it belongs to.
     pub fn cites(self) -> &'static str {
         match self {
             Self::ApprovedOnce => "R7, R10",
