@@ -48,7 +48,7 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer A B 20
   paxbank doctor                               what could be wrong, and what to do";
 
-/// A replicated bank: every account's home approves transfers alone, Paxos settles them into one chain on every node.
+/// A replicated bank: every account's home approves payments alone, Paxos settles them into one chain on every node.
 #[derive(Parser)]
 #[command(name = "paxbank", version, arg_required_else_help = true, before_long_help = EXAMPLES)]
 struct Arguments {

@@ -45,7 +45,7 @@ const LISTEN_FIRST: Duration = Duration::from_secs(1);
 /// A duration that no process reaches.
 const NEVER: Duration = Duration::from_secs(100 * 365 * 24 * 3_600);
 
-/// Runs one node: it approves transfers out of its accounts, and settles them with its peers.
+/// Runs one node: it approves payments out of its accounts, and settles them with its peers.
 #[derive(Args)]
 #[command(before_long_help = flags::EXAMPLES, after_long_help = flags::NOTES)]
 pub(super) struct RunNode {

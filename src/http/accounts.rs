@@ -80,7 +80,7 @@ pub(super) struct NewState {
     /// restrictions.
     state: AccountState,
     /// The only site to ask. A site freezes the whole account, and undoes only its own freeze [default: the account's
-    /// own node, or another site if that does not respond; all sites to reopen].
+    /// home, or another site if that does not respond; all sites to reopen].
     #[serde(default)]
     at: Option<NodeId>,
     /// Id of the change. Retries must repeat it [default: a new id].
@@ -92,7 +92,7 @@ pub(super) struct NewState {
 ///
 /// Approved payments and existing holds stay valid. Only an account without money and without holds can be closed.
 ///
-/// Any site can freeze an account, also while its own node is down. `not_heard` has the sites that were not reached.
+/// Any site can freeze an account, also while its home is down. `not_heard` has the sites that were not reached.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), SettleParams, ManyKey),

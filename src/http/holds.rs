@@ -28,7 +28,7 @@ use crate::wire::wall_clock_ms;
 pub(super) struct NewHold {
     /// The account whose money is held.
     from: AccountId,
-    /// The site that holds the money, out of its share of the account [default: the account's own node].
+    /// The site that holds the money, out of its part of the account [default: the account's home].
     #[serde(default)]
     at: Option<NodeId>,
     /// The payee. No other account can be paid out of the hold.

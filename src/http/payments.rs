@@ -29,8 +29,8 @@ use crate::wire::wall_clock_ms;
 pub(super) struct NewPayment {
     /// The account that pays.
     pub(super) from: AccountId,
-    /// The site that pays, out of its share of the account [default: the account's own node]. With a reference, the
-    /// account's own node pays, and another site only while that node cannot decide. Retry such a payment at the
+    /// The site that pays, out of its part of the account [default: the account's home]. With a reference, the
+    /// account's home pays, and another site only while that node cannot decide. Retry such a payment at the
     /// site that has answered.
     #[serde(default)]
     pub(super) at: Option<NodeId>,

@@ -29,15 +29,15 @@ payment: run the same command again.";
 /// Time limit for looking up the request that used the id.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Cancels a transfer, unless it was approved.
+/// Cancels a payment, unless it was approved.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct CancelTransfer {
-    /// The transfer's id.
+    /// The payment's id.
     id: TransferId,
     /// The account that was to pay.
     from: AccountId,
-    /// The only site that the transfer was sent to. Its answer is final. Leave it out for a payment with a reference
+    /// The only site that the payment was sent to. Its answer is final. Leave it out for a payment with a reference
     /// [default: all sites are asked].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,

@@ -28,7 +28,7 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 A history has a line of JSON for each call of a client, with its times (docs/internals/client-history.md).
 The chains and unsettled logs of all nodes that can be reached are fetched and computed again. Then: each approved
-transfer is there once, as it was reported; a refused one never; one of unknown outcome at most once; the same id has
+payment is there once, as it was reported; a refused one never; one of unknown outcome at most once; the same id has
 one outcome; entries of a home are in the order in which clients saw them; a refusal, and a fresh read, count what was
 approved before; each reported amount could be spent at that height, between call and return.
 

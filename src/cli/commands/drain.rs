@@ -25,7 +25,7 @@ site may still finish the drain in the next seconds: paxbank status shows that.
 
 Exit status: 0 the move is settled, 2 wrong use, 3 the node could not do it in time, 130 interrupted.";
 
-/// Moves a node's part of shared accounts to the other sites, before you stop the node.
+/// Moves a site's parts of accounts to the other sites, before you stop its node.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Drain {

@@ -37,6 +37,18 @@ The new hold has a new id, and keeps the last day and the note of the old one un
 
 Exit status: as for paxbank transfer.";
 
+const RELEASE_NOTES: &str = "\
+The money of the hold can be spent again at once. The command finds the site that keeps the hold. With an access file,
+only clients that may debit the payee can release it.
+
+Exit status: 0 released, 1 there is no such hold, or it has ended, 2 wrong use, 3 no node reachable and nothing sent, 4
+outcome unknown: retry with the printed id in --id.";
+
+const HOLDS_NOTES: &str = "\
+The list has the open holds of all sites. Those of a site that does not respond are as of the last block.
+
+Exit status: 0 answered, 1 there is no such account, 2 wrong use, 3 no node could answer.";
+
 /// Number of holds that `holds` fetches at a time.
 const PAGE: usize = 1_000;
 
@@ -56,7 +68,7 @@ pub(in crate::cli) struct HoldMoney {
     until: Option<Moment>,
     #[command(flatten)]
     zone: Zone,
-    /// The site that holds the money, out of what it can spend of the account [default: the account's own node].
+    /// The site that holds the money, out of what it can spend of the account [default: the account's home].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
     /// The id of the hold, a ULID. To repeat an earlier request safely, give its id [default: a new one].
@@ -128,7 +140,7 @@ impl HoldMoney {
 
 /// Ends a hold without a payment.
 #[derive(Args)]
-#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+#[command(before_long_help = EXAMPLES, after_long_help = RELEASE_NOTES)]
 pub(in crate::cli) struct Release {
     /// The id of the hold.
     id: TransferId,
@@ -170,7 +182,7 @@ impl Release {
 
 /// Lists the holds on an account, and those for it.
 #[derive(Args)]
-#[command(before_long_help = EXAMPLES, after_long_help = "Exit status: 0 answered, 2 wrong use, 3 no node could answer.")]
+#[command(before_long_help = EXAMPLES, after_long_help = HOLDS_NOTES)]
 pub(in crate::cli) struct ShowHolds {
     /// The account.
     account: AccountId,

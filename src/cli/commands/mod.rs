@@ -303,10 +303,10 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
 /// Event that a command waits for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(super) enum WaitArg {
-    /// Until the transfer is durable at its home.
+    /// Until the payment is durable at its home.
     #[default]
     Local,
-    /// Until the block with the transfer is durable at a majority, and known at its home.
+    /// Until the block with the payment is durable at a majority, and known at its home.
     Settled,
 }
 

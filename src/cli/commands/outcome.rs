@@ -22,17 +22,17 @@ Exit status: 0 approved, 1 refused, 3 no node reachable, 4 unknown: not decided,
 answered, or refused while a site that may have approved it did not answer, or several accounts have used the id, with
 different outcomes. A malformed request, such as an amount of 0 or a payment to the same account, leaves no trace.";
 
-/// Shows the outcome of a transfer by its id.
+/// Shows the outcome of a payment by its id.
 ///
 /// All nodes are asked, and look in their logs and their chains. The command ends as soon as the answer is certain.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct ShowOutcome {
-    /// The transfer's id.
+    /// The payment's id.
     id: TransferId,
     /// The account that was to pay, or to be opened [default: any].
     from: Option<AccountId>,
-    /// The only site that the transfer was sent to. Its answer is final. Leave it out for a payment with a reference
+    /// The only site that the payment was sent to. Its answer is final. Leave it out for a payment with a reference
     /// [default: all sites are asked].
     #[arg(long, value_name = "NODE", requires = "from")]
     at: Option<NodeId>,

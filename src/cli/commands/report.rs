@@ -24,7 +24,7 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Each line has the balance before the period, what came in, what went out, and the balance after it, as the statement
 of the account has them. The whole chain is read for that. An account that several sites can spend has one line,
-without the transfers between its sites. Accounts without a balance or payments are left out. Money that supply made
+without the moves between its sites. Accounts without a balance or payments are left out. Money that supply made
 in the period comes out of the line (new money).
 
 Each unit of the bank has its own lines and sums, and they name it.

@@ -26,10 +26,10 @@ const EXAMPLES: &str = "Examples:
   paxbank shell --output json < script";
 
 const NOTES: &str = "\
-Most of the commands of the command line: transfer A B 30 [settled], or just A B 30, open x@A, balance A, log A, chain
-[FROM [TO]], outcome ID, settle, status, verify, help [COMMAND], quit or exit. # begins a comment. At the prompt, Tab
-completes, Ctrl-C throws the line away, and Ctrl-D ends; the history is in $XDG_STATE_HOME/paxbank, or
-~/.local/state/paxbank.
+The shell has these commands, which take no flags: transfer A B 30 [settled], or just A B 30, open x@A, balance A, log
+A, chain [FROM [TO]], outcome ID, settle, status, verify, help [COMMAND], quit or exit. A ; separates commands, and #
+begins a comment. At the prompt, Tab completes, Ctrl-C throws the line away, and Ctrl-D ends; the history is in
+$XDG_STATE_HOME/paxbank, or ~/.local/state/paxbank.
 
 If stdin is not a terminal, it is read as a script: results are printed without the commands, and it ends at the first
 error, named with its line and command; earlier commands stay in effect. A refusal by the bank is a result. With

@@ -20,9 +20,9 @@ const EXAMPLES: &str = "Examples:
   paxbank close alice@A               she leaves, and has been paid out: nothing is paid into it either";
 
 const NOTES: &str = "\
-Any site can freeze an account: its own node, or another one if that cannot decide now. That site applies the change at
+Any site can freeze an account: its home, or another site if that cannot decide now. That site applies the change at
 once, the others as soon as it is settled. The command names the sites that it did not reach. Only the site that froze
-an account can reopen it, so reopen asks all sites. Only its own node closes an account.
+an account can reopen it, so reopen asks all sites. Only its home closes an account.
 
 Earlier approvals and holds stay valid. A payment that was on its way still arrives, and stays until the account is
 opened again.
@@ -37,7 +37,7 @@ with --id.";
 pub(in crate::cli) struct SetState {
     /// The account.
     account: AccountId,
-    /// The only site to ask [default: the account's own node, or another one; all sites to reopen].
+    /// The only site to ask [default: the account's home, or another site; all sites to reopen].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
     /// The id of the change, a ULID. To repeat an earlier request safely, give its id [default: a new one].

@@ -27,10 +27,10 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer A B 20 --id ID      retry with the printed id: it is executed once";
 
 const NOTES: &str = "\
-The transfer's id is printed on stderr before anything is sent: whatever happens to this command, paxbank outcome ID
+The payment's id is printed on stderr before anything is sent: whatever happens to this command, paxbank outcome ID
 shows the outcome.
 
-An account uses a reference once. A transfer that repeats a reference pays nothing: it returns the outcome of the
+An account uses a reference once. A payment that repeats a reference pays nothing: it returns the outcome of the
 first one, or a conflict if payee or amount differ. Refunds go from the payee to the payer, and together never exceed
 the payment.
 
@@ -38,21 +38,21 @@ With --up-to, an account that has less than the amount pays all that it has, and
 money does not count. Money at other sites counts if it arrives within 1.5 seconds. A retry prints the first amount.
 
 With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
-sites. The same id at another site is another payment. With a reference, the account's own node pays instead, and
+sites. The same id at another site is another payment. With a reference, the account's home pays instead, and
 another site only while that node cannot. If that node has just paid it, or is cut off, the reference can be paid
 twice: paxbank find shows it. A retry with --id gets the answer of the site that has the id.
 
 With --alone, the site of --at decides, also about a reference. It waits 1.5 seconds at most for money from other
 sites, and not at all if it knows that it is cut off. Repeat such a payment only at the same site.
 
-If the home has not decided the transfer by the deadline, it refuses it permanently, even if it is cut off from the
+If the home has not decided the payment by the deadline, it refuses it permanently, even if it is cut off from the
 other nodes. The command waits up to 5 seconds longer for that answer.
 
 Exit status: 0 approved, 1 refused, 2 wrong use, 3 no node reachable and nothing sent, 4 outcome unknown, also after
 Ctrl-C once a node was reached, or not settled in time with --wait settled: retry with the same id, or use paxbank
 outcome; paxbank cancel makes certain that it never happens.";
 
-/// Transfers money from one account to another.
+/// Pays from one account to another.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct MakeTransfer {
@@ -66,13 +66,13 @@ pub(in crate::cli) struct MakeTransfer {
     /// Pay as much as the account has, up to the amount, and print what is left to pay.
     #[arg(long, conflicts_with_all = ["refund_of", "from_hold"])]
     up_to: bool,
-    /// The site that pays, out of what it can spend of the account [default: the account's own node].
+    /// The site that pays, out of what it can spend of the account [default: the account's home].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
     /// The site of --at decides, whatever the reference, and does not wait for a line that is down.
     #[arg(long, requires = "at", conflicts_with_all = ["refund_of", "from_hold"])]
     alone: bool,
-    /// The id of the transfer, a ULID. To repeat an earlier request safely, give its id [default: a new one].
+    /// The id of the payment, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
     /// The purpose of the payment, such as the number of an invoice, up to 64 bytes. The account can use it once.
@@ -86,7 +86,7 @@ pub(in crate::cli) struct MakeTransfer {
     /// The id of the payment to refund, in full or in part.
     #[arg(long = "for", value_name = "ULID")]
     refund_of: Option<TransferId>,
-    /// The id of the hold to pay from, which ends with the transfer.
+    /// The id of the hold to pay from, which ends with the payment.
     #[arg(long, value_name = "ULID", conflicts_with_all = ["refund_of", "at"])]
     from_hold: Option<TransferId>,
     /// The event to wait for. If an approval is not settled in time, the exit status is 4.

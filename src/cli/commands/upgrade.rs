@@ -16,10 +16,11 @@ const EXAMPLES: &str = "Examples:
   paxbank upgrade --without C          node C is off for good";
 
 const NOTES: &str = "\
-Level 1 is what every version reads. Level 2 has references, notes and refunds, and the time of each entry.
+The format level defines what blocks may hold. A bank raises it by itself, up to the level that its first program reads.
+Run this command when all nodes have a newer program, to use what is new. docs/upgrading.md lists the levels.
 
-A node that cannot read the new level can no longer take part, and no older version opens the store of one that can.
-Older clients still pay and read balances; to read the chain they need the new version too.
+There is no way back. All nodes must read the new level, and no older version opens their stores afterwards. Older
+clients still pay and read balances; to read the chain they need the new version too.
 
 Exit status: 0 the level is in force, or already was; 2 wrong use, or a node runs too old a version; 3 not in time, or
 a node could not be reached: run it again, which is safe; 130 interrupted.";

@@ -27,7 +27,7 @@ pub(in crate::cli) const EXAMPLES: &str = "Examples:
 pub(in crate::cli) const NOTES: &str = "\
 Each flag has an environment variable, and a key of its name in the file of --config. Flags override the
 environment, which overrides the file; `paxbank config` shows the result. SIGTERM, SIGHUP or Ctrl-C stops the node
-cleanly; its data stays. RUST_LOG=debug logs each transfer by its id.
+cleanly; its data stays. RUST_LOG=debug logs each payment by its id.
 
 Exit status: 0 stopped cleanly, 2 it cannot start with these settings, 5 its store is damaged, lost or not its own.";
 

@@ -60,10 +60,10 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 All lines are checked before the first is sent. The file may have any size; memory does not grow with it.
 
-Each run has an id, printed on stderr. The ids of its transfers are derived from it and from the content of each
-transfer. To resume after an interruption, run the same file with the same --run-id. Until the run ends, its id is
-also in FILE.run-id, and the file cannot be begun anew. Decided transfers are reported again, the others are sent. If
-a home has forgotten a transfer, its chain and its log are searched: nothing is paid twice. A refusal that was
+Each run has an id, printed on stderr. The ids of its payments are derived from it and from the content of each
+payment. To resume after an interruption, run the same file with the same --run-id. Until the run ends, its id is
+also in FILE.run-id, and the file cannot be begun anew. Decided payments are reported again, the others are sent. If
+a home has forgotten a payment, its chain and its log are searched: nothing is paid twice. A refusal that was
 forgotten is decided anew.
 
 In a table, the columns reference, note and for mean what they mean for paxbank transfer. An account uses a reference
@@ -76,14 +76,14 @@ line would fill or debit. All other lines are sent.
 Exit status: 0 all decided (a refusal is a result), 2 wrong use, 3 no node reachable, or some lines were not sent, 4
 the outcome of a line is unknown: its home may still decide it.";
 
-/// Makes the transfers of a file, one after the other.
+/// Makes the payments of a file, one after the other.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct RunFile {
-    /// A file with one transfer per line, (FROM, TO, AMOUNT), or a table with these columns, CSV or TSV. Empty lines
+    /// A file with one payment per line, (FROM, TO, AMOUNT), or a table with these columns, CSV or TSV. Empty lines
     /// and # comments are allowed. - reads stdin.
     file: PathBuf,
-    /// Maximum number of transfers in progress. With more than one, they are not decided in the order of the file. More
+    /// Maximum number of payments in progress. With more than one, they are not decided in the order of the file. More
     /// than 50000 count as 50000.
     #[arg(long, value_name = "COUNT", default_value = "1", value_parser = count::<NonZeroUsize>)]
     window: NonZeroUsize,
