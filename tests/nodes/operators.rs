@@ -235,7 +235,7 @@ async fn wrong_flags_are_named_with_what_to_do() {
     let peers = ["--peer", "B=127.0.0.1:1", "--peer", "C=127.0.0.1:2"];
     let wrong: [(&[&str], &str); 7] = [
         (&["--peer", "B=127.0.0.1:1"], "a cluster has an odd number of nodes"),
-        (&["--peer", "A=127.0.0.1:1", "--peer", "B=127.0.0.1:1"], "names this node itself"),
+        (&["--peer", "A=127.0.0.1:1", "--peer", "B=127.0.0.1:1"], "--peer A and --peer B both have the address"),
         (&["--peer", "B=127.0.0.1:1", "--peer", "B=127.0.0.1:2"], "--peer B is given twice"),
         (&["--peer", "B"], "a peer is NAME=HOST:PORT"),
         (&["--opening", "-5"], "is negative"),

@@ -50,7 +50,8 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_HTTP_LISTEN", value_parser = address)]
     pub http_listen: Option<String>,
     /// Another node of the bank, and the address on which it accepts its peers. Repeat the flag for each node. All
-    /// nodes must name the same bank: an odd number of nodes, including this one.
+    /// nodes must name the same bank: an odd number of nodes, including this one. This node's own name is skipped, so
+    /// all nodes can share one list.
     #[arg(long = "peer", id = "peer", value_name = "NAME=HOST:PORT", env = "PAXBANK_NODE_PEERS", value_delimiter = ',',
           value_parser = peer)]
     pub peers: Vec<(NodeId, String)>,
@@ -195,10 +196,7 @@ impl NodeFlags {
     fn peers(&self) -> Result<BTreeMap<NodeId, String>, Failure> {
         let mut peers = BTreeMap::new();
         for (name, at) in &self.peers {
-            if *name == self.id {
-                return Err(Failure::usage(format!("--peer {name}={at} names this node itself; leave it out")));
-            }
-            if *at == self.peer_listen {
+            if *name != self.id && *at == self.peer_listen {
                 return Err(Failure::usage(format!(
                     "--peer {name}={at} is the address of this node's own --peer-listen; give that of {name}"
                 )));
@@ -212,6 +210,8 @@ impl NodeFlags {
                 return Err(Failure::usage(format!("--peer {name} is given twice, with {other} and {at}")));
             }
         }
+        // All nodes of a bank may share one list.
+        peers.remove(&self.id);
         Ok(peers)
     }
 
