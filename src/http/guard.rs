@@ -1,7 +1,7 @@
 //! Rejects requests of other web sites: a page that is open in a browser on this network must not be able to use the
 //! bank. Such requests name the other site in `Origin`, or in `Host` if its name was made to resolve to this server.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use actix_web::body::{self, BodySize, EitherBody, MessageBody};
 use actix_web::dev::{ServiceRequest, ServiceResponse};
@@ -35,18 +35,21 @@ impl Guard {
     fn has_name(&self, host: &str) -> bool {
         match &self.access {
             Some(access) => access.now().identity().is_at(host),
-            None => {
-                matches!(host, "localhost" | "localhost.")
-                    || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback())
-            }
+            None => matches!(host, "localhost" | "localhost.") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()),
         }
     }
 
-    fn check(&self, host: Option<&HeaderValue>, origin: Option<&HeaderValue>) -> Result<(), Problem> {
+    /// Returns true for a monitor that asks by an address which no certificate can know in advance, such as a pod's.
+    /// That is safe: another site can only redirect a name, and the monitor still needs its token.
+    fn is_monitor(&self, path: &str, host: &str) -> bool {
+        path == "/metrics" && self.access.is_some() && host.parse::<IpAddr>().is_ok()
+    }
+
+    fn check(&self, path: &str, host: Option<&HeaderValue>, origin: Option<&HeaderValue>) -> Result<(), Problem> {
         // Names of hosts have no case.
         let authority = host.and_then(|host| host.to_str().ok()?.to_ascii_lowercase().parse::<Authority>().ok());
         let name = authority.as_ref().map(|at| at.host().trim_start_matches('[').trim_end_matches(']'));
-        if !name.is_some_and(|name| self.has_name(name)) {
+        if !name.is_some_and(|name| self.has_name(name) || self.is_monitor(path, name)) {
             return Err(Problem::forbidden("host", "the header Host does not name this server"));
         }
         let scheme = if self.access.is_some() { "https" } else { "http" };
@@ -103,7 +106,7 @@ pub(super) async fn check(
     // Monitors request these two by any address, and get only one word.
     if !matches!(request.path(), "/livez" | "/readyz") {
         audited = guard.access.is_some().then(|| AuditedRequest::of(&request));
-        if let Err(problem) = guard.check(request.headers().get(HOST), request.headers().get(ORIGIN)) {
+        if let Err(problem) = guard.check(request.path(), request.headers().get(HOST), request.headers().get(ORIGIN)) {
             audited.iter_mut().for_each(|audited| audited.status = Some(problem.status_code()));
             return Err(problem.into());
         }
