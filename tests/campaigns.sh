@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # The long tests. Run tests/all.sh first, which installs most of what they need.
 #
-#   tests/campaigns.sh [simulation] [planted] [page] [languages]     all four without a name
+#   tests/campaigns.sh [simulation] [planted] [page] [languages] [kubernetes]     all five without a name
 #
 # SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, CASES: sizes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/build-settings.sh
 
-[ $# -gt 0 ] || set -- simulation planted page languages
+[ $# -gt 0 ] || set -- simulation planted page languages kubernetes
 for part; do
     began=$SECONDS
     case $part in
@@ -28,7 +28,16 @@ for part; do
             cargo test "${packages[@]}" --test nodes --no-run
             tests/languages/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
-        *) echo "campaigns: there is no part $part; there are simulation, planted, page and languages" >&2 && exit 2 ;;
+        kubernetes)
+            tests/need python3 python3
+            python3 -c 'import ensurepip' 2> /dev/null || tests/need ensurepip python3-venv
+            tests/need kubectl kubernetes-client
+            tests/need prometheus prometheus
+            tests/need ip iproute2
+            cargo test "${packages[@]}" --test nodes --no-run
+            tests/kubernetes/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
+            ;;
+        *) echo "campaigns: there is no part $part; there are simulation, planted, page, languages and kubernetes" >&2 && exit 2 ;;
     esac
     echo "campaigns: $part passed, $((SECONDS - began)) s"
 done

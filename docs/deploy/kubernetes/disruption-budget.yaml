@@ -1,0 +1,10 @@
+# Blocks need two of the three nodes.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: paxbank
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: paxbank

@@ -1,0 +1,19 @@
+# The job for a Prometheus in the cluster. It needs keys/bank.pem, and a token that the access file names.
+scrape_configs:
+  - job_name: paxbank
+    kubernetes_sd_configs:
+      - role: pod
+        namespaces: { names: [paxbank] }
+    relabel_configs:
+      - source_labels: [__meta_kubernetes_pod_label_app_kubernetes_io_name, __meta_kubernetes_pod_container_port_name]
+        regex: paxbank;https
+        action: keep
+      - source_labels: [__meta_kubernetes_pod_name]
+        target_label: instance
+    scheme: https
+    tls_config:
+      ca_file: bank.pem
+      # Prometheus asks by a pod's address, which is in no certificate. This name is in all of them.
+      server_name: paxbank.paxbank.svc
+    authorization:
+      credentials_file: token

@@ -1,0 +1,91 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: paxbank
+spec:
+  # The nodes of node.toml and genesis.toml. A further replica is no member until `paxbank members add` makes it one.
+  replicas: 3
+  serviceName: paxbank-nodes
+  # New nodes become ready only after all have met. Started in order, the first one would wait for ever.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: paxbank
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: paxbank
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7001
+        runAsGroup: 7001
+        fsGroup: 7001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          # In a cluster whose machines name no zone, write ScheduleAnyway.
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: paxbank
+      containers:
+        - name: node
+          image: paxbank
+          args:
+            - node
+            - --config=/etc/paxbank/settings/node.toml
+            - --id=$(POD)
+            - --identity=/etc/paxbank/keys/$(POD).pem
+            - --client-advertise=$(POD).paxbank-nodes.$(NAMESPACE).svc:8001
+          env:
+            - name: POD
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+          ports:
+            - { name: peers, containerPort: 7001 }
+            - { name: clients, containerPort: 8001 }
+            - { name: https, containerPort: 8080 }
+          # A start reads the whole database. It may take an hour.
+          startupProbe:
+            httpGet: { scheme: HTTPS, port: https, path: /livez }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: { scheme: HTTPS, port: https, path: /livez }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { scheme: HTTPS, port: https, path: /readyz }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            requests: { cpu: 500m, memory: 512Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: store, mountPath: /var/lib/paxbank }
+            - { name: settings, mountPath: /etc/paxbank/settings, readOnly: true }
+            - { name: keys, mountPath: /etc/paxbank/keys, readOnly: true }
+      volumes:
+        - name: settings
+          configMap: { name: paxbank }
+        - name: keys
+          # 288 is 0440. A node rejects a key that everybody can read.
+          secret: { secretName: paxbank, defaultMode: 288 }
+  volumeClaimTemplates:
+    - metadata:
+        name: store
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 10Gi }
