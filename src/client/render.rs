@@ -30,7 +30,8 @@ pub fn details_text(details: Option<&Details>) -> String {
     let note = details.note.as_deref().map(|text| format!(" ({})", printable(text)));
     let until = details.until_ms.map(|until_ms| format!(" until {}", json::time(until_ms)));
     let hold = details.from_hold.map(|id| format!(" out of the hold {id}"));
-    [reference, refund, until, hold, note].into_iter().flatten().collect()
+    let debt = details.debt.map(|mark| format!(" [{}]", mark.name()));
+    [reference, refund, until, hold, debt, note].into_iter().flatten().collect()
 }
 
 /// Returns the genesis as one line of text.

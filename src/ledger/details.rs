@@ -1,12 +1,15 @@
 //! The details of an entry: its reference, its note, and its relation to other entries.
 //!
-//! *Terms* are the details that need format level 3: those of holds and groups.
+//! *Terms* are the details that need format level 3: those of holds and groups. The mark of an advance or
+//! a repayment is stored with them, and needs level 5.
 
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization as _;
 
+use super::debts::DebtMark;
+use super::level::{LEVEL_FIFTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
 use crate::types::codec::Reader;
 use crate::types::{AccountId, Amount, Hasher, NoShare, NodeId, TransferId};
 
@@ -33,6 +36,8 @@ pub struct Details {
     pub from_hold: Option<TransferId>,
     /// The size of the group that begins with this payment, or 0.
     pub together: u32,
+    /// Marks an advance or a repayment (A6). A node rejects a request that has it.
+    pub debt: Option<DebtMark>,
 }
 
 /// The reason why texts cannot be details.
@@ -138,12 +143,26 @@ impl Details {
         self.reference.is_some() && self.refund_of.is_none() && self.until_ms.is_none() && self.from_hold.is_none()
     }
 
-    /// Removes all details that programs before format level 3 do not know.
-    pub(crate) fn leave_out_terms(&mut self) {
-        (self.until_ms, self.from_hold, self.together) = Default::default();
+    /// Removes all details that need a higher format level than this one, for a program that does not know them.
+    pub(crate) fn leave_out_above(&mut self, level: u8) {
+        if level < LEVEL_FIFTH {
+            self.debt = None;
+        }
+        if level < LEVEL_WITH_UNIT {
+            (self.until_ms, self.from_hold, self.together) = Default::default();
+        }
     }
 
-    /// Returns true if a detail needs format level 3.
+    /// Returns the lowest level of a chain that may contain the details.
+    pub(crate) fn level(&self) -> u8 {
+        match self.debt {
+            Some(_) => LEVEL_FIFTH,
+            None if self.has_terms() => LEVEL_WITH_UNIT,
+            None => LEVEL_WITH_EXTRAS,
+        }
+    }
+
+    /// Returns true if a detail needs format level 3 or a higher one.
     pub(crate) fn has_terms(&self) -> bool {
         !Terms::of(self).is_none()
     }
@@ -162,7 +181,8 @@ impl Details {
     /// Returns an upper bound of the encoded length.
     pub(super) fn bytes_bound(&self) -> usize {
         let length = |text: &Option<Box<str>>| text.as_ref().map_or(0, |text| text.len());
-        24 + length(&self.reference) + length(&self.note) + if self.has_terms() { 40 } else { 0 }
+        let (terms, mark) = (if self.has_terms() { 40 } else { 0 }, if self.debt.is_some() { 10 } else { 0 });
+        24 + length(&self.reference) + length(&self.note) + terms + mark
     }
 
     pub(super) fn hash_into(&self, hasher: &mut Hasher) {
@@ -170,14 +190,17 @@ impl Details {
             hasher.text(text.as_deref().unwrap_or_default());
         }
         let mut refund = self.refund_of.map(|id| id.to_bytes().to_vec()).unwrap_or_default();
-        let Terms(until_ms, from_hold, together) = Terms::of(self);
+        let Terms(until_ms, from_hold, together, debt) = Terms::of(self);
         let has_terms = self.has_terms();
-        // A longer field than that of a refund announces more fields.
-        refund.extend(has_terms.then_some(0));
+        // A longer field than that of a refund announces more fields, and its last byte says if a mark follows them.
+        refund.extend(has_terms.then_some(u8::from(debt.is_some())));
         hasher.bytes(&refund);
         if has_terms {
             hasher.number(until_ms).bytes(&from_hold.map(|id| id.to_bytes().to_vec()).unwrap_or_default());
             hasher.number(together.into());
+        }
+        if let Some(mark) = debt {
+            hasher.text(mark.name());
         }
     }
 
@@ -234,12 +257,13 @@ fn check_text(name: &'static str, text: &str, max: usize) -> Result<Option<Box<s
 }
 
 /// The details that need format level 3: the end time of a hold or 0, the hold that ends, and the size of the group.
+/// The mark of an advance or a repayment follows, if there is one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Terms(u64, Option<TransferId>, u32);
+struct Terms(u64, Option<TransferId>, u32, #[serde(default, skip_serializing_if = "Option::is_none")] Option<DebtMark>);
 
 impl Terms {
     fn of(details: &Details) -> Self {
-        Self(details.until_ms.unwrap_or_default(), details.from_hold, details.together)
+        Self(details.until_ms.unwrap_or_default(), details.from_hold, details.together, details.debt)
     }
 
     fn is_none(&self) -> bool {
@@ -274,9 +298,9 @@ impl TryFrom<StoredDetails> for Details {
             [id] => Some(id),
             _ => return Err(DetailsError::Refund),
         };
-        let Terms(until_ms, from_hold, together) = terms;
+        let Terms(until_ms, from_hold, together, debt) = terms;
         let until_ms = (until_ms > 0).then_some(until_ms);
-        Ok(Self { until_ms, from_hold, together, ..Self::as_stored(&reference, &note, refund_of)? })
+        Ok(Self { until_ms, from_hold, together, debt, ..Self::as_stored(&reference, &note, refund_of)? })
     }
 }
 
@@ -324,7 +348,8 @@ mod tests {
             assert_eq!(codec::decode::<Details>(&bytes).unwrap(), details);
             assert_eq!(Reader::read(&bytes, Details::read), Some(details));
         }
-        for details in [held, paid] {
+        let repaid = Details { debt: Some(DebtMark::Repayment), ..paid.clone().held_until(u64::MAX) };
+        for details in [held, paid, repaid] {
             let mut bytes = Vec::new();
             codec::encode_into(&mut bytes, &details);
             assert!(bytes.len() <= details.bytes_bound(), "{} bytes", bytes.len());

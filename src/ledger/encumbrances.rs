@@ -1,10 +1,11 @@
-//! Holds, and accounts that are frozen or closed.
+//! Holds, debts, and accounts that are frozen or closed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use serde::{Deserialize, Serialize};
 
+use super::debts::{Debt, DebtMark, Debts};
 use super::details::Details;
 use super::entry::{AccountState, Action, Operation};
 use crate::types::{AccountId, Amount, Hasher, TransferId};
@@ -26,12 +27,14 @@ pub struct Held {
     pub note: Option<Box<str>>,
 }
 
-/// The effect of an entry on holds or on the state of an account.
+/// The effect of an entry on holds, on a debt or on the state of an account.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum AccountEvent {
     Held(HoldId, Held),
     Ended(HoldId),
     State(AccountId, AccountState),
+    /// An advance or a repayment, with its amount.
+    Debt(DebtMark, Debt),
 }
 
 impl AccountEvent {
@@ -43,7 +46,12 @@ impl AccountEvent {
                 let Details { until_ms, note, .. } = details?;
                 Some(Self::Held((from, operation.id), Held { to, amount, until_ms: (*until_ms)?, note: note.clone() }))
             }
-            Action::Hold { from, .. } | Action::Transfer { from, .. } => ended(from),
+            Action::Hold { from, .. } => ended(from),
+            Action::Transfer { from, to, amount } => match details?.debt {
+                Some(mark @ DebtMark::Advance) => Some(Self::Debt(mark, Debt::new(to, from, amount))),
+                Some(mark @ DebtMark::Repayment) => Some(Self::Debt(mark, Debt::new(from, to, amount))),
+                None => ended(from),
+            },
             Action::Set { account, state } => Some(Self::State(account, state)),
             Action::Open { .. } => None,
         }
@@ -65,11 +73,16 @@ impl AccountEvent {
                 account.hash_into(hasher.text("state"));
                 hasher.number(*state as u64);
             }
+            Self::Debt(mark, Debt { account, float, amount }) => {
+                account.hash_into(hasher.text(mark.name()));
+                float.hash_into(hasher);
+                hasher.number(amount.units());
+            }
         }
     }
 }
 
-/// The open holds, and the accounts that are frozen or closed.
+/// The open holds and debts, and the accounts that are frozen or closed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Encumbrances {
     holds: BTreeMap<HoldId, Held>,
@@ -79,6 +92,7 @@ pub struct Encumbrances {
     by_account: BTreeSet<(AccountId, HoldId)>,
     /// The accounts that are frozen or closed.
     states: BTreeMap<AccountId, AccountState>,
+    debts: Debts,
 }
 
 impl Encumbrances {
@@ -88,7 +102,14 @@ impl Encumbrances {
             AccountEvent::Ended(id) => self.set_hold(id, None),
             AccountEvent::State(account, AccountState::Open) => drop(self.states.remove(&account)),
             AccountEvent::State(account, state) => drop(self.states.insert(account, state)),
+            AccountEvent::Debt(mark, debt) => self.debts.apply(mark, debt),
         }
+    }
+
+    /// Returns the open debts.
+    #[inline]
+    pub fn debts(&self) -> &Debts {
+        &self.debts
     }
 
     /// Sets or removes the hold with this id.

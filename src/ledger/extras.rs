@@ -1,4 +1,4 @@
-//! The times and details of entries, from [`LEVEL_WITH_EXTRAS`](super::level::LEVEL_WITH_EXTRAS) on.
+//! The times and details of entries, from [`LEVEL_WITH_EXTRAS`] on.
 //!
 //! They are stored next to the operations of a log or a run. Most entries have only a time, which many of them share,
 //! so a thousand entries need as much room as one.
@@ -9,6 +9,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::details::Details;
+use super::level::{LEVEL_FIRST, LEVEL_WITH_EXTRAS};
 use crate::types::codec::Reader;
 use crate::types::{Hasher, Seq};
 
@@ -79,9 +80,10 @@ impl Extras {
         self.details.get(&seq)
     }
 
-    /// Returns true if a detail needs format level 3.
-    pub(crate) fn has_terms(&self) -> bool {
-        self.details.values().any(Details::has_terms)
+    /// Returns the lowest level of a chain that may contain these times and details.
+    pub(crate) fn level(&self) -> u8 {
+        let of_times = if self.times.is_empty() { LEVEL_FIRST } else { LEVEL_WITH_EXTRAS };
+        self.details.values().map(Details::level).fold(of_times, u8::max)
     }
 
     /// Returns the first entry and the size of a group if the entries before `end` are only a part of it.

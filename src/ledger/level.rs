@@ -24,7 +24,8 @@ pub const LEVEL_WITH_UNIT: u8 = 3;
 /// Adds further units (U1), and references that other sites have used, which homes must find in the chain (S10).
 pub const LEVEL_FOURTH: u8 = 4;
 
-/// Adds names of accounts with more than 32 bytes or with a colon (N2), and units with more than two decimals (U8).
+/// Adds names of accounts with more than 32 bytes or with a colon (N2), units with more than two decimals (U8), and
+/// advances (A5).
 pub const LEVEL_FIFTH: u8 = 5;
 
 /// The highest level that this program can read.

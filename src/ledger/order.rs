@@ -59,13 +59,16 @@ pub(crate) enum OrderError {
     UpTo,
     #[error("money can be held for at most 400 days")]
     HeldTooLong,
+    #[error("only a node makes advances and repayments; send the payment without that mark")]
+    DebtMark,
 }
 
 impl Order {
-    /// Checks the rules that depend on nothing but the order (L2, L4, L6, L14).
+    /// Checks the rules that depend on nothing but the order (L2, L4, L6, L14, A6).
     pub(crate) fn check_form(&self) -> Result<(), OrderError> {
         match self {
             Self::Payments(payments) => check_payments(payments),
+            Self::UpTo(up_to) if up_to.payment.details.debt.is_some() => Err(OrderError::DebtMark),
             Self::UpTo(up_to) if up_to.payment.details.has_terms() || up_to.payment.details.refund_of.is_some() => {
                 Err(OrderError::UpTo)
             }
@@ -139,6 +142,9 @@ impl Order {
 
 fn check_payments(payments: &[Described]) -> Result<(), OrderError> {
     for (index, Described { request, details, .. }) in payments.iter().enumerate() {
+        if details.debt.is_some() {
+            return Err(OrderError::DebtMark);
+        }
         let is_whole_call = index == 0 && details.together as usize == payments.len();
         if details.together > 0 && !(is_whole_call && payments.len() <= TOGETHER_MAX) {
             return Err(OrderError::Group);

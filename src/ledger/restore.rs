@@ -26,7 +26,7 @@ pub(crate) struct Restored {
     pub(crate) balances: BTreeMap<AccountId, Amount>,
     /// Unsettled entries of the old bank that could be applied.
     pub(crate) added: Vec<Entry>,
-    /// Holds and states of the old bank. The new one begins without them.
+    /// Holds, debts and states of the old bank. The new one begins without them.
     pub(crate) encumbrances: Encumbrances,
     /// Unsettled entries that could not be applied, because an earlier entry is missing.
     pub(crate) unfit: Vec<Entry>,

@@ -14,8 +14,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::{Head, StoreError, field};
 use crate::ledger::effect::Slot;
 use crate::ledger::{
-    Block, Checkpoint, Extras, Genesis, LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Operation,
-    Refusal,
+    Block, Checkpoint, Extras, Genesis, LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_UNIT, Operation, Refusal,
 };
 use crate::types::codec;
 use crate::types::{Ballot, Hash, Hasher, Incarnation, NodeId, Seq, TransferId};
@@ -289,12 +288,7 @@ pub(super) fn log_ahead(key: &str, first: Seq, groups: &[Vec<Operation>], extras
 
 /// Returns the format level that a reader of these entries must know.
 fn log_level(groups: &[Vec<Operation>], extras: &Extras) -> u8 {
-    let of_extras = match extras.has_terms() {
-        true => LEVEL_WITH_UNIT,
-        false if extras.is_blank() => VERSION,
-        false => LEVEL_WITH_EXTRAS,
-    };
-    groups.iter().flatten().map(|operation| operation.action.level()).fold(of_extras, u8::max)
+    groups.iter().flatten().map(|operation| operation.action.level()).fold(extras.level(), u8::max)
 }
 
 fn log_as(key: &str, version: u8, first: Seq, groups: &[Vec<Operation>], extras: &Extras) -> Vec<u8> {

@@ -6,9 +6,9 @@ use paxos_banking::types::Incarnation;
 use crate::by_hand::Hashed;
 use crate::example::Example;
 use crate::values::{
-    add, bank_1, bank_after_add, bank_after_raise, bank_after_remove, bank_after_replace, bank_with_hold,
-    bank_with_seats, bank_with_unit, block_1, block_2, described, genesis, holding, id, in_euros, raise, remove,
-    replace, seats, supply, unit, with_points,
+    add, advancing, bank_1, bank_after_add, bank_after_raise, bank_after_remove, bank_after_replace, bank_with_debt,
+    bank_with_hold, bank_with_seats, bank_with_unit, block_1, block_2, described, genesis, holding, id, in_euros,
+    raise, remove, replace, seats, supply, unit, with_points,
 };
 
 pub fn examples() -> Vec<Example> {
@@ -37,6 +37,8 @@ pub fn examples() -> Vec<Example> {
         ("hash.points", points(), *with_points().id().as_bytes()),
         ("hash.seats", seats_block(), *seats().hash().as_bytes()),
         ("hash.seated", seated_state(), *bank_with_seats().state().as_bytes()),
+        ("hash.advance", advancing_block(), *advancing().hash().as_bytes()),
+        ("hash.owed", owed_state(), *bank_with_debt().state().as_bytes()),
     ];
     let mut examples = Vec::new();
     for (name, input, hash) in known {
@@ -63,6 +65,7 @@ pub fn examples() -> Vec<Example> {
     examples.push(Example::raw("hash.hold.input", holding_block().0));
     examples.push(Example::raw("hash.held.input", held_state().0));
     examples.push(Example::raw("hash.supply.input", supplying_block().0));
+    examples.push(Example::raw("block.advance", advancing().bytes()));
     examples.push(Example::raw("hash.record.input", checksum()));
     examples
 }
@@ -254,6 +257,30 @@ fn supplying_block() -> Hashed {
     let mut hashed = Hashed::new("paxos-banking block 2");
     hashed.number(2).hash(&holding_block().finish()).hash(&held_state().finish()).number(0);
     hashed.text("supply").bytes(&id('Z').to_bytes()).account("A").number(300).number(1_000);
+    hashed
+}
+
+fn advancing_block() -> Hashed {
+    let mut hashed = Hashed::new("paxos-banking block 2");
+    hashed.number(2).hash(&raising_block(5).finish()).hash(&raised_state(5).finish());
+    hashed.number(1).text("B").number(1).number(3);
+    hashed.bytes(&id('V').to_bytes()).number(1).text("A..A").text("B");
+    hashed.bytes(&id('W').to_bytes()).number(0).account("B").text("A..A").text("B").number(7);
+    hashed.bytes(&id('X').to_bytes()).number(0).text("A..A").text("B").account("B").number(2);
+    hashed.number(0).number(2);
+    for (seq, mark) in [(2, "advance"), (3, "repayment")] {
+        hashed.number(seq).text("").text("").bytes(&[1]).number(0).bytes(&[]).number(0).text(mark);
+    }
+    hashed
+}
+
+fn owed_state() -> Hashed {
+    let mut hashed = Hashed::new("paxos-banking effects 2");
+    hashed.number(5).hash(&raised_state(5).finish()).number(2);
+    hashed.number(2).text("A..A").text("B").number(5).account("B").number(95).number(1).text("B").number(3);
+    for (mark, amount) in [("advance", 7), ("repayment", 2)] {
+        hashed.text(mark).text("A..A").text("B").account("B").number(amount);
+    }
     hashed
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use paxos_banking::ledger::{
-    Action, Addition, Bank, Block, Change, Details, Extras, Genesis, Held, HoldId, Operation, Removal, Replacement,
-    Run, Supply,
+    Action, Addition, Bank, Block, Change, DebtMark, Details, Extras, Genesis, Held, HoldId, Operation, Removal,
+    Replacement, Run, Supply,
 };
 use paxos_banking::types::{
     AccountId, Amount, Ballot, Epoch, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId,
@@ -213,6 +213,34 @@ pub fn seats() -> Block {
 pub fn bank_with_seats() -> Bank {
     let mut bank = Bank::new(&with_points());
     bank.advance(bank.check(&seats()).unwrap());
+    bank
+}
+
+/// Returns a sixth bank after block 1, which raises the format level to 5.
+fn bank_at_level_5() -> Bank {
+    let (genesis, mut bank) = (genesis(), Bank::new(&genesis()));
+    let raise = Block::of_change(Height(1), genesis.id(), genesis.state_hash(), Change::Level(5)).unwrap();
+    bank.advance(bank.check(&raise).unwrap());
+    bank
+}
+
+/// Returns block 2 of the sixth bank, in which B advances 7 to the share of A, and gets 2 back.
+pub fn advancing() -> Block {
+    let (bank, mut extras) = (bank_at_level_5(), Extras::default());
+    for (seq, mark) in [(2, DebtMark::Advance), (3, DebtMark::Repayment)] {
+        let mut details = Details::default();
+        details.debt = Some(mark);
+        extras.put(Seq(seq), details);
+    }
+    let operations = vec![opening('V', "A..A@B"), transfer('W', "B", "A..A@B", 7), transfer('X', "A..A@B", "B", 2)];
+    let run = Run { origin: node("B"), first: Seq(1), operations };
+    Block::with_extras(Height(2), bank.tip(), bank.state(), vec![run], vec![extras]).unwrap()
+}
+
+/// Returns the sixth bank after block 2.
+pub fn bank_with_debt() -> Bank {
+    let mut bank = bank_at_level_5();
+    bank.advance(bank.check(&advancing()).unwrap());
     bank
 }
 

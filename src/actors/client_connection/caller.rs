@@ -5,15 +5,14 @@ use std::sync::Arc;
 
 use super::failure;
 use super::units::uses_unit_of;
-use crate::ledger::{Details, Found, LEVEL_WITH_UNIT, Verdict};
+use super::upgrade::level_of_client;
+use crate::ledger::{Details, Found, Verdict};
 use crate::types::{AccountId, ClientName};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, Credentials, OrdinaryAccounts, Party, Rights};
-use crate::wire::client::{
-    CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
-};
+use crate::wire::client::{CallBody, Failure, FailureCode, Hold, READS_EXTENDED, ReplyBody, Status};
 
 /// The client of a connection.
 #[derive(Clone)]
@@ -116,10 +115,10 @@ impl Reads {
 
     /// Removes from an answer what the client must not see, and what its program cannot read.
     pub(super) fn filter_response(&self, response: &mut ReplyBody, client_version: u32) {
-        // Older programs do not know the *terms* of a payment: the details of holds and groups.
-        let knows_terms = client_version >= client_protocol_for(LEVEL_WITH_UNIT);
+        // Older programs do not know the *terms* of a payment: the details of holds, groups and advances.
+        let level = level_of_client(client_version);
         let strip_terms = |details: Option<&mut Details>| {
-            details.into_iter().filter(|_| !knows_terms).for_each(Details::leave_out_terms);
+            details.into_iter().for_each(|details| details.leave_out_above(level));
         };
         match response {
             ReplyBody::Holds(holds) => holds.retain(|hold| self.may_read_hold(hold)),
@@ -136,6 +135,7 @@ impl Reads {
             }
             ReplyBody::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
             ReplyBody::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),
+            ReplyBody::Payments(page) => page.payments.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
             ReplyBody::Referred(found) => found.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
             _ => {}
         }

@@ -322,7 +322,7 @@ impl Service {
 }
 
 /// Returns the newest format level that this node and a client can read.
-fn level_of_client(client_version: u32) -> u8 {
+pub(super) fn level_of_client(client_version: u32) -> u8 {
     let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
     (LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST)
 }

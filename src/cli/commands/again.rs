@@ -30,6 +30,11 @@ pub(super) fn charge_command(
     charge.option_if("reference", reference.as_deref()).option_if("note", note.as_deref()).to_string()
 }
 
+/// Returns the command that pays a debt.
+pub(super) fn repay_command(from: AccountId, float: AccountId, amount: Amount) -> String {
+    paxbank("transfer").arg(from).arg(float).arg(Unit::of(from).typed(amount)).to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

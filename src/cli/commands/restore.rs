@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 
-use super::again::hold_command;
+use super::again::{hold_command, repay_command};
 use super::archive::Archive;
 use crate::cli::check::audits;
 use crate::cli::files::genesis_file::beginning;
@@ -175,6 +175,10 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
     let holds: Vec<_> =
         holds.map(|command| format!("Not in it: a hold, whose money is free. Run: {command}")).collect();
     remarks.extend(holds);
+    remarks.extend(restored.encumbrances.debts().iter().map(|debt| {
+        let command = repay_command(now(longest.bank.purse_of(debt.account)), now(debt.float), debt.amount);
+        format!("Not in it: a debt for an advance. To collect it, run: {command}")
+    }));
     // Any site can have frozen an account. Closed comes last in the order of states, and wins.
     let states: BTreeSet<_> =
         restored.encumbrances.states().map(|(part, state)| (longest.bank.purse_of(part), state)).collect();

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::fields::ActionFields;
 use crate::ledger::level::{LEVELS, versions_of};
 use crate::ledger::{
-    AccountState, Addition, Block, BlockError, Change, Details, Entry, Extras, Genesis, LEVEL_NEWEST, Operation,
-    Removal, Replacement, Run, Supply,
+    AccountState, Addition, Block, BlockError, Change, DebtMark, Details, Entry, Extras, Genesis, LEVEL_NEWEST,
+    Operation, Removal, Replacement, Run, Supply,
 };
 use crate::types::{
     AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit, UnitTable,
@@ -131,6 +131,8 @@ struct EntryLine {
     from_hold: Option<TransferId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     together: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    debt: Option<DebtMark>,
     /// An account and its new state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     set: Option<(AccountId, AccountState)>,
@@ -198,7 +200,7 @@ impl EntryLine {
     fn of(entry: &Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
         let Entry { origin, seq, operation: Operation { id, action } } = *entry;
         let ActionFields { from, to, amount, open, hold, set } = (&action).into();
-        let Details { reference, note, refund_of, until_ms, from_hold, together } =
+        let Details { reference, note, refund_of, until_ms, from_hold, together, debt } =
             details.cloned().unwrap_or_default();
         let together = (together > 0).then_some(together);
         Self {
@@ -217,6 +219,7 @@ impl EntryLine {
             until_ms,
             from_hold,
             together,
+            debt,
             set,
         }
     }
@@ -225,7 +228,7 @@ impl EntryLine {
         let [reference, note] = [&self.reference, &self.note].map(|text| text.as_deref().unwrap_or_default());
         let details = Details::as_stored(reference, note, self.refund_of).map_err(|error| error.to_string())?;
         let together = self.together.unwrap_or_default();
-        Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, ..details })
+        Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt: self.debt, ..details })
     }
 
     fn operation(&self) -> Result<Operation, String> {

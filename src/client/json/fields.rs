@@ -4,7 +4,7 @@
 use serde::Serialize;
 
 use super::{Digits, UnitJson};
-use crate::ledger::{AccountState, Action, Details};
+use crate::ledger::{AccountState, Action, DebtMark, Details};
 use crate::types::{AccountId, Amount, TransferId};
 
 /// An action as optional fields. Each kind of action has its own combination of them.
@@ -73,11 +73,12 @@ impl DetailsJson {
     /// Returns these details together with the terms of a hold.
     pub(super) fn with(&self, terms: &TermsJson) -> Details {
         let Self { reference, note, refund_of } = self.clone();
-        Details { reference, note, refund_of, until_ms: terms.until_ms, from_hold: terms.from_hold, together: 0 }
+        let TermsJson { until_ms, from_hold, debt, .. } = *terms;
+        Details { reference, note, refund_of, until_ms, from_hold, together: 0, debt }
     }
 }
 
-/// Fields of holds, of groups of payments, and of changes of an account's state.
+/// Fields of holds, of groups of payments, of advances, and of changes of an account's state.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Terms))]
 pub(crate) struct TermsJson {
@@ -96,6 +97,9 @@ pub(crate) struct TermsJson {
     /// Number of payments in the group that begins with this one. The group is approved as a whole.
     #[serde(skip_serializing_if = "Option::is_none")]
     together: Option<u32>,
+    /// Marks an advance out of a site's float, or its repayment. Neither is a sale.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    debt: Option<DebtMark>,
     /// The account whose state changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     account: Option<AccountId>,
@@ -113,8 +117,8 @@ impl TermsJson {
         let (account, state) = set.unzip();
         let (until_ms, from_hold) = details.map_or((None, None), |details| (details.until_ms, details.from_hold));
         let together = details.map(|details| details.together).filter(|together| *together > 0);
-        let unit = UnitJson::further_of(action.account());
-        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, account, state, unit }
+        let (debt, unit) = (details.and_then(|details| details.debt), UnitJson::further_of(action.account()));
+        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, debt, account, state, unit }
     }
 
     /// Names the unit of an account, unless that is the bank's own.

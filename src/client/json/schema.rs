@@ -7,7 +7,7 @@ use utoipa::openapi::{ObjectBuilder, OneOfBuilder, RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
 use super::{Digits, Units};
-use crate::ledger::AccountState;
+use crate::ledger::{AccountState, DebtMark};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
 
 fn text(pattern: &str, example: &str, description: &str) -> RefOr<Schema> {
@@ -20,6 +20,12 @@ fn state() -> RefOr<Schema> {
     let state = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(states));
     let meaning = "Nothing is paid out of a `frozen` account. Nothing is paid into a `closed` one either.";
     state.description(Some(meaning)).build().into()
+}
+
+fn debt_mark() -> RefOr<Schema> {
+    let marks = [DebtMark::Advance, DebtMark::Repayment].map(DebtMark::name);
+    let mark = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(marks));
+    mark.description(Some("An `advance` raises a debt to a site's float, and a `repayment` lowers it.")).build().into()
 }
 
 fn number(description: &str) -> RefOr<Schema> {
@@ -68,6 +74,7 @@ schemas! {
     Amount, "Amount", number("An amount in the smallest unit. JavaScript rounds it above 2^53: the text beside it is exact.");
     Units, "Units", units();
     AccountState, "AccountState", state();
+    DebtMark, "DebtMark", debt_mark();
     Height, "Height", number("The position of a block in the chain.");
     Seq, "Seq", number("The number of an entry at its home.");
 }

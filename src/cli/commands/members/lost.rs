@@ -142,6 +142,8 @@ impl Repetitions {
     fn add(&mut self, entry: &Entry, details: &Details) {
         let (seq, changed) = (entry.seq, self.changed.take());
         let line = match (entry.operation.action, details.from_hold) {
+            // The repeated sale needs no advance, and the new store collects the settled debts by itself (A6).
+            _ if details.debt.is_some() => return,
             (Action::Transfer { from, to, amount }, None) => row(entry, (from, to, amount), details),
             (Action::Transfer { from, to, amount }, Some(hold)) => match self.end_hold((from, hold)) {
                 // `paxbank run` would pay with other money, and the hold could then be charged a second time.
