@@ -60,6 +60,7 @@ mod pulse;
 pub(crate) mod questions;
 mod recall;
 mod referred;
+mod refunds;
 mod search;
 mod service;
 mod socket;

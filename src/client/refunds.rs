@@ -174,7 +174,7 @@ pub(super) struct Refundable<'a> {
 }
 
 impl<'a> Refundable<'a> {
-    /// Returns `None` for an unsettled payment, which cannot be refunded.
+    /// Returns `None` for an unsettled payment: its site reports the refunds of that payment alone.
     pub(super) fn of_referred(payment: &'a mut Referred) -> Option<Self> {
         let Referred { id, from, to, amount, height, time_ms, refunded, .. } = payment;
         let key = (from.purse(), *to, *id);

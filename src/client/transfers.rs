@@ -104,7 +104,8 @@ impl Client {
         outcomes.pop().unwrap_or_else(|| Ok(unknown(id, deadline, None)))
     }
 
-    /// Opens an empty account at the home in its name. The account can be used once it is settled. Otherwise like
+    /// Opens an empty account at the home in its name. That home can use the account at once, unless its name begins
+    /// with a word and a hyphen that are new to the bank. Other nodes can once it is settled. Otherwise like
     /// [`Client::transfer`].
     ///
     /// # Errors

@@ -35,11 +35,15 @@ impl Client {
     /// off. Then it refuses for good, with [`Cause::CutOff`]. Sites that are cut off from each other may both pay a
     /// reference. Otherwise like [`Client::pay`].
     ///
+    /// The payee of a top-up or a refund can be the customer's share at the same site. She can spend the money there at
+    /// once. A site that is cut off refunds the payments that it has approved, and those in its chain.
+    ///
     /// [`AccountId::at`]: crate::types::AccountId::at
     /// [`Cause::CutOff`]: crate::ledger::Cause::CutOff
     ///
     /// # Errors
-    /// As [`Client::pay_up_to`]. [`ClientError::WrongPlace`] if the site runs 0.4.0 or older.
+    /// As [`Client::transfer`]. [`ClientError::Failed`] if the payment is a hold or comes out of one, and
+    /// [`ClientError::WrongPlace`] if the site runs 0.4.0 or older.
     pub async fn pay_alone(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
         self.pay_briefly(payment, Manner { pays_part: false, is_alone: true }, wait, deadline).await
     }
@@ -47,7 +51,7 @@ impl Client {
     /// Like [`Client::pay_up_to`], decided by the site of the payer as in [`Client::pay_alone`].
     ///
     /// # Errors
-    /// As [`Client::pay_alone`].
+    /// As [`Client::pay_alone`], and [`ClientError::Failed`] for a refund.
     pub async fn pay_up_to_alone(
         &self,
         payment: &Payment,

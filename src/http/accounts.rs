@@ -9,7 +9,7 @@ use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{ManyKey, id_of};
 use super::payments::{send_until_decided, status_of, too_early};
-use super::waiting::{SettleParams, TimeoutParams, Within};
+use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, BalanceJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::client::{Client, ClientError, ReadLevel};
 use crate::ledger::{AccountState, Action, Opening, Wait};
@@ -29,10 +29,11 @@ pub(super) struct NewAccount {
 
 /// Opens an account with the balance 0.
 ///
-/// The request waits until a block has settled the opening, because all nodes know the account then.
+/// By default the request waits until a block has settled the opening, because all nodes know the account then. With
+/// `wait=local`, it needs only the account's own node, which can use the account at once.
 #[utoipa::path(
     tag = "accounts",
-    params(TimeoutParams, ManyKey),
+    params(SettleParams, ManyKey),
     request_body = NewAccount,
     responses(
         (status = 200, description = "The account is open.", body = OutcomeJson),
@@ -45,15 +46,15 @@ pub(super) struct NewAccount {
 #[post("/accounts")]
 pub(super) async fn open_account(
     caller: HttpCaller,
-    timeout: web::Query<TimeoutParams>,
+    settling: web::Query<SettleParams>,
     request: HttpRequest,
     account: Body<NewAccount>,
 ) -> Result<HttpResponse, Problem> {
-    let (NewAccount { account, id }, within) = (account.0, timeout.within_ms.0);
+    let (NewAccount { account, id }, wait, within) = (account.0, Wait::from(settling.wait), settling.within_ms.0);
     let id = id.or(id_of(&request)?);
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
-        match client.open_account(Opening { id, account, wait: Wait::Settled }, within).await {
+        match client.open_account(Opening { id, account, wait }, within).await {
             Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, account)),
             Err(error @ ClientError::Conflict(_)) => Ok(OutcomeJson::without_entry(
                 id,
@@ -65,9 +66,9 @@ pub(super) async fn open_account(
     };
     let opened = caller.run_to_completion(open).await??;
     let mut outcome = OutcomeJson { open: Some(account), ..opened };
-    if outcome.seq.is_some() && outcome.height.is_none() {
+    if wait == Wait::Settled && outcome.seq.is_some() && outcome.height.is_none() {
         outcome.reason =
-            Some(ReasonJson::new("not_settled", Some("it can be used once a block has settled it".to_owned())));
+            Some(ReasonJson::new("not_settled", Some("other nodes can use it once a block has settled it".to_owned())));
     }
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }

@@ -90,8 +90,9 @@ pub(super) async fn hold_money(
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     check_unambiguous(&caller, once(&amount)).await?;
     let key = id_of(&request)?.map(Key::Id);
-    let (reference, refund_of, from_hold, up_to, alone) = Default::default();
-    let payment = NewPayment { from, at, to, amount, unit, id, reference, note, refund_of, from_hold, up_to, alone };
+    let (reference, refund_of, from_hold, up_to, alone, to_at) = Default::default();
+    let payment =
+        NewPayment { from, at, to, to_at, amount, unit, id, reference, note, refund_of, from_hold, up_to, alone };
     let hold = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment)).await?;
         let (given, payment) = match payment.prepare((key, false), &client, within_ms.0).await? {

@@ -36,6 +36,10 @@ pub(super) struct NewPayment {
     pub(super) at: Option<NodeId>,
     /// The payee.
     pub(super) to: AccountId,
+    /// The site at which the payee gets the money, for a top-up or a refund [default: the payee's own node]. Name the
+    /// site that pays: the payee can spend the money there at once, even while it is cut off.
+    #[serde(default)]
+    pub(super) to_at: Option<NodeId>,
     /// The amount, as a whole number of the unit's smallest part.
     pub(super) amount: json::Units,
     /// Name of the unit in which the amount is meant. The request fails if the payer counts in another one.
@@ -65,8 +69,8 @@ pub(super) struct NewPayment {
     #[serde(default)]
     pub(super) up_to: bool,
     /// The site `at` decides, whatever the reference or the key, and does not wait for a line that is down. If it has
-    /// too little then, the reason is `cut_off`. Send retries to the same site. Not for refunds, out of holds, or in
-    /// batches.
+    /// too little then, the reason is `cut_off`. Send retries to the same site. For a refund, `at` is the payer's own
+    /// node. Not out of holds, or in batches.
     #[serde(default)]
     pub(super) alone: bool,
 }
@@ -109,7 +113,7 @@ impl NewPayment {
 
     /// Joins the body and the header Idempotency-Key.
     fn draft(self, key: Option<&Key>, client: &Client) -> Result<Draft, Box<OutcomeJson>> {
-        let Self { from, at, to, amount, id, reference, note, refund_of, from_hold, up_to, alone, .. } = self;
+        let Self { from, at, to, to_at, amount, id, reference, note, refund_of, from_hold, up_to, alone, .. } = self;
         let ended = |kind, id: Option<TransferId>, code, why| {
             let id = id.unwrap_or_else(|| client.new_id_for(from));
             Box::new(OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why))).moving(
@@ -143,11 +147,11 @@ impl NewPayment {
             let why = "`up_to` cannot be combined with `refund_of` or `from_hold`";
             return Err(refused(id, "details", why.to_owned()));
         }
-        if alone && (at.is_none() || refund_of.is_some() || from_hold.is_some()) {
-            let why =
-                "`alone` needs the site that decides in `at`, and cannot be combined with `refund_of` or `from_hold`";
+        if alone && (at.is_none() || from_hold.is_some()) {
+            let why = "`alone` needs the site that decides in `at`, and cannot be combined with `from_hold`";
             return Err(ended(OutcomeCode::NotSent, id, "at", why.to_owned()));
         }
+        let to = to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| refused(id, "at", error.to_string()))?;
         let details = Details { from_hold, ..details };
         Ok(Draft { id, site: at, details, ..Draft::new(from, to, amount.amount) })
     }

@@ -136,7 +136,7 @@ pub(super) struct WaitParams {
     pub(super) within_ms: Within,
 }
 
-/// The event that a hold or an account state waits for, and the timeout.
+/// The event that a hold, an opening or an account state waits for, and the timeout.
 ///
 /// The default is `settled`: only the home knows the change before, and would lose it together with its store.
 #[derive(Debug, Deserialize, IntoParams)]

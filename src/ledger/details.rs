@@ -74,7 +74,7 @@ pub enum SiteError {
     #[error("payer and payee are the same account")]
     SameAccount,
     /// The payment is a refund.
-    #[error("a refund comes out of the account that was paid, at its own node; leave out the site")]
+    #[error("a refund comes out of the account that was paid, at its own node; name that one, or leave out the site")]
     Refund,
     /// The payer can have no share at the site.
     #[error(transparent)]
@@ -127,7 +127,7 @@ impl Details {
         match self {
             Self { reference: Some(_), from_hold: Some(_), .. } => Err(SiteError::ReferenceOutOfHold),
             _ if from.purse() == to.purse() => Err(SiteError::SameAccount),
-            Self { refund_of: Some(_), .. } => Err(SiteError::Refund),
+            Self { refund_of: Some(_), .. } if site != from.home() => Err(SiteError::Refund),
             _ => Ok(from.at(site)?),
         }
     }

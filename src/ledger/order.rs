@@ -54,9 +54,11 @@ pub(crate) enum OrderError {
     #[error("the id 0 is reserved for expired holds; use another id")]
     ReservedId,
     #[error(
-        "a payment up to a price, or one that a site decides alone, cannot be a refund or a hold, end a hold, or begin a group"
+        "a payment up to a price, or one that a site decides alone, cannot be a hold, end a hold, or begin a group"
     )]
     UpTo,
+    #[error("a payment up to a price cannot be a refund")]
+    RefundUpTo,
     #[error("money can be held for at most 400 days")]
     HeldTooLong,
     #[error("only a node makes advances and repayments; send the payment without that mark")]
@@ -69,8 +71,9 @@ impl Order {
         match self {
             Self::Payments(payments) => check_payments(payments),
             Self::UpTo(up_to) if up_to.payment.details.debt.is_some() => Err(OrderError::DebtMark),
-            Self::UpTo(up_to) if up_to.payment.details.has_terms() || up_to.payment.details.refund_of.is_some() => {
-                Err(OrderError::UpTo)
+            Self::UpTo(up_to) if up_to.payment.details.has_terms() => Err(OrderError::UpTo),
+            Self::UpTo(up_to) if up_to.manner.pays_part && up_to.payment.details.refund_of.is_some() => {
+                Err(OrderError::RefundUpTo)
             }
             Self::Set { id, .. } if *id == EXPIRY_ID.into() => Err(OrderError::ReservedId),
             _ => Ok(()),

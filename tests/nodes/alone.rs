@@ -1,4 +1,4 @@
-//! Tests of payments that one site decides alone (A1, A2).
+//! Tests of payments that one site decides alone (A1 to A4).
 
 use serde_json::{Value, json};
 
@@ -90,4 +90,62 @@ async fn a2_a_site_refuses_as_usual_if_it_hears_all_and_decides_before_it_notice
     assert_eq!(till.post("/v1/batches", &json!({ "transfers": [sale("ann@A", 1)] })).await.0, 400);
     bank.set_around("C", Way::Frozen);
     assert_eq!(ends(&bank, 1, "transfer bob@A C 5 --at C --alone").await["reason"]["code"], "cut_off");
+}
+
+#[tokio::test]
+async fn a3_a4_a_cut_off_site_opens_loads_sells_tops_up_and_refunds_each_once() {
+    let mut bank = with_cards().await;
+    let elsewhere = ends(&bank, 0, "transfer bob@A C 3 --reference S-0 --wait settled").await;
+    bank.settled().await;
+    bank.set_around("C", Way::Cut);
+    bank.until("C", |status| status.peers_up.is_empty()).await;
+    let id = |answer: &Value| answer["id"].as_str().unwrap().to_owned();
+
+    ends(&bank, 0, "open new@C --wait local").await;
+    let till = Http::of(&bank, "C").await;
+    assert_eq!(till.post("/v1/accounts?wait=local", &json!({ "account": "other@C" })).await.0, 200);
+    let mut orders = Vec::new();
+    for card in ["new@C", "ann@A"] {
+        let load = format!("transfer C {card} 20 --at C --to-at C --alone --reference L-{card}");
+        let sell = format!("transfer {card} C 15 --at C --alone --reference S-1");
+        let (loaded, sold) = (ends(&bank, 0, &load).await, ends(&bank, 0, &sell).await);
+        let refund = format!("transfer C {card} 10 --at C --to-at C --alone --for {} --reference", id(&sold));
+        let refunded = ends(&bank, 0, &format!("{refund} R-{card}")).await;
+        orders.extend([(load, loaded), (format!("{refund} R-{card}"), refunded)]);
+        assert_eq!(ends(&bank, 1, &format!("{refund} again")).await["reason"]["code"], "refund_too_large");
+        assert_eq!(ends(&bank, 0, &sell).await["refunded"], 10);
+        // Without `alone`, a site needs no other one either for a payment that it has approved.
+        ends(&bank, 0, &format!("transfer C {card} 1 --to-at C --for {}", id(&sold))).await;
+        orders.push((sell, sold));
+    }
+    let back = |payment: &str| json!({ "from": "C", "to": "bob@A", "to_at": "C", "amount": 3, "refund_of": payment });
+    let alone = |mut refund: Value| {
+        (refund["at"], refund["alone"]) = (json!("C"), json!(true));
+        refund
+    };
+    let (status, refunded) = till.post("/v1/transfers", &alone(back(&id(&elsewhere)))).await;
+    assert_eq!(status, 200, "{refunded}");
+    assert_eq!(till.post("/v1/transfers", &sale("bob@A", 3)).await.0, 200);
+    let unknown = back("01MAEH00MP7ME4M38RDFRV3HMW");
+    assert_eq!(till.post("/v1/transfers", &alone(unknown.clone())).await.1["reason"]["code"], "unknown_payment");
+    let (status, late) = till.post("/v1/transfers?within_ms=500", &unknown).await;
+    assert_eq!((status, &late["reason"]["code"]), (409, &json!("too_late")), "{late}");
+    let stranger = ends(&bank, 1, "transfer C eve@A 1 --at C --to-at C --alone").await;
+    assert_eq!(stranger["reason"]["account"], "eve@A", "{stranger}");
+
+    for is_restarted in [false, true] {
+        for (order, first) in &orders {
+            assert_eq!(ends(&bank, 0, order).await["id"], first["id"], "{order}");
+        }
+        assert_eq!(ends(&bank, 0, "balance new@C").await["total"], 16);
+        if !is_restarted {
+            bank.kill("C").await;
+            bank.set_around("C", Way::Open);
+            bank.run("C").await;
+            bank.all_ready().await;
+            bank.settled().await;
+        }
+    }
+    assert_eq!(ends(&bank, 0, "balance ann@A").await["total"], 56);
+    ends(&bank, 0, "verify").await;
 }

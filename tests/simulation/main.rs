@@ -44,6 +44,7 @@ mod shares;
 mod shoppers;
 mod shown;
 mod summary;
+mod tills;
 mod voters;
 mod witness;
 mod world;

@@ -22,12 +22,12 @@ use crate::world::{Setup, World, simulate};
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Returns the time of all machines. It is constant, but entries need a time.
-fn now_ms() -> u64 {
+pub fn now_ms() -> u64 {
     1_735_689_600_000
 }
 
 /// Returns the blocks on a node's disk, without the last `lag` ones. An index may lag behind by that much.
-async fn chain(node: &Node, lag: u64) -> Option<Vec<Arc<Block>>> {
+pub async fn chain(node: &Node, lag: u64) -> Option<Vec<Arc<Block>>> {
     let height = timeout(TIMEOUT, node.bank()).await.ok()?.ok()?.height;
     let height = Height(height.0.saturating_sub(lag));
     let mut blocks: Vec<Arc<Block>> = Vec::new();
@@ -43,7 +43,7 @@ fn entries(blocks: &[Arc<Block>]) -> impl Iterator<Item = (Entry, Option<&Detail
 }
 
 /// Looks up the reference and the refunded payment of a request in these blocks, as the index of a real node does.
-fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past {
+pub fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past {
     let described = || entries(blocks).filter_map(|(entry, details, height)| Some((entry, details?, height)));
     let own = || described().filter(|(entry, ..)| entry.operation.account() == request.from);
     let used = details.reference.as_ref().and_then(|reference| {

@@ -10,10 +10,17 @@ use super::questions::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
 use crate::actors::message::{AccountView, ReadHolds, ReadHoldsAfter, ReadWholeBalance};
 use crate::ledger::HoldId;
-use crate::types::{AccountId, Height, NodeId};
+use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::{
     Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, ReplyBody, Status,
 };
+
+impl AccountView {
+    /// Returns true if only the log of this node has the account.
+    fn is_unsettled(&self) -> bool {
+        self.settled.is_none() && self.spendable.is_some()
+    }
+}
 
 impl Service {
     /// Returns the balance of an account at all sites (S12).
@@ -32,7 +39,9 @@ impl Service {
         self.ports.whole_balance.send(ReadWholeBalance { account, reply_to }).await.map_err(|_| stopped())?;
         let mut balance = await_reply(balance, PATIENCE).await?;
         check_height(balance.height, seen)?;
-        if balance.parts.is_empty() {
+        // The ledger also reports an account whose opening is only in its log (A3).
+        let may_be_unsettled = read == ReadLevel::Settled && balance.settled() == Amount::ZERO;
+        if balance.parts.is_empty() || may_be_unsettled && self.account(account.purse()).await?.is_unsettled() {
             return Err(self.unknown_account(account, balance.height).await);
         }
         balance.not_heard = not_heard;
@@ -62,8 +71,16 @@ impl Service {
         let not_heard = self.collect_if_fresh(read, within).await?;
         let AccountView { height, settled, spendable, state } = self.account(account).await?;
         check_height(height, seen)?;
+        let settled = settled.or(spendable.filter(|_| read != ReadLevel::Settled).map(|_| Amount::ZERO));
         let Some(settled) = settled else { return Err(self.unknown_account(account, height).await) };
         Ok(Balance { account, spendable, settled, height, not_heard, state })
+    }
+
+    /// Checks that the chain has an account, or that this node has opened it. Returns the height of the chain.
+    async fn check_exists(&self, account: AccountId, seen: Height) -> Result<Height, Failure> {
+        let AccountView { height, settled, spendable, .. } = self.account(account).await?;
+        check_height(height, seen)?;
+        if settled.or(spendable).is_some() { Ok(height) } else { Err(self.unknown_account(account, height).await) }
     }
 
     pub(super) async fn holds(&self, account: AccountId) -> Result<ReplyBody, Failure> {
@@ -72,8 +89,7 @@ impl Service {
         self.ports.holds.send(ReadHolds { account, reply_to }).await.map_err(|_| stopped())?;
         let holds = await_reply(holds, PATIENCE).await?;
         if holds.is_empty() {
-            // Fails if the account does not exist.
-            self.balance(account, ReadLevel::Settled, Height(0), PATIENCE).await?;
+            self.check_exists(account, Height(0)).await?;
         }
         Ok(ReplyBody::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
     }
@@ -88,7 +104,7 @@ impl Service {
         reads: &Reads,
     ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
-        let height = self.balance(account, ReadLevel::Settled, seen, PATIENCE).await?.height;
+        let height = self.check_exists(account, seen).await?;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
         // An extra hold shows whether there is a next page.
         let (mut holds, mut batch_len) = (Vec::new(), count + 1);

@@ -28,8 +28,8 @@ use crate::wire::wall_clock_ms;
 /// Time limit for an answer of the index.
 const INDEX_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time limit for a settlement that may bring the payment to refund.
-const SETTLED_WITHIN: Duration = Duration::from_secs(5);
+/// Time limit for a settlement that an order without a deadline waits for.
+pub(super) const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The names that need format level 5, for the message of a bank that lacks it.
 const EXTENDED_NAMES: &str = "names with a colon or of more than 32 bytes (at other sites, with their node, 30)";
@@ -193,13 +193,13 @@ impl Service {
                 if client_version >= STANDS_IN {
                     self.prepare_to_stand_in(payments).await?;
                 }
-                self.look_up(index, payments).await?;
+                self.look_up(index, payments, false).await?;
             }
             Order::UpTo(up_to) if up_to.payment.details.is_empty() => {}
             Order::UpTo(up_to) => {
                 let payments = std::slice::from_mut(&mut up_to.payment);
                 self.prepare_to_stand_in(payments).await?;
-                self.look_up(index, payments).await?;
+                self.look_up(index, payments, up_to.manner.is_alone).await?;
             }
             Order::Set { state, .. } => {
                 self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
@@ -234,7 +234,7 @@ impl Service {
     }
 
     /// Adds what the index knows of earlier payments.
-    async fn look_up(&self, index: &Statements, transfers: &mut [Described]) -> Result<(), Failure> {
+    async fn look_up(&self, index: &Statements, transfers: &mut [Described], is_alone: bool) -> Result<(), Failure> {
         match transfers.iter().any(|transfer| transfer.details.has_terms()) {
             true => self.allow_level(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
             false => self.allow_level(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
@@ -250,10 +250,7 @@ impl Service {
             None => refunds.then_some(height),
         };
         self.look_up_at(index, transfers, durable).await?;
-        let is_missing = |transfer: &Described| transfer.details.refund_of.is_some() && transfer.past.paid.is_none();
-        if transfers.iter().any(is_missing) {
-            // The payment to refund may be unsettled.
-            let Collected { height, .. } = self.collect(SETTLED_WITHIN).await?;
+        if let Some(height) = self.settle_for_refunds(transfers, is_alone).await? {
             self.look_up_at(index, transfers, Some(height)).await?;
         }
         Ok(())

@@ -40,7 +40,7 @@ impl Answerer {
             if !is_exact && tries > 0 {
                 continue;
             }
-            for paid in settled.iter_mut().filter(|_| is_exact) {
+            for paid in found.iter_mut().chain(settled.iter_mut().filter(|_| is_exact)) {
                 let more = refunds.get(&(paid.to, paid.id, paid.from.purse())).copied().unwrap_or_default();
                 paid.refunded = paid.refunded.and_then(|refunded| refunded.checked_add(more));
             }
@@ -90,7 +90,6 @@ impl Service {
                 let details = details.clone();
                 if reads.has_right_to(from) || reads.has_right_to(to) {
                     let time_ms = time_ms.unwrap_or_else(|| id.unix_ms());
-                    // Only settled payments can be refunded.
                     let (height, refunded) = (Height(0), Some(Amount::ZERO));
                     found.push(Referred { id, from, to, amount, height, time_ms, details, refunded });
                 }

@@ -11,7 +11,7 @@ use crate::ledger::{Answer, Answers, Deadline, Described, Details, Manner, Order
 use crate::wire::client::Transfer;
 
 /// Maximum time for which a payment up to a price waits for money from other nodes. A customer waits at the till.
-const GATHER_WITHIN: Duration = Duration::from_millis(1500);
+pub(super) const GATHER_WITHIN: Duration = Duration::from_millis(1500);
 
 /// Maximum number of settlements for one call. A site with an old program or a full log never sends its money.
 const SETTLEMENTS_MAX: u32 = 8;
@@ -75,7 +75,7 @@ impl ClientConnection {
 
 impl Service {
     /// Returns true if this node and the peers that it has a link with are no majority.
-    async fn is_cut_off(&self) -> bool {
+    pub(super) async fn is_cut_off(&self) -> bool {
         self.status().await.is_ok_and(|status| (status.peers_up.len() + 1) * 2 <= status.homes.len())
     }
 }

@@ -29,6 +29,7 @@ const EXAMPLES: &str = "Examples:
   paxbank open alice@A                 at node A, with nothing on it
   paxbank open alice@A --id ID         retry with the printed id: it is opened once
   paxbank transfer A alice@A 250       from then on
+  paxbank open card@B --wait local     B can use it at once, even while it is cut off
   paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it
   paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
                                        shows how a shop's export is read, and sends nothing";
@@ -143,7 +144,7 @@ pub(super) async fn ask<T>(
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")
         && report.json["height"].is_null()
     {
-        report.human.push_str("\nIt can be used once a block has settled it.");
+        report.human.push_str("\nOther nodes can use it once a block has settled it.");
     }
     Ok(finished)
 }

@@ -24,6 +24,7 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer card@A shop@B --up-to 50      pays what the card has, 50 at most, and prints the rest
   paxbank transfer alice@A shop@B 5 --at B      site B pays, even if A is unreachable
   paxbank transfer alice@A shop@B 5 --at B --alone --reference R-7      B decides, at once if it is cut off
+  paxbank transfer shop@B alice@A 5 --at B --to-at B --alone      a top-up that alice can spend at B at once
   paxbank transfer A B 20 --id ID      retry with the printed id: it is executed once";
 
 const NOTES: &str = "\
@@ -43,7 +44,8 @@ another site only while that node cannot. If that node has just paid it, or is c
 twice: paxbank find shows it. A retry with --id gets the answer of the site that has the id.
 
 With --alone, the site of --at decides, also about a reference. It waits 1.5 seconds at most for money from other
-sites, and not at all if it knows that it is cut off. Repeat such a payment only at the same site.
+sites, and not at all if it knows that it is cut off. Repeat such a payment only at the same site. For a top-up or a
+refund, give that site to --to-at, too.
 
 If the home has not decided the payment by the deadline, it refuses it permanently, even if it is cut off from the
 other nodes. The command waits up to 5 seconds longer for that answer.
@@ -69,8 +71,11 @@ pub(in crate::cli) struct MakeTransfer {
     /// The site that pays, out of what it can spend of the account [default: the account's home].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
+    /// The site at which the payee gets the money, and can spend it at once [default: the payee's own node].
+    #[arg(long, value_name = "NODE")]
+    to_at: Option<NodeId>,
     /// The site of --at decides, whatever the reference, and does not wait for a line that is down.
-    #[arg(long, requires = "at", conflicts_with_all = ["refund_of", "from_hold"])]
+    #[arg(long, requires = "at", conflicts_with = "from_hold")]
     alone: bool,
     /// The id of the payment, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
@@ -116,6 +121,7 @@ impl MakeTransfer {
         let Self { from, to, wait, id, at: site, .. } = self;
         let details = Details::new(&self.reference, &self.note, self.refund_of);
         let details = details.map_err(|error| Failure::usage(error.to_string()))?;
+        let to = self.to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| Failure::usage(error.to_string()))?;
         let mut signals = Signals::new()?;
         let amount = self.amount.read(&client, from, self.deadline.deadline, signals.next()).await?;
         let details = Details { from_hold: self.from_hold, ..details };

@@ -12,7 +12,7 @@ use crate::types::AccountId;
 impl Home {
     /// Returns the balance of an account at all sites. It has no parts if the account does not exist.
     pub fn whole_balance(&self, account: AccountId) -> WholeBalance {
-        let mut parts: Vec<_> = self.bank.parts_of(account).map(|(part, _)| self.part_balance(part)).collect();
+        let mut parts: Vec<_> = self.usable_parts(account).map(|(part, _)| self.part_balance(part)).collect();
         // Until a block has moved money to another site, that site does not count it.
         let in_transit = sum(parts.iter().map(|part| self.book.rebalanced(part.account)));
         if let Some(own) = parts.iter_mut().find(|part| part.spendable.is_some()) {
@@ -36,7 +36,7 @@ impl Home {
     pub fn holds_after(&self, account: AccountId, after: Option<HoldId>, count: usize) -> Vec<(HoldId, Held)> {
         let is_wanted = |part: &AccountId| *part == account || self.bank.share_of(account).is_none();
         let mut holds = BTreeMap::new();
-        for part in self.bank.parts_of(account).map(|(part, _)| part).filter(is_wanted) {
+        for part in self.usable_parts(account).map(|(part, _)| part).filter(is_wanted) {
             let settled = self.bank.marks().holds_after(part, after).filter(|((from, _), _)| !self.is_home_of(*from));
             holds.extend(settled.take(count).chain(self.holds.open().holds_after(part, after).take(count)));
         }

@@ -174,7 +174,7 @@ fn r7_the_entry_of_an_opening_is_persisted_before_the_answer() {
             reply(0, approved(1, None)),
         ]
     );
-    assert_eq!(home.spendable(account("new@A")), None, "it does not exist yet");
+    assert_eq!(home.bank().balance(account("new@A")), None, "no block has it yet");
 }
 
 #[test]
@@ -194,24 +194,24 @@ fn r10_an_opening_is_approved_once_wherever_the_node_is_restarted() {
 }
 
 #[test]
-fn transfers_of_an_account_wait_until_its_opening_is_settled() {
+fn a3_transfers_of_an_account_with_a_new_word_wait_until_its_opening_is_settled() {
     let mut stored = StoredHome::new(1_000);
-    assert_eq!(stored.transfer(1, "A", "new@A", 30), unknown(0, "new@A"));
-    assert_eq!(stored.transfer(2, "new@A", "B", 1), unknown(0, "new@A"));
-    stored.open(3, "new@A");
-    for (id, from, to, amount) in [(4, "A", "new@A", 30), (5, "new@A", "B", 10)] {
+    assert_eq!(stored.transfer(1, "A", "new-1@A", 30), unknown(0, "new-1@A"));
+    assert_eq!(stored.transfer(2, "new-1@A", "B", 1), unknown(0, "new-1@A"));
+    stored.open(3, "new-1@A");
+    for (id, from, to, amount) in [(4, "A", "new-1@A", 30), (5, "new-1@A", "B", 10)] {
         let effects = submit(&mut stored.home, Request { from: account(from), ..request(id, to, amount) });
         assert_eq!(answer(&effects), None, "{from} to {to}");
     }
     stored.settle();
-    assert_eq!(stored.transfer(4, "A", "new@A", 30), approved(2, None));
-    assert_eq!(stored.transfer(5, "new@A", "B", 10), approved(3, None));
+    assert_eq!(stored.transfer(4, "A", "new-1@A", 30), approved(2, None));
+    assert_eq!(stored.transfer(5, "new-1@A", "B", 10), approved(3, None));
     stored.restart();
     stored.settle();
-    assert_eq!(stored.home.bank().balance(account("new@A")), Some(Amount::new(20)));
-    assert_eq!(stored.home.spendable(account("new@A")), Some(Amount::new(20)));
-    assert_eq!(stored.transfer(1, "A", "new@A", 30), unknown(0, "new@A"), "R10: a refusal is final");
-    assert_eq!(stored.transfer(2, "new@A", "B", 1), unknown(0, "new@A"), "R10: of the new account's as well");
+    assert_eq!(stored.home.bank().balance(account("new-1@A")), Some(Amount::new(20)));
+    assert_eq!(stored.home.spendable(account("new-1@A")), Some(Amount::new(20)));
+    assert_eq!(stored.transfer(1, "A", "new-1@A", 30), unknown(0, "new-1@A"), "R10: a refusal is final");
+    assert_eq!(stored.transfer(2, "new-1@A", "B", 1), unknown(0, "new-1@A"), "R10: of the new account's as well");
 }
 
 #[test]

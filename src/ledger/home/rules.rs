@@ -78,7 +78,9 @@ impl Home {
         if makes_hold && !self.has_room_for_holds(trial.new_holds + 1) {
             return Judgement::NotNow(Answer::Busy);
         }
-        if opens_share(request, accounts) && self.may_be_refused_by_previous_home(request.from, request.id) {
+        // The memory has the horizon of an inherited account only once the chain has that account.
+        let is_new = self.in_chain(accounts.from).is_none() && (accounts.from.is_some() || request.from.is_share());
+        if is_new && self.may_be_refused_by_previous_home(request.from, request.id) {
             return Judgement::NotNow(Answer::Expired);
         }
         if let Some(account) = missing_accounts(request, accounts).find(|account| !self.may_be_opened(*account)) {
@@ -128,11 +130,6 @@ impl Home {
     pub(super) fn may_be_refused_by_previous_home(&self, account: AccountId, id: TransferId) -> bool {
         self.inherited_above(account).is_some_and(|last| id <= last)
     }
-}
-
-/// Returns true if the request is the first one to pay out of a share.
-pub(super) fn opens_share(request: &Request, accounts: TransferAccounts) -> bool {
-    accounts.from.is_none() && request.from.is_share()
 }
 
 /// Returns the accounts of a request that do not exist.

@@ -32,8 +32,8 @@ impl Home {
 
     /// Copies the state of an account to all its parts in the book, where the rules for payments read it.
     pub(super) fn cache_state(&mut self, account: AccountId) {
-        let (state, parts) = (self.state_of(account), self.bank.parts_of(account));
-        parts.for_each(|(_, at)| self.book.set_state(at, state));
+        let (state, parts) = (self.state_of(account), self.usable_parts(account).collect::<Vec<_>>());
+        parts.into_iter().for_each(|(_, at)| self.book.set_state(at, state));
     }
 
     /// Freezes, closes or reopens an account, or freezes or reopens this site's share of one.
@@ -104,7 +104,7 @@ impl Home {
             let changes_nothing = state.is_open() && !self.is_frozen_part(account);
             return changes_nothing.then(|| refused(Cause::NotFrozen).without_balance());
         }
-        if self.own_place(account).is_none() {
+        if self.own_usable_place(account).is_none() {
             return Some(Reason::UnknownAccount { height: self.bank.height(), account: account.purse() }.into());
         }
         // A payee who closes the account could no longer charge what is held for it.

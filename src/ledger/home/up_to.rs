@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 
 use super::decide::IncomingRequest;
-use super::rules::{missing_accounts, opens_share};
+use super::rules::missing_accounts;
 use super::{Described, Home, HomeAction, Step, TransferAccounts};
 use crate::ledger::effect::Effect;
 use crate::ledger::{Action, Answer, Cause, Details, Grounds, Reason, Request, Ticket, Wait};
@@ -36,7 +36,7 @@ impl Manner {
 /// collection, whose result it adds to the `past` of the payment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpTo {
-    /// The payment. Its details are a reference and a note at most. The answer does not wait for a settlement.
+    /// The payment. Its details concern no hold and no group. The answer does not wait for a settlement.
     pub payment: Described,
     /// At least one of its two fields is set.
     pub manner: Manner,
@@ -95,7 +95,7 @@ impl Home {
         up_to: &UpTo,
     ) {
         let IncomingRequest { ticket, request, accounts, .. } = *incoming;
-        let has_sites = opens_share(request, accounts) || self.is_shared(request.from);
+        let has_sites = self.opens_share(request, accounts) || self.is_shared(request.from);
         if has_sites && self.is_draining() {
             // The other sites have the money, and this one must not take it back.
             return step.actions.reply(ticket, Answer::NotReady);
@@ -138,8 +138,10 @@ impl Home {
         not_heard: Option<&BTreeSet<NodeId>>,
     ) -> Grounds {
         let purse = self.bank.purse_of(request.from);
-        let missing = [purse].into_iter().find(|purse| self.bank.balance(*purse).is_none());
-        if let Some(account) = missing.or(accounts.to.is_none().then_some(request.to)) {
+        let missing = [purse].into_iter().find(|purse| self.usable_place(*purse).is_none());
+        // This site has opened the payee's share, unless the account of that share is missing (A4).
+        let payee = if self.is_home_of(request.to) { request.to.purse() } else { request.to };
+        if let Some(account) = missing.or(accounts.to.is_none().then_some(payee)) {
             return self.unknown_account(request, account).into();
         }
         let others = || self.bank.nodes().filter(|node| *node != self.me).collect();
