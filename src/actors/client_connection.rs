@@ -65,6 +65,7 @@ mod search;
 mod service;
 mod socket;
 mod units;
+mod unsettled;
 mod up_to;
 mod upgrade;
 

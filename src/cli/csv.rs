@@ -1,183 +1,41 @@
-//! Writes CSV rows for programs and spreadsheets. Texts stay texts there, and never become formulas or dates.
+//! CSV on the command line: its flag, and the cells of files that `paxbank` reads again.
 
 use std::borrow::Cow;
 
-use clap::ValueEnum;
-use deunicode::deunicode;
+use clap::Args;
 
-use crate::cli::files::table::{has_mark, is_misread, note_has_mark};
-use crate::types::Unit;
+use super::{Failure, Output};
+use crate::cli::files::table::{has_mark, note_has_mark};
+pub(super) use crate::client::csv::Dialect;
+use crate::client::csv::marked;
 
-/// The form of a table, named after the program that reads it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Dialect {
-    /// UTF-8 and commas. Texts that look like a number, a date or a formula begin with an apostrophe.
-    Programs,
-    /// For Excel and LibreOffice.
-    Excel,
-    /// For Excel in countries that write 1,5 instead of 1.5. Semicolons separate the cells.
-    ExcelSemicolon,
+/// The flag for a table.
+#[derive(Args)]
+pub(super) struct CsvArgs {
+    /// Print a table, for programs or for a spreadsheet.
+    #[arg(long, value_name = "FOR", num_args = 0..=1, require_equals = true, default_missing_value = "programs")]
+    csv: Option<Dialect>,
 }
 
-/// Protects texts that a spreadsheet would change. It is nearly invisible, no number or formula begins with it, and
-/// readers of the text remove it like any other blank.
-const HAIR_SPACE: char = '\u{200a}';
-
-impl Dialect {
-    /// Returns the first row, with the names of the columns.
-    pub(super) fn header<const N: usize>(self, names: [&str; N]) -> String {
-        // Without a byte order mark, Excel expects a legacy code page.
-        let mark = if self == Self::Programs { "" } else { "\u{feff}" };
-        format!("{mark}{}", self.row(names.map(Into::into)))
-    }
-
-    /// Returns a row without its line feed. Cells are numbers, or results of [`Dialect::text`].
-    pub(super) fn row<const N: usize>(self, cells: [Cow<'_, str>; N]) -> String {
-        match self {
-            Self::Programs => cells.join(","),
-            Self::Excel => cells.join(",") + "\r",
-            Self::ExcelSemicolon => cells.join(";") + "\r",
+impl CsvArgs {
+    /// Returns the form of the table, or `None` if the user wants none.
+    pub(super) fn dialect(&self, output: Output) -> Result<Option<Dialect>, Failure> {
+        if self.csv.is_some() && output == Output::Json {
+            return Err(Failure::usage("--csv and --output json are two forms of one result; give one of them"));
         }
-    }
-
-    /// Returns the cell of a sum, which may be negative.
-    pub(super) fn sum(self, unit: Unit, sum: i128) -> Cow<'static, str> {
-        let digits = unit.signed_digits(sum);
-        if self == Self::ExcelSemicolon { digits.replace('.', ",").into() } else { digits.into() }
-    }
-
-    /// Returns the cell of an untrusted text.
-    pub(super) fn text(self, text: &str) -> Cow<'_, str> {
-        match self {
-            _ if text.is_empty() => text.into(),
-            // A reader removes one apostrophe before such a text, so a text that has its own gets another one.
-            Self::Programs => marked(text, is_misread(text.trim_start_matches('\''))),
-            _ if is_changed_by_spreadsheets(text) => format!("\"{HAIR_SPACE}{}\"", text.replace('"', "\"\"")).into(),
-            _ => quoted(text.into()),
-        }
+        Ok(self.csv)
     }
 }
 
-/// Returns the cells of a reference and a note in a file for [`crate::cli::files::triplets`], which reads the same texts again.
+/// Returns the cells of a reference and a note in a file for [`crate::cli::files::triplets`], which reads the same
+/// texts again.
 pub(super) fn to_read_back<'a>(reference: &'a str, note: &'a str) -> [Cow<'a, str>; 2] {
     [marked(reference, has_mark(reference)), marked(note, note_has_mark(note))]
-}
-
-/// Returns the cell of a text. The *mark* is an apostrophe before it, which tells a reader that the cell is a text.
-fn marked(text: &str, needs_mark: bool) -> Cow<'_, str> {
-    quoted(if needs_mark { format!("'{text}").into() } else { text.into() })
-}
-
-fn quoted(text: Cow<'_, str>) -> Cow<'_, str> {
-    match text.contains([',', ';', '"', '\n', '\r']) {
-        true => format!("\"{}\"", text.replace('"', "\"\"")).into(),
-        false => text,
-    }
-}
-
-/// Returns true if a spreadsheet in any language would compute a text, or read it as a number, a date or a truth value.
-fn is_changed_by_spreadsheets(text: &str) -> bool {
-    // Without accents: the beginnings of the names of months, and the words for true and false.
-    const MONTHS: &str = "jan feb mar apr may jun jul aug sep oct nov dec mai okt dez fev avr jui aou ene abr ago dic gen \
-                          mag giu lug set ott out mrt mei maj des sty lut kwi cze lip sie wrz paz lis gru oca sub nis haz \
-                          tem agu eyl eki kas ara";
-    const TRUTHS: &str = "true false wahr falsch vrai faux verdadero falso vero verdadeiro waar onwaar prawda falsz sant \
-                          falskt sann usann sand falsk tosi epatosi dogru yanlis pravda nepravda igaz hamis";
-    let plain = deunicode(text).to_lowercase();
-    let is_month = || MONTHS.split(' ').any(|month| plain.starts_with(month));
-    let is_in_latin = text.starts_with(|c: char| c < '\u{250}');
-    let has_digit = text.contains(char::is_numeric);
-    match text.chars().next() {
-        // Some spreadsheets take it for their own mark, and drop it.
-        Some('\'') => true,
-        // An account, such as `1001@A`.
-        Some(first) if first.is_alphanumeric() && text.contains('@') => false,
-        // `Mai 5` is a date, and `R-1042` is not. `MONTHS` has only Latin names, so any other script may be a date.
-        Some(first) if first.is_alphabetic() && has_digit => !is_in_latin || is_month(),
-        // Digits outside ASCII, such as `１２`.
-        Some(first) if first.is_numeric() && !first.is_ascii() => true,
-        // A number, a date or a truth value, such as `007`, `3/4` or `Wahr`.
-        Some(first) if first.is_alphanumeric() => is_misread(text) || TRUTHS.split(' ').any(|truth| truth == plain),
-        // `#DIV/0!` is an error value, but `#17` stays a text.
-        Some('#') => has_mark(text),
-        // Any other first character may begin a number or a formula: `(5)`, `$5`, `=1+1`.
-        _ => has_digit || is_misread(text),
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn texts_that_look_like_formulas_or_numbers_are_escaped() {
-        let cells = [
-            ("bob@B", "bob@B"),
-            ("-x@A", "'-x@A"),
-            ("=1+1", "'=1+1"),
-            ("1E5", "'1E5"),
-            ("00000000000000000000000001", "'00000000000000000000000001"),
-            ("01ARZ3NDEKTSV4RRFFQ69G5FAV", "01ARZ3NDEKTSV4RRFFQ69G5FAV"),
-            ("2026-11-30", "'2026-11-30"),
-            ("3/4", "'3/4"),
-            ("2026年1月1日", "'2026年1月1日"),
-            ("＝SUM(A:A)", "'＝SUM(A:A)"),
-            ("Mar 5", "'Mar 5"),
-            ("'tis", "'tis"),
-            ("'=1", "''=1"),
-            ("1001@A", "1001@A"),
-            ("R-1042", "R-1042"),
-            ("a,b", "\"a,b\""),
-            ("=\"x\"", "\"'=\"\"x\"\"\""),
-            ("two\nlines", "\"two\nlines\""),
-            ("", ""),
-        ];
-        for (given, expected) in cells {
-            assert_eq!(Dialect::Programs.text(given), expected);
-        }
-    }
-
-    #[test]
-    fn a_spreadsheet_in_any_language_shows_a_text_as_it_is() {
-        for changed in [
-            "(5)",
-            "TRUE",
-            "Wahr",
-            "Mai 5",
-            "Mär-5",
-            "5 Mai",
-            "май 5",
-            "=1+1",
-            "+49 30",
-            "-5% off",
-            "@x",
-            "1E5",
-            "007",
-            "$5",
-            ",5",
-            "12%",
-            "3/4",
-            "2026-11-30",
-            "１２",
-            "2026年1月1日",
-            "＝SUM(A:A)",
-            "＠SUM(A:A)",
-            "＋SUM(A:A)",
-            "－SUM(A:A)",
-            "#DIV/0!",
-            "'tis",
-        ] {
-            assert_eq!(Dialect::Excel.text(changed), format!("\"\u{200a}{changed}\""));
-        }
-        for kept in
-            ["R-1042", "INV#7", "#17", "bob@B", "1001@A", "01ARZ3NDEKTSV4RRFFQ69G5FAV", "rent", "Miete für Mai", "ไทย"]
-        {
-            assert_eq!(Dialect::Excel.text(kept), kept);
-        }
-        assert_eq!(Dialect::Excel.text("a, \"b\""), "\"a, \"\"b\"\"\"");
-        assert_eq!(Dialect::Excel.header(["id", "note"]), "\u{feff}id,note\r");
-        assert_eq!(Dialect::ExcelSemicolon.row(["1".into(), Dialect::ExcelSemicolon.text("a;b")]), "1;\"a;b\"\r");
-    }
 
     #[test]
     fn a_file_of_payments_has_each_text_as_it_was() {

@@ -9,6 +9,7 @@ use jiff::tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
 
 use super::Failure;
+use crate::client::csv::time_in;
 
 /// A day or a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,6 +129,11 @@ fn local_zone(variable: Option<&str>) -> Result<TimeZone, String> {
 impl Zone {
     pub(super) const UTC: Self = Self { zone: TimeZone::UTC };
 
+    /// Returns the rules of the zone.
+    pub(super) fn rules(&self) -> &TimeZone {
+        &self.zone
+    }
+
     /// Returns the name of the zone.
     pub(super) fn name(&self) -> &str {
         self.zone.iana_name().unwrap_or("local")
@@ -168,9 +174,7 @@ impl Zone {
 
     /// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.
     pub(super) fn text(&self, unix_ms: u64) -> String {
-        let time = i64::try_from(unix_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-        let time = time.unwrap_or(Timestamp::MAX).to_zoned(self.zone.clone());
-        time.strftime("%Y-%m-%d %H:%M:%S").to_string()
+        time_in(&self.zone, unix_ms)
     }
 }
 

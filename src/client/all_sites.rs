@@ -114,9 +114,21 @@ impl Client {
         count: usize,
         deadline: Duration,
     ) -> Result<FromNode<HoldPage>, ClientError> {
+        self.hold_page_from(account.home(), account, after, count, deadline).await
+    }
+
+    /// Like [`Client::hold_page`], and asks the node `first` before any other.
+    pub(crate) async fn hold_page_from(
+        &self,
+        first: NodeId,
+        account: AccountId,
+        after: Option<(AccountId, TransferId)>,
+        count: usize,
+        deadline: Duration,
+    ) -> Result<FromNode<HoldPage>, ClientError> {
         let count = count.max(1);
         let ask = |_| CallBody::HoldPage { account, after, count: count as u64, seen: self.seen() };
-        let (node, first, peers_up) = match self.ask(Some(account.home()), true, deadline, ask).await {
+        let (node, first, peers_up) = match self.ask(Some(first), true, deadline, ask).await {
             Ok((node, ReplyBody::HoldPage { page, peers_up })) => (node, page, peers_up),
             Ok((node, _)) => return Err(self.unexpected_response(node, "holds")),
             Err(error) if is_too_old(&error) => {

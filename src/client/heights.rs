@@ -23,6 +23,18 @@ impl Heights {
         self.0.values().max_by_key(|status| status.height)
     }
 
+    /// Returns the node with the longest chain. Among equals, prefers one that is ready and has the most links.
+    pub(super) fn longest(&self) -> Option<NodeId> {
+        let rank = |status: &&Status| (status.height, status.state == State::Ready, status.peers_up.len());
+        let is_serving = |status: &&Status| matches!(status.state, State::Ready | State::Zombie);
+        self.0.values().filter(is_serving).max_by_key(rank).map(|status| status.node)
+    }
+
+    /// Returns true if the nodes that have responded have links to no others. These may be behind dead lines.
+    fn is_closed(&self) -> bool {
+        self.0.values().flat_map(|status| &status.peers_up).all(|peer| self.0.contains_key(peer))
+    }
+
     /// Returns true if a majority has responded. A node with a new store does not count: it has forgotten its votes.
     pub(super) fn is_of_majority(&self) -> bool {
         let voters = self.0.iter().filter(|(_, status)| status.state != State::Baby).map(|(node, _)| node);
@@ -48,7 +60,11 @@ impl Client {
             let ReplyBody::Status(status) = response else { return Err(self.unexpected_response(node, "its status")) };
             self.record_height(status.height);
             heights.0.insert(status.node, status);
-            Ok(if heights.is_of_majority() { MoreAnswers::Optional } else { MoreAnswers::Needed })
+            Ok(if heights.is_of_majority() || heights.is_closed() {
+                MoreAnswers::Optional
+            } else {
+                MoreAnswers::Needed
+            })
         };
         self.ask_each(nodes.into_keys(), until, ask, take).await;
         heights

@@ -5,7 +5,7 @@
 //! - [`Client::transfer`], [`Client::pay`], [`Client::hold`], [`Client::open`], [`Client::cancel`]: requests to homes.
 //! - [`Client::prepare`]: the [`Payment`] for an account and a site.
 //! - [`Client::whole_balance`], [`Client::whole_statement`], [`Client::find`], [`Client::chain`]: reads.
-//! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page.
+//! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page. [`Client::report`]: sums of a period.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
 //! - [`Outcome`], [`Receipt`], [`FromNode`], [`ClientError`]: the results of these calls.
 //! - [`render`]: the same as JSON and as text. `history`: compares recorded calls with the chain.
@@ -46,6 +46,8 @@ mod calls;
 mod cancelling;
 mod clocks;
 mod connection;
+#[cfg(feature = "cli")]
+pub(crate) mod csv;
 mod deciding;
 mod directory;
 mod draft;
@@ -64,6 +66,7 @@ mod lists;
 mod members;
 mod older_nodes;
 mod orders;
+mod own_site;
 mod pages;
 mod payer;
 mod payments;
@@ -74,6 +77,7 @@ mod refunds;
 mod released;
 pub mod render;
 mod replacing;
+mod report;
 #[cfg(feature = "cli")]
 mod sending;
 mod statements;
@@ -113,14 +117,15 @@ pub use reads::FromNode;
 pub use reads::FromNode as Heard;
 pub use receipt::Receipt;
 pub use recorded::{balance_line, outcome_line, receipt_line};
+pub use report::{PeriodReport, PeriodSums, ReportLine, ReportQuery};
 pub use statements::{PastBalance, StatementPages, WholeStatement};
 pub use status::{ClockLead, STATUS_WITHIN, StatusReport};
 
 pub use crate::ledger::{Details, DetailsError, PartBalance, WholeBalance};
 pub use crate::wire::client::{
-    AccountsPage, AccountsQuery, Balance, CursorError, Hold, HoldPage, ListedAccount, ListedPayment, MemberStatus,
-    PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry, StatementPage,
-    Status, Transfer,
+    AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, ListedAccount, ListedPayment,
+    MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry,
+    StatementPage, Status, Transfer,
 };
 
 use crate::types::entropy::Entropy;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use super::error::{ClientError, NodeError};
+use super::own_site::SiteStatement;
 use super::reads::{MoreAnswers, Retry, too_old};
 use super::refunds::{Refundable, divide_refunds};
 use super::{Client, Findings, FromNode, moment_after};
@@ -42,6 +43,8 @@ pub struct StatementPages {
     /// The query for the next page; `None` after the last one.
     query: Option<StatementQuery>,
     height: Option<Height>,
+    /// The node that is asked first: the home of the account, and later the node that has answered.
+    node: NodeId,
     page_within: Duration,
 }
 
@@ -49,6 +52,9 @@ pub struct StatementPages {
 pub struct WholeStatement {
     /// The node that answered first, the height of the statement, and the sums at the end of the period.
     pub head: FromNode<StatementPage>,
+    /// Credits minus debits of the unsettled entries before the end of the period. Only [`Client::site_statement`] has
+    /// any.
+    pub unsettled_change: i128,
     pages: StatementPages,
     entries: VecDeque<StatementEntry>,
 }
@@ -67,10 +73,32 @@ impl Client {
     ) -> Result<WholeStatement, ClientError> {
         let query = self.whole_query(account, page_within).await?;
         let query = Some(StatementQuery { from_ms: period.start, to_ms: period.end, ..query });
-        let mut pages = StatementPages { client: self.clone(), query, height: None, page_within };
+        let mut pages = StatementPages { client: self.clone(), query, height: None, node: account.home(), page_within };
         let mut head = pages.next().await?.ok_or_else(|| self.unexpected_response(account.home(), "a statement"))?;
         let entries = std::mem::take(&mut head.told.entries).into();
-        Ok(WholeStatement { head, pages, entries })
+        Ok(WholeStatement { head, unsettled_change: 0, pages, entries })
+    }
+
+    /// Returns a statement like [`Client::whole_statement`] from the node at the client's first address. It begins with
+    /// the entries that this node has approved, and that its chain lacks.
+    ///
+    /// # Errors
+    /// As [`Client::whole_statement`]. Also if that node runs release 0.4.0 or an older one.
+    pub async fn site_statement(
+        &self,
+        account: AccountId,
+        period: Range<u64>,
+        page_within: Duration,
+    ) -> Result<WholeStatement, ClientError> {
+        let query =
+            StatementQuery { from_ms: period.start, to_ms: period.end, is_whole: true, ..StatementQuery::new(account) };
+        let SiteStatement { settled: mut head, unsettled, change } =
+            self.begin_site_statement(&query, page_within).await?;
+        let query = head.next.map(|next| StatementQuery { before: Some(next), ..query });
+        let pages =
+            StatementPages { client: self.clone(), query, height: Some(head.height), node: head.node, page_within };
+        let entries = unsettled.into_iter().chain(std::mem::take(&mut head.told.entries)).collect();
+        Ok(WholeStatement { head, unsettled_change: change, pages, entries })
     }
 
     /// Returns a past balance like [`Client::balance_at`], for all sites together.
@@ -106,7 +134,7 @@ impl Client {
     /// meanwhile.
     pub fn statement(&self, account: AccountId, period: Range<u64>, page_within: Duration) -> StatementPages {
         let query = StatementQuery { from_ms: period.start, to_ms: period.end, ..StatementQuery::new(account) };
-        StatementPages { client: self.clone(), query: Some(query), height: None, page_within }
+        StatementPages { client: self.clone(), query: Some(query), height: None, node: account.home(), page_within }
     }
 
     /// Returns the balance of an account from all settled entries before `unix_ms`, in milliseconds since 1970.
@@ -228,8 +256,18 @@ impl Client {
         query: &StatementQuery,
         within: Duration,
     ) -> Result<FromNode<StatementPage>, ClientError> {
+        self.statement_page_from(query.account.home(), query, within).await
+    }
+
+    /// Returns one page of a statement, and asks the node `first` before any other.
+    async fn statement_page_from(
+        &self,
+        first: NodeId,
+        query: &StatementQuery,
+        within: Duration,
+    ) -> Result<FromNode<StatementPage>, ClientError> {
         let ask = || CallBody::Statement(StatementQuery { seen: self.seen(), ..query.clone() });
-        let FromNode { node, told: response } = self.ask_any(Some(query.account.home()), ask, within).await?;
+        let FromNode { node, told: response } = self.ask_around_dead_lines(Some(first), ask, within).await?;
         let ReplyBody::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
         self.record_height(page.height);
         Ok(FromNode { node, told: page })
@@ -311,7 +349,7 @@ impl StatementPages {
     /// As [`Client::balance_at`]. The call can be repeated for the same page.
     pub async fn next(&mut self) -> Result<Option<FromNode<StatementPage>>, ClientError> {
         while let Some(query) = &self.query {
-            let heard = self.client.statement_page(query, self.page_within).await?;
+            let heard = self.client.statement_page_from(self.node, query, self.page_within).await?;
             let page = &heard.told;
             let before = query.before.unwrap_or(u64::MAX);
             let numbers = || [before].into_iter().chain(page.entries.iter().map(|entry| entry.number));
@@ -321,6 +359,7 @@ impl StatementPages {
             }
             let is_first = query.before.is_none();
             self.height.get_or_insert(page.height);
+            self.node = heard.node;
             self.query = page.next.map(|next| StatementQuery { before: Some(next), ..query.clone() });
             if is_first || !page.entries.is_empty() {
                 return Ok(Some(heard));

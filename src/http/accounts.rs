@@ -10,11 +10,11 @@ use super::clients::{Borrowed, HttpCaller};
 use super::key::{ManyKey, id_of};
 use super::payments::{send_until_decided, status_of, too_early};
 use super::waiting::{SettleParams, Within};
-use crate::client::json::{self, BalanceJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
+use crate::client::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::client::{Client, ClientError, ReadLevel};
 use crate::ledger::{AccountState, Action, Opening, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
-use crate::wire::client::{STATEMENT_PAGE_MAX, StatementQuery};
+use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
 
 /// An account to open.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -198,6 +198,10 @@ pub(super) struct Period {
     #[serde(default = "a_page")]
     #[param(minimum = 1, maximum = 1000, default = 100)]
     count: u64,
+    /// Has this node answer, and add to the first page the entries that it has approved, and that its chain lacks.
+    #[serde(default)]
+    #[param(default = false)]
+    unsettled: bool,
     /// Timeout in milliseconds.
     #[serde(default)]
     #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
@@ -218,6 +222,9 @@ pub(super) struct AccountStatement {
     height: Height,
     /// The node that answered.
     node: NodeId,
+    /// Present if that node lacks links or blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
     /// Settled balance at the end of the period. Only the first page has it.
     #[schema(required)]
     settled: Option<Amount>,
@@ -229,6 +236,12 @@ pub(super) struct AccountStatement {
     unit: Option<json::UnitJson>,
     /// The entries, the newest first.
     entries: Vec<StatementEntryJson>,
+    /// With `unsettled`, on the first page: the newest 1,000 unsettled entries of the node. They follow on `settled`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unsettled: Option<Vec<StatementEntryJson>>,
+    /// The number of all its unsettled entries in the period. A list of payments has more than 1,000 of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unsettled_count: Option<usize>,
     /// The value of `before` for the next page; `null` on the last.
     #[schema(required)]
     next: Option<u64>,
@@ -274,27 +287,42 @@ pub(super) async fn get_statement(
 async fn statement_page(
     client: &Client,
     mut query: StatementQuery,
-    Period { from_ms, to_ms, before, count, within_ms }: Period,
+    Period { from_ms, to_ms, before, count, unsettled, within_ms }: Period,
 ) -> Result<web::Json<AccountStatement>, Problem> {
     if !(1..=STATEMENT_PAGE_MAX as u64).contains(&count) {
         return Err(Problem::usage(format!("count is 1 to {STATEMENT_PAGE_MAX}")));
     }
     (query.from_ms, query.before, query.count) = (from_ms.0, before.map(|before| before.0), count);
     query.to_ms = to_ms.map_or(u64::MAX, |to_ms| to_ms.0);
-    if query.before.is_some() {
-        // Another node may have answered the previous page. One that is behind would skip entries.
-        client.learn_heights(within_ms.0).await;
-    }
-    let heard = client.statement_page(&query, within_ms.0).await?;
+    let (heard, unsettled) = match (unsettled, query.before) {
+        (true, None) => {
+            let statement = client.begin_site_statement(&query, within_ms.0).await?;
+            (statement.settled, Some(statement.unsettled))
+        }
+        (true, Some(_)) => (client.own_statement_page(&query, within_ms.0).await?, None),
+        (false, before) => {
+            if before.is_some() {
+                // Another node may have answered the previous page. One that is behind would skip entries.
+                client.learn_heights(within_ms.0).await;
+            }
+            (client.statement_page(&query, within_ms.0).await?, None)
+        }
+    };
     let (node, page) = (heard.node, heard.told);
+    let forms = |entries: &[StatementEntry]| -> Vec<_> {
+        entries.iter().take(STATEMENT_PAGE_MAX).map(|entry| StatementEntryJson::new(page.account, entry)).collect()
+    };
     Ok(web::Json(AccountStatement {
         account: page.account,
         height: page.height,
         node,
+        incomplete: GapsJson::of(node, page.gaps.as_ref()),
         settled: page.settled,
         settled_text: page.settled.map(json::Digits),
         unit: json::UnitJson::further_of(page.account),
-        entries: page.entries.iter().map(|entry| StatementEntryJson::new(page.account, entry)).collect(),
+        entries: forms(&page.entries),
+        unsettled: unsettled.as_deref().map(forms),
+        unsettled_count: unsettled.as_ref().map(Vec::len),
         next: page.next,
     }))
 }

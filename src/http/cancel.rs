@@ -53,7 +53,7 @@ pub(super) async fn cancel_transfer(
         Ok::<_, Problem>(client.cancel_of(id, payer, within).await?)
     };
     let receipt = caller.run_to_completion(cancel).await??;
-    let outcome = OutcomeJson { from: receipt.payer.or(payer.account()), ..OutcomeJson::of(id, &receipt, from) };
+    let outcome = OutcomeJson::of(id, &receipt, from).paid_by(receipt.payer.or(payer.account()));
     let is_known = outcome.outcome != OutcomeCode::Unknown;
     let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
     Ok(HttpResponse::build(status).json(outcome))

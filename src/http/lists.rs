@@ -8,20 +8,43 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{NumberParam, Problem, Problems};
 use super::clients::HttpCaller;
+use super::queries::Queries;
 use super::waiting::Within;
-use crate::client::json::{ListedAccountJson, ListedPaymentJson};
+use crate::client::json::{GapsJson, ListedAccountJson, ListedPaymentJson};
 use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
+use crate::ledger::AccountState;
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
 
-/// Parameters of a list of accounts.
+/// Conditions of a list of accounts.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct AccountsParams {
+pub(super) struct AccountConditions {
     /// Beginning of the name, which is the part before the `@` [default: all names].
-    #[param(required = false, pattern = "^[A-Za-z0-9_.-]{0,32}$")]
+    #[param(required = false, pattern = "^[A-Za-z0-9_.:-]{0,46}$")]
     prefix: Option<String>,
+    /// Only accounts whose `NAME@NODE` contains this text. Case does not matter.
+    #[param(required = false)]
+    contains: Option<String>,
+    /// Only accounts in this state.
+    #[param(required = false)]
+    state: Option<AccountState>,
+}
+
+impl AccountConditions {
+    pub(super) fn query(self) -> Result<AccountsQuery, Problem> {
+        let all = AccountsQuery::with_prefix(&self.prefix.unwrap_or_default());
+        let all = all.map_err(|error| Problem::usage(format!("prefix: {error}")))?;
+        Ok(AccountsQuery { contains: self.contains.map(Into::into), state: self.state, ..all })
+    }
+}
+
+/// Parameters of a page of accounts.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct AccountPaging {
     /// Account after which the page begins: `next` of the previous page [default: the first page].
     #[param(required = false)]
     after: Option<AccountId>,
@@ -46,7 +69,11 @@ pub(super) struct AccountList {
     height: Height,
     /// The node that answered.
     node: NodeId,
-    /// The accounts, ordered by home, and then by name.
+    /// Present if that node lacks links or blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
+    /// The accounts, ordered by home, and then by name. With `contains` or `state`, a page may be short or empty, and
+    /// still have `next`.
     accounts: Vec<ListedAccountJson>,
     /// The value of `after` for the next page; `null` on the last.
     #[schema(required)]
@@ -59,30 +86,30 @@ pub(super) struct AccountList {
 /// node that is cut off can only be sure of that with `seen`.
 #[utoipa::path(
     tag = "accounts",
-    params(AccountsParams),
+    params(AccountConditions, AccountPaging),
     responses((status = 200, description = "A page of accounts.", body = AccountList), Problems)
 )]
 #[get("/accounts")]
 pub(super) async fn list_accounts(
     caller: HttpCaller,
-    params: web::Query<AccountsParams>,
+    params: Queries<AccountConditions, AccountPaging>,
 ) -> Result<web::Json<AccountList>, Problem> {
-    let AccountsParams { prefix, after, seen, count, within_ms } = params.into_inner();
-    let all = AccountsQuery::with_prefix(&prefix.unwrap_or_default());
-    let all = all.map_err(|error| Problem::usage(format!("prefix: {error}")))?;
+    let Queries(conditions, AccountPaging { after, seen, count, within_ms }) = params;
+    let all = conditions.query()?;
     let query = AccountsQuery { after, seen: Height(seen.0), count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
     check_in_chain(&client, ("seen", query.seen), within_ms.0).await?;
     let FromNode { node, told: page } = client.list_accounts(&query, within_ms.0).await?;
     let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
-    Ok(web::Json(AccountList { height: page.height, node, accounts, next: page.next }))
+    let incomplete = GapsJson::of(node, page.gaps.as_ref());
+    Ok(web::Json(AccountList { height: page.height, node, incomplete, accounts, next: page.next }))
 }
 
-/// Parameters of a list of payments.
+/// Conditions of a list of payments.
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct PaymentsParams {
+pub(super) struct PaymentConditions {
     /// Beginning of the period, in milliseconds since 1970.
     #[serde(default)]
     #[param(value_type = u64, default = 0)]
@@ -115,8 +142,19 @@ pub(super) struct PaymentsParams {
     /// Only payments of this amount or less.
     #[param(value_type = u64, required = false)]
     max_amount: Option<NumberParam>,
+    /// Begins the list with the payments that this node has approved, and that its chain lacks.
+    #[serde(default)]
+    #[param(default = false)]
+    unsettled: bool,
+}
+
+/// Parameters of a page of payments.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct PaymentPaging {
     /// Point before which the page begins: `next` of the previous page [default: the newest payment].
-    #[param(required = false, pattern = "^[0-9]{1,19}-[0-9]{1,19}$")]
+    #[param(required = false, pattern = "^[0-9]{1,19}-[0-9]{1,19}(-[A-Za-z0-9_.-]{1,16})?$")]
     before: Option<String>,
     /// Maximum number of payments.
     #[param(value_type = u64, required = false, minimum = 1, maximum = 1000, default = 100)]
@@ -127,14 +165,13 @@ pub(super) struct PaymentsParams {
     within_ms: Within,
 }
 
-impl PaymentsParams {
-    fn query(self) -> Result<PaymentsQuery, Problem> {
-        let Self { from_ms, to_ms, account, payer, payee, reference, note, before, count, .. } = self;
+impl PaymentConditions {
+    pub(super) fn query(self) -> PaymentsQuery {
+        let Self { from_ms, to_ms, account, payer, payee, reference, note, unsettled, .. } = self;
         let all = PaymentsQuery::default();
         let amounts =
             |bound: Option<NumberParam>| [bound, self.amount].into_iter().flatten().map(|amount| Amount::new(amount.0));
-        let before = before.map(|before| before.parse()).transpose();
-        Ok(PaymentsQuery {
+        PaymentsQuery {
             from_ms: from_ms.0,
             to_ms: to_ms.map_or(all.to_ms, |to_ms| to_ms.0),
             account,
@@ -144,10 +181,9 @@ impl PaymentsParams {
             note: note.map(Into::into),
             min_amount: amounts(self.min_amount).fold(all.min_amount, Ord::max),
             max_amount: amounts(self.max_amount).fold(all.max_amount, Ord::min),
-            before: before.map_err(|error: CursorError| Problem::usage(format!("before: {error}")))?,
-            count: check_count(count.unwrap_or(all.count))?,
+            unsettled,
             ..all
-        })
+        }
     }
 }
 
@@ -158,6 +194,9 @@ pub(super) struct PaymentList {
     height: Height,
     /// The node that answered.
     node: NodeId,
+    /// Present if that node lacks links or blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
     /// The payments in the order of the chain, the newest first. A page may be short or empty, and still have `next`.
     payments: Vec<ListedPaymentJson>,
     /// The value of `before` for the next page; `null` on the last.
@@ -165,28 +204,34 @@ pub(super) struct PaymentList {
     next: Option<String>,
 }
 
-/// Lists the settled payments that the caller may read, and that meet all conditions.
+/// Lists the payments that the caller may read, and that meet all conditions: the settled ones, and on request the
+/// unsettled ones of this node.
 ///
 /// Request pages until `next` is `null`: a node reads a limited number of payments for each, so it may be empty. The
 /// pages skip and repeat no payment, also while payments are made, and if other nodes answer later pages.
 #[utoipa::path(
     tag = "payments",
-    params(PaymentsParams),
+    params(PaymentConditions, PaymentPaging),
     responses((status = 200, description = "A page of payments.", body = PaymentList), Problems)
 )]
 #[get("/payments")]
 pub(super) async fn list_payments(
     caller: HttpCaller,
-    params: web::Query<PaymentsParams>,
+    params: Queries<PaymentConditions, PaymentPaging>,
 ) -> Result<web::Json<PaymentList>, Problem> {
-    let (within, query) = (params.within_ms.0, params.into_inner().query()?);
+    let Queries(conditions, PaymentPaging { before, count, within_ms }) = params;
+    let before = before.map(|before| before.parse()).transpose();
+    let before = before.map_err(|error: CursorError| Problem::usage(format!("before: {error}")))?;
+    let (within, all) = (within_ms.0, conditions.query());
+    let query = PaymentsQuery { before, count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
-    if let Some(PaymentCursor(height, _)) = query.before {
+    if let Some(PaymentCursor(height, ..)) = query.before {
         check_in_chain(&client, ("before", height), within).await?;
     }
     let FromNode { node, told: page } = client.list_payments(&query, within).await?;
     let (payments, next) = (page.payments.iter().map(ListedPaymentJson::from).collect(), page.next);
-    Ok(web::Json(PaymentList { height: page.height, node, payments, next: next.map(|next| next.to_string()) }))
+    let (incomplete, next) = (GapsJson::of(node, page.gaps.as_ref()), next.map(|next| next.to_string()));
+    Ok(web::Json(PaymentList { height: page.height, node, incomplete, payments, next }))
 }
 
 /// Rejects a parameter that names a block which no node has, such as one from before a restore. A retry would never

@@ -28,6 +28,9 @@ mod openapi;
 mod page;
 mod payments;
 mod place;
+mod queries;
+mod report;
+mod tables;
 mod tour;
 mod units;
 mod waiting;
@@ -183,11 +186,15 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(payments::get_transfer)
                 .service(cancel::cancel_transfer)
                 .service(lists::list_payments)
+                .service(tables::download_payments)
                 .service(holds::hold_money)
                 .service(holds::release_hold)
                 .service(holds::get_holds)
                 .service(accounts::open_account)
                 .service(lists::list_accounts)
+                .service(tables::download_accounts)
+                .service(report::get_report)
+                .service(report::download_report)
                 .service(accounts::set_state)
                 .service(accounts::get_balance)
                 .service(accounts::get_whole_statement)

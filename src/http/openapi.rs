@@ -29,11 +29,12 @@ pub(super) fn document() -> OpenApi {
         ))
         .build();
     let schemas = &mut api.components.get_or_insert_default().schemas;
-    for name in ["Entry", "ListedPayment", "Outcome", "Payment"] {
+    for name in ["Entry", "Hold", "ListedPayment", "Outcome", "Payment"] {
         let whole = schemas.get(name).and_then(|schema| as_one_object(schema, schemas));
         schemas.extend(whole.map(|whole| (name.to_owned(), whole)));
     }
     schemas.remove("Details");
+    schemas.remove("Parties");
     let bearer = SecurityScheme::Http(Http::builder().scheme(HttpAuthScheme::Bearer).build());
     api.components.get_or_insert_default().add_security_scheme("token", bearer);
     // Without an access file, no token is needed.

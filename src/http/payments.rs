@@ -264,7 +264,8 @@ pub(super) fn outcome_of_receipt(
         Err(error) => return Ok(too_early(id, error)?.asked(&action, details)),
     };
     let outcome = outcome.asked(&action, details);
-    Ok(OutcomeJson { from: payer.or(outcome.from), ..outcome })
+    let from = payer.or(outcome.from);
+    Ok(outcome.paid_by(from))
 }
 
 /// Returns the outcome of a request that failed for the future time in its id, or else the error. The home accepts such an

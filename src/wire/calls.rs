@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, READS_EXTENDED, RECALLS, Transfer};
+use super::version::LISTS_UNSETTLED;
 use crate::ledger::Details;
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
@@ -107,10 +108,12 @@ impl CallBody {
             Self::Status => ("status", FIRST, Right::Known, Never, Question),
             Self::Statement(query) => {
                 let version = if query.is_whole { KNOWS_ALL_SITES } else { 3 };
+                let version = if query.unsettled_at.is_some() { LISTS_UNSETTLED } else { version };
                 ("statement", version, Right::Read(query.account), About(&query.account), Lookup)
             }
             Self::Refer { reference } => ("find", 4, Right::Known, About(reference), Lookup),
             Self::Accounts(query) => ("accounts", 6, Right::Known, About(&query.prefix), Lookup),
+            Self::Payments(query) if query.reads_log() => ("payments", LISTS_UNSETTLED, Right::Known, Name, Lookup),
             Self::Payments(_) => ("payments", 6, Right::Known, Name, Lookup),
             Self::Upgrade { .. } => ("upgrade", 4, Right::Members, Name, Question),
             Self::Unit { unit, .. } => ("unit", 5, Right::Members, About(unit), Question),

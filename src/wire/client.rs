@@ -18,6 +18,7 @@ pub use super::account::{Balance, Hold, HoldPage};
 pub use super::envelope::{CallFrame, ReplyFrame};
 pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
+pub use super::gaps::Gaps;
 pub use super::genesis::{GENESIS_PAGE_MAX, GenesisPage};
 pub use super::lists::{
     AccountsPage, AccountsQuery, CursorError, LIST_PAGE_MAX, ListedAccount, ListedPayment, PaymentCursor, PaymentsPage,

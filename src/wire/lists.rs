@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use super::gaps::Gaps;
 use crate::ledger::{AccountState, Details};
 use crate::types::{AccountId, Amount, Height, NameError, NodeId, TransferId};
 
@@ -28,11 +29,17 @@ pub struct AccountsQuery {
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
+    /// A part of `NAME@NODE`. Case does not matter. The client applies this condition to the pages of the node.
+    #[serde(skip)]
+    pub contains: Option<Box<str>>,
+    /// The state of the accounts. The client applies this condition, too.
+    #[serde(skip)]
+    pub state: Option<AccountState>,
 }
 
 impl Default for AccountsQuery {
     fn default() -> Self {
-        Self { prefix: "".into(), after: None, count: LIST_PAGE_DEFAULT, seen: Height(0) }
+        Self { prefix: "".into(), after: None, count: LIST_PAGE_DEFAULT, seen: Height(0), contains: None, state: None }
     }
 }
 
@@ -59,6 +66,9 @@ pub struct AccountsPage {
     pub accounts: Vec<ListedAccount>,
     /// Account after which the next page begins; `None` on the last page.
     pub next: Option<AccountId>,
+    /// The reasons why entries may be missing. `None` if there is none, or if the node runs 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<Gaps>,
 }
 
 /// An account with its shares at all sites, as the chain has them.
@@ -82,7 +92,7 @@ impl ListedAccount {
     }
 }
 
-/// A query for settled payments, which must meet all of its conditions. The default is the first page of all payments.
+/// A query for payments, which must meet all of its conditions. The default is the first page of all settled payments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -111,6 +121,17 @@ pub struct PaymentsQuery {
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
+    /// Begins the list with the unsettled payments of the answering node, which is the one at the client's first
+    /// address. Version 7.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unsettled: bool,
+}
+
+impl PaymentsQuery {
+    /// Returns true if the page begins in the log of a node.
+    pub(crate) fn reads_log(&self) -> bool {
+        self.before.map_or(self.unsettled, |before| before.2.is_some())
+    }
 }
 
 impl Default for PaymentsQuery {
@@ -128,11 +149,12 @@ impl Default for PaymentsQuery {
             before: None,
             count: LIST_PAGE_DEFAULT,
             seen: Height(0),
+            unsettled: false,
         }
     }
 }
 
-/// Settled payments in the order of the chain, the newest first.
+/// Payments, the newest first: unsettled ones in the order of their log, then settled ones in the order of the chain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PaymentsPage {
@@ -142,9 +164,12 @@ pub struct PaymentsPage {
     pub payments: Vec<ListedPayment>,
     /// Point before which the next page begins; `None` on the last page.
     pub next: Option<PaymentCursor>,
+    /// The reasons why entries may be missing. `None` if there is none, or if the node runs 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<Gaps>,
 }
 
-/// A settled payment between two accounts.
+/// A payment between two accounts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ListedPayment {
@@ -158,7 +183,7 @@ pub struct ListedPayment {
     pub to: AccountId,
     /// The amount.
     pub amount: Amount,
-    /// Height of its block.
+    /// Height of its block; 0 if it is unsettled.
     pub height: Height,
     /// Time of approval, in milliseconds since 1970.
     pub time_ms: u64,
@@ -167,19 +192,28 @@ pub struct ListedPayment {
     /// The sum of its settled refunds. `None` if there is none, or if the node runs 0.4.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,
+    /// The payment is approved and final, and the chain of the list does not have it yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unsettled: bool,
 }
 
 impl ListedPayment {
     /// Returns a payment of the first block without details, at the time in its id.
     pub fn new(id: TransferId, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        let (at, details, refunded) = Default::default();
-        Self { id, from, at, to, amount, height: Height(1), time_ms: id.unix_ms(), details, refunded }
+        let (at, details, refunded, is_unsettled) = Default::default();
+        Self { id, from, at, to, amount, height: Height(1), time_ms: id.unix_ms(), details, refunded, is_unsettled }
     }
 }
 
 /// A point in the chain: the height of a block, and a position in it. Its text is `HEIGHT-POSITION`.
+///
+/// A point among unsettled payments is `HEIGHT-SEQ-NODE`: an entry of that node, in a list that began at that height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct PaymentCursor(pub(crate) Height, pub(crate) u64);
+pub struct PaymentCursor(
+    pub(crate) Height,
+    pub(crate) u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")] pub(crate) Option<NodeId>,
+);
 
 /// A text that is no [`PaymentCursor`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -189,7 +223,8 @@ pub struct CursorError;
 
 impl fmt::Display for PaymentCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.0, self.1)
+        write!(f, "{}-{}", self.0, self.1)?;
+        self.2.map_or(Ok(()), |node| write!(f, "-{node}"))
     }
 }
 
@@ -197,14 +232,14 @@ impl FromStr for PaymentCursor {
     type Err = CursorError;
 
     fn from_str(text: &str) -> Result<Self, CursorError> {
-        let (height, position) = text.split_once('-').ok_or(CursorError)?;
-        let number = |text: &str| text.parse().map_err(|_| CursorError);
-        Ok(Self(Height(number(height)?), number(position)?))
+        let mut parts = text.splitn(3, '-');
+        let mut number = || parts.next().and_then(|text| text.parse().ok()).ok_or(CursorError);
+        let (height, position) = (Height(number()?), number()?);
+        Ok(Self(height, position, parts.next().map(str::parse).transpose().map_err(|_| CursorError)?))
     }
 }
 
 /// Returns the length of a page for which a client asked.
-#[cfg(feature = "node")]
 pub(crate) fn page_len(count: u64) -> usize {
     usize::try_from(count).unwrap_or(usize::MAX).clamp(1, LIST_PAGE_MAX)
 }

@@ -19,6 +19,7 @@ pub mod connect;
 mod envelope;
 mod failure;
 pub mod frame;
+mod gaps;
 mod genesis;
 pub(crate) mod lists;
 pub(crate) mod members;
@@ -29,7 +30,7 @@ mod sent;
 pub mod socket;
 mod statement;
 mod status;
-mod version;
+pub(crate) mod version;
 mod welcome;
 
 pub use frame::{FrameError, FrameLimits, read_frame, write_frame};

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::gaps::Gaps;
 use crate::ledger::Details;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 
@@ -28,13 +29,17 @@ pub struct StatementQuery {
     /// own entries. Version 6.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_whole: bool,
+    /// Lists other entries instead: those that the answering node has approved, and that the chain lacks at this
+    /// height. They have no balances, and `before` is a seq of that node. Version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unsettled_at: Option<Height>,
 }
 
 impl StatementQuery {
     /// Returns a query for all entries of an account, the newest first.
     pub fn new(account: AccountId) -> Self {
         let (from_ms, to_ms, count) = (0, u64::MAX, STATEMENT_PAGE_MAX as u64);
-        Self { account, from_ms, to_ms, before: None, count, seen: Height(0), is_whole: false }
+        Self { account, from_ms, to_ms, before: None, count, seen: Height(0), is_whole: false, unsettled_at: None }
     }
 }
 
@@ -55,16 +60,19 @@ pub struct StatementPage {
     pub entries: Vec<StatementEntry>,
     /// Beginning of the next page, if there may be one.
     pub next: Option<u64>,
+    /// The reasons why entries may be missing. `None` if there is none, or if the node runs 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<Gaps>,
 }
 
 impl StatementPage {
     /// Returns a page without entries.
     pub fn new(account: AccountId, height: Height) -> Self {
-        Self { account, height, settled: None, uncovered: None, entries: Vec::new(), next: None }
+        Self { account, height, settled: None, uncovered: None, entries: Vec::new(), next: None, gaps: None }
     }
 }
 
-/// A settled entry, as seen by the account.
+/// An entry, as seen by the account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StatementEntry {
@@ -91,6 +99,10 @@ pub struct StatementEntry {
     /// In a statement of all sites: the site that paid or got the amount, unless that is the home of the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<NodeId>,
+    /// The entry is approved and final, and the chain of the statement does not have it yet. Its number and its height
+    /// are 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unsettled: bool,
 }
 
 /// A payment with a reference.
@@ -120,7 +132,19 @@ impl StatementEntry {
     /// Returns the opening of an account with the balance 0 at genesis.
     pub fn new(number: u64) -> Self {
         let (height, nothing) = (Height(0), Amount::ZERO);
-        let (time_ms, id, other, details, site) = Default::default();
-        Self { number, height, time_ms, id, other, credit: nothing, debit: nothing, balance: nothing, details, site }
+        let (time_ms, id, other, details, site, is_unsettled) = Default::default();
+        Self {
+            number,
+            height,
+            time_ms,
+            id,
+            other,
+            credit: nothing,
+            debit: nothing,
+            balance: nothing,
+            details,
+            site,
+            is_unsettled,
+        }
     }
 }

@@ -54,6 +54,9 @@ pub(crate) const RECALLS: u32 = 7;
 /// Lowest version with which a site decides a payment alone.
 pub(crate) const DECIDES_ALONE: u32 = 7;
 
+/// Lowest version with which a node lists its unsettled entries, and names the gaps of its answers.
+pub(crate) const LISTS_UNSETTLED: u32 = 7;
+
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {
     versions_of(level).protocol

@@ -67,6 +67,8 @@ mod retries;
 #[cfg(feature = "http")]
 mod rights;
 mod room;
+#[cfg(feature = "http")]
+mod sales;
 mod shares;
 #[cfg(feature = "http")]
 mod shops;

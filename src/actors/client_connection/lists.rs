@@ -9,7 +9,10 @@ use super::stopped;
 use crate::actors::message::ReadListed;
 use crate::store::index::{Names, Question, ReadAccess};
 use crate::types::AccountId;
-use crate::wire::client::{AccountsPage, AccountsQuery, Failure, PaymentsQuery, ReplyBody};
+use crate::wire::client::{
+    AccountsPage, AccountsQuery, Failure, Gaps, PaymentsPage, PaymentsQuery, ReplyBody, StatementPage,
+};
+use crate::wire::version::LISTS_UNSETTLED;
 
 impl Answerer {
     pub(super) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<ReplyBody, Failure> {
@@ -24,9 +27,31 @@ impl Answerer {
     }
 
     pub(super) async fn payments(&self, query: Box<PaymentsQuery>, reads: Reads) -> Result<ReplyBody, Failure> {
+        Ok(ReplyBody::Payments(match query.reads_log() {
+            true => self.unsettled_payments(&query, reads).await?,
+            false => self.settled_payments(query, reads).await?,
+        }))
+    }
+
+    pub(super) async fn settled_payments(
+        &self,
+        query: Box<PaymentsQuery>,
+        reads: Reads,
+    ) -> Result<PaymentsPage, Failure> {
         let (reply_to, page) = oneshot::channel();
         self.ask_index(Question::Payments(query, Box::new(reads), reply_to)).await?;
-        await_reply(page, SEARCH).await?.map(ReplyBody::Payments)
+        await_reply(page, SEARCH).await?
+    }
+
+    /// Adds to a list or a statement why it may lack entries (A7).
+    pub(super) async fn add_gaps(&self, response: &mut ReplyBody, client_version: u32) {
+        if let ReplyBody::Accounts(AccountsPage { gaps, .. })
+        | ReplyBody::Payments(PaymentsPage { gaps, .. })
+        | ReplyBody::Statement(StatementPage { gaps, .. }) = response
+            && client_version >= LISTS_UNSETTLED
+        {
+            *gaps = self.service.board_status().await.ok().as_ref().and_then(Gaps::of);
+        }
     }
 }
 

@@ -116,6 +116,7 @@ impl Answerer {
             let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(ReplyBody::Failed);
             reads.filter_response(&mut response, client_version);
             response = self.service.fit_to_client(response, client_version).await.unwrap_or_else(ReplyBody::Failed);
+            self.add_gaps(&mut response, client_version).await;
             if let ReplyBody::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
@@ -155,6 +156,9 @@ impl Answerer {
     async fn statement(&self, query: StatementQuery, reads: &Reads) -> Result<ReplyBody, Failure> {
         if query.is_whole {
             self.service.check_reads_shares(query.account, reads).await?;
+        }
+        if let Some(height) = query.unsettled_at {
+            return self.service.unsettled_statement(&query, height).await.map(ReplyBody::Statement);
         }
         let (reply_to, page) = oneshot::channel();
         self.ask_index(index::Question::Statement(Statement { query, reply_to })).await?;

@@ -107,8 +107,11 @@ impl Handler<ReadListed> for LedgerActor {
             let held = sum(parts.iter().map(|(part, _)| bank.marks().held_of(*part)));
             ListedAccount { account, state: self.core.state_of(account), total, held }
         };
-        let page =
-            AccountsPage { height: bank.height(), accounts: accounts.into_iter().map(row).collect(), next: None };
+        let page = AccountsPage {
+            height: bank.height(),
+            accounts: accounts.into_iter().map(row).collect(),
+            ..AccountsPage::default()
+        };
         let size = 1 + page.accounts.len() / ENTRIES;
         self.reply_to_reader(reply_to, page, size);
     }

@@ -1,24 +1,34 @@
 //! `paxbank accounts`: lists accounts with their states and balances.
 
-use clap::Args;
+use clap::{Args, ValueEnum};
+use serde_json::Value;
 
-use super::listing::{Limit, ListPage, PagedList};
+use super::listing::{Limit, ListPage, PagedList, RowForm};
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::{Failure, Finished, Output};
 use crate::client::json;
 use crate::client::{AccountsQuery, FromNode, ListedAccount};
+use crate::ledger::AccountState;
 use crate::types::{AccountId, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
   paxbank accounts
   paxbank accounts card-                 all accounts whose name begins with card-
-  paxbank accounts card- --limit 100 --after card-1100@A";
+  paxbank accounts card- --limit 100 --after card-1100@A
+  paxbank accounts --state frozen --csv=excel > frozen.csv";
 
 const NOTES: &str = "\
 The accounts are ordered by home, and then by name. The list has the settled state: each total is the money at all
 sites, including what is held. It has only accounts that the client may read.
 
+If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
+
 Exit status: 0 answered, also without any account, 2 wrong use, or no node keeps an index, 3 no node could answer.";
+
+/// Narrowest column of accounts, and the width of the longest `NAME@NODE`.
+const WIDTH_MIN: usize = 24;
+const WIDTH_MAX: usize = 46 + 1 + 16;
 
 /// Lists accounts with their states and balances.
 #[derive(Args)]
@@ -27,49 +37,107 @@ pub(in crate::cli) struct ListAccounts {
     /// The beginning of the name, which is the part before the @ [default: all names].
     #[arg(default_value = "", hide_default_value = true)]
     prefix: String,
+    /// Only accounts whose NAME@NODE contains this text. Case does not matter.
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    contains: Option<String>,
+    /// Only accounts in this state.
+    #[arg(long, value_enum)]
+    state: Option<StateArg>,
     /// Begin after this account.
     #[arg(long, value_name = "ACCOUNT")]
     after: Option<AccountId>,
     #[command(flatten)]
     limit: Limit,
     #[command(flatten)]
+    csv: CsvArgs,
+    #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
     nodes: NodesArgs,
 }
 
+#[derive(Clone, Copy, ValueEnum)]
+enum StateArg {
+    Open,
+    Frozen,
+    Closed,
+}
+
+impl From<StateArg> for AccountState {
+    fn from(state: StateArg) -> Self {
+        match state {
+            StateArg::Open => Self::Open,
+            StateArg::Frozen => Self::Frozen,
+            StateArg::Closed => Self::Closed,
+        }
+    }
+}
+
 impl ListAccounts {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let csv = self.csv.dialect(output)?;
         // Other commands take patterns, such as `card-*`.
         let prefix = self.prefix.strip_suffix('*').unwrap_or(&self.prefix);
         let all = AccountsQuery::with_prefix(prefix).map_err(|error| Failure::usage(error.to_string()))?;
+        let all = AccountsQuery {
+            contains: self.contains.as_deref().map(Into::into),
+            state: self.state.map(Into::into),
+            ..all
+        };
         let client = self.nodes.client()?;
         let fetch = async |next: Option<AccountId>, count| {
             let seen = next.map_or(all.seen, |_| client.seen());
             let query = AccountsQuery { after: next.or(self.after), count, seen, ..all.clone() };
             let FromNode { node, told: page } = client.list_accounts(&query, self.deadline.deadline).await?;
-            Ok(ListPage { node, height: page.height, rows: page.accounts, next: page.next })
+            Ok(ListPage { node, height: page.height, rows: page.accounts, next: page.next, gaps: page.gaps })
         };
         let list = PagedList {
             items: "accounts",
-            header: Some(row(["account", "state", "total", "held"])),
             more_text: "there are more; to continue: --after",
-            empty_text: "No account was found.",
+            empty_text: csv.is_none().then_some("No account was found."),
+            unsettled: None,
         };
-        let json = |listed: &ListedAccount| json::value(&json::ListedAccountJson::from(listed));
-        list.print((output.into(), self.limit), fetch, line, json).await
+        list.print((output.into(), self.limit), fetch, AccountRows { csv, width: WIDTH_MAX }).await
     }
 }
 
-fn line(ListedAccount { account, state, total, held }: &ListedAccount) -> String {
-    let [total, held] = [total, held].map(|amount| Unit::of(*account).digits(*amount).to_string());
-    let row = row([&account.to_string(), state.name(), &total, &held]);
-    match UnitTable::spoken(|units| units.further_of(*account)) {
-        Some(unit) => format!("{row}  {}", unit.name()),
-        None => row,
+struct AccountRows {
+    csv: Option<Dialect>,
+    /// Width of the column of accounts.
+    width: usize,
+}
+
+impl AccountRows {
+    fn columns(&self, [account, state, total, held]: [&str; 4]) -> String {
+        format!("{account:<width$}  {state:<6}  {total:>14}  {held:>14}", width = self.width)
     }
 }
 
-fn row([account, state, total, held]: [&str; 4]) -> String {
-    format!("{account:<24}  {state:<6}  {total:>14}  {held:>14}")
+impl RowForm for AccountRows {
+    type Row = ListedAccount;
+
+    fn header(&mut self, first: &[ListedAccount], is_all: bool) -> Option<String> {
+        // A later page may have the longest name.
+        if is_all {
+            self.width = first.iter().map(|listed| listed.account.to_string().len()).fold(WIDTH_MIN, usize::max);
+        }
+        Some(self.csv.map_or_else(|| self.columns(["account", "state", "total", "held"]), Dialect::accounts_header))
+    }
+
+    fn line(&self, listed: &ListedAccount) -> String {
+        if let Some(dialect) = self.csv {
+            return dialect.account_row(listed);
+        }
+        let ListedAccount { account, state, total, held } = *listed;
+        let [total, held] = [total, held].map(|amount| Unit::of(account).digits(amount).to_string());
+        let row = self.columns([&account.to_string(), state.name(), &total, &held]);
+        match UnitTable::spoken(|units| units.further_of(account)) {
+            Some(unit) => format!("{row}  {}", unit.name()),
+            None => row,
+        }
+    }
+
+    fn json(listed: &ListedAccount) -> Value {
+        json::value(&json::ListedAccountJson::from(listed))
+    }
 }

@@ -70,13 +70,13 @@ impl CancelTransfer {
             Failure { message, ..failure }
         })?;
         let account = receipt.payer.unwrap_or(from);
-        let mut outcome = json::OutcomeJson { from: Some(account), ..json::OutcomeJson::of(id, &receipt, account) };
+        let mut outcome = json::OutcomeJson::of(id, &receipt, account).paid_by(Some(account));
         let findings = client.find(id, LOOKUP_TIMEOUT).await.ok();
         let found = findings.as_ref().and_then(|findings| findings.of(account));
         if let Some(found) = found {
             outcome = outcome.described_by(found);
         } else if !receipt.is_approved() {
-            outcome.from = Some(from);
+            outcome = outcome.paid_by(Some(from));
         }
         let is_used = found.is_some_and(|found| !found.was_never_seen());
         let mut others = findings.iter().flat_map(|findings| &findings.found);

@@ -6,7 +6,8 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::cli::{Failure, Finished, Output, Printed, print, remark};
-use crate::client::ClientError;
+use crate::client::json::GapsJson;
+use crate::client::{ClientError, Gaps};
 use crate::types::{Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
 
@@ -51,45 +52,86 @@ impl Limit {
     }
 }
 
+/// The flag for the unsettled entries of a site.
+#[derive(Args, Clone, Copy)]
+pub(super) struct UnsettledArgs {
+    /// Ask the first node of --nodes, and include the entries that it has approved and no block has yet, marked.
+    #[arg(long = "unsettled")]
+    pub(super) is_wanted: bool,
+}
+
+/// Says on stderr why the answer of a node may lack entries. Returns the field for JSON, which has that instead.
+/// `unsettled` is the flag of the command, if it has one.
+pub(super) fn report_gaps(
+    layout: Layout,
+    (node, gaps): (NodeId, Option<&Gaps>),
+    unsettled: Option<UnsettledArgs>,
+) -> Option<(&'static str, Value)> {
+    let gaps = gaps?;
+    if layout == Layout::Text {
+        let lacks_own = gaps.is_cut_off && unsettled.is_some_and(|unsettled| !unsettled.is_wanted);
+        remark(format_args!("{}{}", gaps.text(node), if lacks_own { "; --unsettled includes its own" } else { "" }));
+    }
+    Some(("incomplete", json!(GapsJson::of(node, Some(gaps)))))
+}
+
+/// The form in which the rows of a [`PagedList`] are printed.
+pub(super) trait RowForm {
+    type Row;
+
+    /// Returns the line above the rows. `first` are the first rows, and `is_all` is true if no others follow.
+    fn header(&mut self, first: &[Self::Row], is_all: bool) -> Option<String>;
+
+    fn line(&self, row: &Self::Row) -> String;
+
+    fn json(row: &Self::Row) -> Value;
+}
+
 /// A page of a [`PagedList`].
 pub(super) struct ListPage<Row, Cursor> {
     pub(super) node: NodeId,
     pub(super) height: Height,
     pub(super) rows: Vec<Row>,
     pub(super) next: Option<Cursor>,
+    pub(super) gaps: Option<Gaps>,
 }
 
 /// The texts of a list that nodes return page by page.
 pub(super) struct PagedList {
     /// Name of the array in JSON.
     pub(super) items: &'static str,
-    /// The line above the first row.
-    pub(super) header: Option<String>,
     /// Advice that is followed by the cursor, if the limit has ended the list.
     pub(super) more_text: &'static str,
-    pub(super) empty_text: &'static str,
+    /// The text for a list without rows, or `None` for a table, which has its header then.
+    pub(super) empty_text: Option<&'static str>,
+    pub(super) unsettled: Option<UnsettledArgs>,
 }
 
 impl PagedList {
     /// Prints all pages, up to the limit. `fetch` gets the cursor of the previous page and a number of rows.
-    pub(super) async fn print<Row, Cursor: Copy + Display>(
+    pub(super) async fn print<Form: RowForm, Cursor: Copy + Display>(
         self,
         (layout, mut limit): (Layout, Limit),
-        fetch: impl AsyncFn(Option<Cursor>, u64) -> Result<ListPage<Row, Cursor>, ClientError>,
-        line: impl Fn(&Row) -> String,
-        json: impl Fn(&Row) -> Value,
+        fetch: impl AsyncFn(Option<Cursor>, u64) -> Result<ListPage<Form::Row, Cursor>, ClientError>,
+        mut form: Form,
     ) -> Result<Finished, Failure> {
         let mut page = fetch(None, limit.page_len()).await?;
-        let head = [("height", json!(page.height)), ("node", json!(page.node))];
+        let mut head = vec![("height", json!(page.height)), ("node", json!(page.node))];
+        head.extend(report_gaps(layout, (page.node, page.gaps.as_ref()), self.unsettled));
         let mut listing = Listing::begin(layout, &head, self.items);
-        if let Some(header) = self.header.filter(|_| layout == Layout::Text && !page.rows.is_empty()) {
-            listing.print_line(&header);
-        }
         loop {
-            for row in &page.rows {
-                listing.item(|| line(row), || json(row));
+            let is_last = !limit.take(page.rows.len()) || page.next.is_none();
+            let needs_header = listing.count == 0 && (!page.rows.is_empty() || self.empty_text.is_none());
+            if layout == Layout::Text
+                && needs_header
+                && let Some(header) = form.header(&page.rows, is_last)
+            {
+                listing.item(|| header, || Value::Null);
             }
-            if !limit.take(page.rows.len()) || page.next.is_none() || !listing.is_read() {
+            for row in &page.rows {
+                listing.item(|| form.line(row), || Form::json(row));
+            }
+            if is_last || !listing.is_read() {
                 break;
             }
             page = match fetch(page.next, limit.page_len()).await {
@@ -101,7 +143,7 @@ impl PagedList {
         if let Some(next) = next.as_ref().filter(|_| layout == Layout::Text && listing.is_read()) {
             remark(format_args!("{} {next}", self.more_text));
         }
-        Ok(listing.end_with(&[("next", json!(next))], self.empty_text))
+        Ok(listing.end_with(&[("next", json!(next))], self.empty_text.unwrap_or_default()))
     }
 }
 

@@ -3,12 +3,14 @@
 use std::future::pending;
 
 use clap::Args;
+use serde_json::Value;
 
 use super::balance::warn_of_unknown;
-use super::listing::{Limit, ListPage, PagedList};
+use super::listing::{Limit, ListPage, PagedList, RowForm, UnsettledArgs};
 use super::sending::{TypedAmount, parse_amount};
 use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{PeriodArgs, Zone};
 use crate::cli::{Failure, Finished, Output};
 use crate::client::json;
@@ -19,7 +21,8 @@ use crate::types::{AccountId, Amount, Unit};
 const EXAMPLES: &str = "Examples:
   paxbank payments --from 2026-11-01 --to 2026-11-30 --payee shop@B
   paxbank payments --account card-1001@A --limit 10
-  paxbank payments --note 'room 12' --min-amount 100 --output json";
+  paxbank payments --note 'room 12' --min-amount 100 --output json
+  paxbank payments --from 2026-11-30 --unsettled --csv=excel > today.csv";
 
 const NOTES: &str = "\
 The payments meet all conditions. They are in the order of the chain, the newest first, and only those whose payer or
@@ -27,7 +30,10 @@ payee the client may read. The time of a payment is when its site approved it. D
 
 Amounts are in the unit of the account that a condition names, and otherwise in the bank's own.
 
-A payment is listed once a block has settled it. To find an unsettled one by its reference, use paxbank find.
+A payment is listed once a block has settled it. With --unsettled, the list begins with those that the first node of
+--nodes has approved since. paxbank find finds an unsettled payment of any site by its reference.
+
+If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
 
 Exit status: 0 answered, also without any payment, 2 wrong use, or no node keeps an index, or the position is beyond the
 chain, 3 no node could answer.";
@@ -68,6 +74,10 @@ pub(in crate::cli) struct ListPayments {
     #[command(flatten)]
     limit: Limit,
     #[command(flatten)]
+    unsettled: UnsettledArgs,
+    #[command(flatten)]
+    csv: CsvArgs,
+    #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
     nodes: NodesArgs,
@@ -75,25 +85,26 @@ pub(in crate::cli) struct ListPayments {
 
 impl ListPayments {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let csv = self.csv.dialect(output)?;
         let client = self.nodes.client()?;
         let conditions = self.query(&client).await?;
         let fetch = async |next: Option<PaymentCursor>, count| {
             let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
             let FromNode { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
-            if page.payments.is_empty() && next.is_none() {
+            // The homes of the accounts may be behind dead lines.
+            if page.payments.is_empty() && next.is_none() && page.gaps.is_none() {
                 let named = [self.account, self.payer, self.payee].into_iter().flatten();
                 warn_of_unknown(&client, named).await;
             }
-            Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next })
+            Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next, gaps: page.gaps })
         };
         let list = PagedList {
             items: "payments",
-            header: None,
             more_text: "there may be more; to continue: --before",
-            empty_text: "No payment was found.",
+            empty_text: csv.is_none().then_some("No payment was found."),
+            unsettled: Some(self.unsettled),
         };
-        let json = |listed: &ListedPayment| json::value(&json::ListedPaymentJson::from(listed));
-        list.print((output.into(), self.limit), fetch, |listed| line(listed, &self.period.zone), json).await
+        list.print((output.into(), self.limit), fetch, PaymentRows { csv, zone: &self.period.zone }).await
     }
 
     /// Returns the conditions as a query.
@@ -114,15 +125,36 @@ impl ListPayments {
             note: self.note.as_deref().map(Into::into),
             min_amount: read(&self.min_amount, all.min_amount).await?,
             max_amount: read(&self.max_amount, all.max_amount).await?,
+            unsettled: self.unsettled.is_wanted,
             ..all
         })
     }
 }
 
-fn line(payment: &ListedPayment, zone: &Zone) -> String {
-    let ListedPayment { id, from, at, to, amount, time_ms, details, refunded, .. } = payment;
-    let refunds = refunds_text(*refunded, Unit::of(*from));
-    let site = at.map(|site| format!(" at {site}")).unwrap_or_default();
-    let what = transfer_text(*from, *to, *amount);
-    format!("{}  {what}{site}{}{refunds}  id {id}", zone.text(*time_ms), details_text(Some(details)))
+struct PaymentRows<'a> {
+    csv: Option<Dialect>,
+    zone: &'a Zone,
+}
+
+impl RowForm for PaymentRows<'_> {
+    type Row = ListedPayment;
+
+    fn header(&mut self, _: &[ListedPayment], _: bool) -> Option<String> {
+        self.csv.map(|dialect| dialect.payments_header(self.zone.rules()))
+    }
+
+    fn line(&self, payment: &ListedPayment) -> String {
+        if let Some(dialect) = self.csv {
+            return dialect.payment_row(payment, self.zone.rules());
+        }
+        let ListedPayment { id, from, at, to, amount, time_ms, details, refunded, is_unsettled, .. } = payment;
+        let (time, what) = (self.zone.text(*time_ms), transfer_text(*from, *to, *amount));
+        let site = at.map(|site| format!(" at {site}")).unwrap_or_default();
+        let (details, refunds) = (details_text(Some(details)), refunds_text(*refunded, Unit::of(*from)));
+        format!("{time}  {what}{site}{details}{refunds}  id {id}{}", if *is_unsettled { "  unsettled" } else { "" })
+    }
+
+    fn json(payment: &ListedPayment) -> Value {
+        json::value(&json::ListedPaymentJson::from(payment))
+    }
 }

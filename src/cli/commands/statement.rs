@@ -1,18 +1,16 @@
 //! `paxbank statement`: lists the settled entries of an account.
 
-use std::borrow::Cow;
-
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::listing::{Layout, Listing};
+use super::listing::{Layout, Listing, UnsettledArgs, report_gaps};
 use super::{DeadlineArgs, NodesArgs, hold};
-use crate::cli::csv::Dialect;
+use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, PeriodArgs, Zone};
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::json;
 use crate::client::render::details_text;
-use crate::client::{FromNode, Hold, StatementEntry, StatementPage};
+use crate::client::{Client, FromNode, Hold, StatementEntry, StatementPage};
 use crate::ledger::Details;
 use crate::types::{AccountId, Amount, Unit};
 use crate::wire::client::HOLDS_TOLD_MAX;
@@ -34,6 +32,7 @@ give the name that its entries have in the chain: alice..A@B.
 The time of an entry is when its home approved it, by the clock of that home; from before format level 2, that of its
 id. Days are in UTC, or in --zone. A home that was cut off can still add to a past month: so a statement names the
 height of the chain that it is based on.
+If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
 
 Exit status: 0 answered, 1 there is no such account, 2 wrong use, or no node keeps an index, 3 no node could answer.";
 
@@ -45,9 +44,10 @@ pub(in crate::cli) struct ShowStatement {
     account: AccountId,
     #[command(flatten)]
     period: PeriodArgs,
-    /// Print a table, for programs or for a spreadsheet.
-    #[arg(long, value_name = "FOR", num_args = 0..=1, require_equals = true, default_missing_value = "programs")]
-    csv: Option<Dialect>,
+    #[command(flatten)]
+    unsettled: UnsettledArgs,
+    #[command(flatten)]
+    csv: CsvArgs,
     /// How long to try for each page before giving up: 500ms, 10s, 2m.
     #[command(flatten)]
     deadline: DeadlineArgs,
@@ -57,26 +57,27 @@ pub(in crate::cli) struct ShowStatement {
 
 impl ShowStatement {
     pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
-        if self.csv.is_some() && output == Output::Json {
-            return Err(Failure::usage("--csv and --output json are two forms of one result; give one of them"));
-        }
+        let csv = self.csv.dialect(output)?;
         let period = self.period.range()?;
         // The first pages are fetched before anything is printed, so that most errors appear alone.
         let client = self.nodes.client()?;
-        let mut statement = client.whole_statement(self.account, period, self.deadline.deadline).await?;
-        // Only the current holds are known, and an old node knows none.
-        let holds = match self.period.to {
-            None => client.hold_page(self.account, None, HOLDS_TOLD_MAX, self.deadline.deadline).await.ok(),
-            Some(_) => None,
+        let within = self.deadline.deadline;
+        let mut statement = match self.unsettled.is_wanted {
+            true => client.site_statement(self.account, period, within).await?,
+            false => client.whole_statement(self.account, period, within).await?,
         };
-        let mut holds = holds.map(|page| page.told.holds).unwrap_or_default();
-        holds.retain(|hold| hold.from.purse() == self.account.purse());
-        let mut listing = self.begin(&statement.head, &holds, output.into());
-        let row = |entry: &StatementEntry, balance: RunningBalance| match self.csv {
+        // Only the current holds are known.
+        let holds = match self.period.to {
+            None => self.holds(&client, &statement.head).await,
+            Some(_) => Vec::new(),
+        };
+        let mut listing = self.begin(&statement.head, &holds, output.into(), csv);
+        let row = |entry: &StatementEntry, balance: RunningBalance| match csv {
             Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.period.zone, dialect),
             None => line(entry, balance, Unit::of(self.account), &self.period.zone),
         };
         let mut balance = RunningBalance::of(statement.head.told.settled, statement.head.told.uncovered);
+        balance.0 += statement.unsettled_change;
         while listing.is_read() {
             let entry = match statement.next().await {
                 Ok(Some(entry)) => entry,
@@ -103,9 +104,27 @@ impl ShowStatement {
         Ok(listing.end_with(&[("opening", opening), ("opening_text", opening_text)], ""))
     }
 
+    /// Returns the holds on the account, from the node that has answered. An old node knows none.
+    async fn holds(&self, client: &Client, head: &FromNode<StatementPage>) -> Vec<Hold> {
+        // A node that is catching up lists no holds, and the others may be behind dead lines.
+        if head.gaps.as_ref().is_some_and(|gaps| gaps.is_cut_off && gaps.is_behind) {
+            return Vec::new();
+        }
+        let page = client.hold_page_from(head.node, self.account, None, HOLDS_TOLD_MAX, self.deadline.deadline).await;
+        let mut holds = page.map(|page| page.told.holds).unwrap_or_default();
+        holds.retain(|hold| hold.from.purse() == self.account.purse());
+        holds
+    }
+
     /// Prints the head of the statement: its account, the height of the chain that it includes, the holds, and the
     /// columns.
-    fn begin(&self, FromNode { node, told }: &FromNode<StatementPage>, holds: &[Hold], layout: Layout) -> Listing {
+    fn begin(
+        &self,
+        FromNode { node, told }: &FromNode<StatementPage>,
+        holds: &[Hold],
+        layout: Layout,
+        csv: Option<Dialect>,
+    ) -> Listing {
         let (height, settled) = (told.height, told.settled.unwrap_or_default());
         let day = |moment: &Option<Moment>| json!(moment.as_ref().map(|moment| &moment.text));
         let mut head = vec![
@@ -119,6 +138,7 @@ impl ShowStatement {
             ("holds", json!(holds.iter().map(json::HoldJson::from).collect::<Vec<_>>())),
         ];
         head.extend(json::UnitJson::further_of(self.account).map(|unit| ("unit", json!(unit))));
+        head.extend(report_gaps(layout, (*node, told.gaps.as_ref()), Some(self.unsettled)));
         let mut listing = Listing::begin(layout, &head, "entries");
         if layout == Layout::Text {
             let end = self.period.to.as_ref().map_or(String::new(), |to| format!(" at the end of {}", to.text));
@@ -128,7 +148,7 @@ impl ShowStatement {
                 self.account,
                 Unit::of(self.account).show(settled)
             );
-            if let Some(dialect) = self.csv {
+            if let Some(dialect) = csv {
                 // In the table, this text would look like a row.
                 remark(heading);
                 let mut columns = CSV_COLUMNS;
@@ -168,7 +188,6 @@ const CSV_COLUMNS: [&str; 10] =
 
 fn csv_row(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone, dialect: Dialect) -> String {
     let StatementEntry { height, time_ms, id, other, credit, debit, details, .. } = entry;
-    let number = |number: &dyn ToString| Cow::<str>::Owned(number.to_string());
     let Details { reference, note, refund_of, .. } = details.clone().unwrap_or_default();
     let [reference, note] = [reference, note].map(Option::unwrap_or_default);
     let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
@@ -183,7 +202,7 @@ fn csv_row(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Z
         dialect.sum(unit, balance.0),
         dialect.text(&other),
         dialect.text(&id),
-        number(height),
+        if entry.is_unsettled { "unsettled".into() } else { height.to_string().into() },
         dialect.text(&reference),
         dialect.text(&note),
         dialect.text(&refund_of),
@@ -216,7 +235,7 @@ fn line(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone
     };
     let other = entry.site.map_or_else(|| other.clone(), |site| format!("{other} at {site}"));
     let id = id.map(|id| id.to_string()).unwrap_or_default();
-    format!("{time:<19}  {credit:>12}  {debit:>12}  {balance:>12}  {other:<20}  {id}{}", details_text(details.as_ref()))
-        .trim_end()
-        .to_owned()
+    let (details, mark) = (details_text(details.as_ref()), if entry.is_unsettled { "  unsettled" } else { "" });
+    let line = format!("{time:<19}  {credit:>12}  {debit:>12}  {balance:>12}  {other:<20}  {id}{details}{mark}");
+    line.trim_end().to_owned()
 }

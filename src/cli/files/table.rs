@@ -4,10 +4,11 @@
 //! - [`Header`] reads a first row that names the [`Column`]s of a [`Layout`], and finds their cells in the other rows.
 //!   [`TableOptions`] are the flags that name further ones.
 //! - [`Amounts`] reads a column of amounts, in the [`Denomination`] that its title or a flag names.
-//! - [`Identifiers`] notices values that a spreadsheet has changed, and [`is_misread`] those that it would change.
+//! - [`Identifiers`] notices values that a spreadsheet has changed.
 
 use std::borrow::Cow;
 
+use crate::client::csv::{begins_with_month, is_error, is_formula, is_misread};
 use crate::types::Unit;
 use crate::types::currency::is_currency;
 
@@ -25,7 +26,7 @@ pub(crate) use columns::{CellContent, Column, ColumnCount, Fallback, Layout};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{ColumnUses, Header, heading};
 pub(crate) use identifiers::Identifiers;
-use identifiers::{is_changed, is_error};
+use identifiers::is_changed;
 pub(crate) use long_numbers::{DIGITS_KEPT, RoundNumber, may_be_rounded};
 pub(crate) use marks::ProvenMark;
 pub(crate) use options::TableOptions;
@@ -205,17 +206,6 @@ pub(crate) fn is_empty(row: &str) -> bool {
     text.is_empty() || text.eq_ignore_ascii_case("sep=")
 }
 
-/// Returns true if a spreadsheet would take a text for a formula, a number or a day. An apostrophe before the text
-/// prevents that.
-pub(crate) fn is_misread(text: &str) -> bool {
-    is_formula(text) || text.parse::<f64>().is_ok() || may_be_a_day(text)
-}
-
-fn is_formula(text: &str) -> bool {
-    // Japanese Excel also computes texts that begin with full-width signs.
-    text.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '\t', '\r'])
-}
-
 /// Returns a text without the signs that only mark it as text: an apostrophe before it, or `="..."` around it. A second
 /// apostrophe belongs to the text.
 pub(crate) fn without_mark(text: &str) -> &str {
@@ -243,22 +233,4 @@ pub(crate) fn note_has_mark(text: &str) -> bool {
     let is_word = |letters: &str| letters.chars().count() > 3 && !begins_with_month(letters);
     let has_words = text.split(|c: char| !c.is_alphabetic()).any(is_word);
     is_formula(text) || is_changed(text) || !has_words && is_misread(text)
-}
-
-/// Returns true if a spreadsheet may read a text as a day or a time.
-///
-/// Those begin with a number or a month, and contain another number or a separator. Ids have no separators, and
-/// accounts have an `@`.
-fn may_be_a_day(text: &str) -> bool {
-    let has = |wanted: fn(&char) -> bool| text.chars().any(|c| wanted(&c));
-    match text.starts_with(|c: char| c.is_ascii_digit()) {
-        _ if text.contains('@') => false,
-        true => has(|c| !c.is_alphanumeric() || matches!(c, '年' | '月' | '日' | '년' | '월' | '일')),
-        false => has(char::is_ascii_digit) && begins_with_month(text),
-    }
-}
-
-fn begins_with_month(text: &str) -> bool {
-    const MONTHS: [&str; 12] = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
-    text.get(..3).is_some_and(|start| MONTHS.iter().any(|month| start.eq_ignore_ascii_case(month)))
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::fields::DetailsJson;
+use super::parties::{PartiesJson, split_share};
 use super::{Digits, UnitJson, time};
 use crate::client::{self, Findings, FromNode, PastBalance, ReadLevel, Referred, WholeBalance};
 use crate::ledger::AccountState;
@@ -21,6 +22,8 @@ pub(crate) struct HoldJson {
     from: AccountId,
     /// The account that can be paid out of the hold.
     to: AccountId,
+    #[serde(flatten)]
+    parties: PartiesJson,
     /// The reserved amount.
     amount: Amount,
     /// `amount` as a text.
@@ -38,7 +41,18 @@ pub(crate) struct HoldJson {
 impl From<&client::Hold> for HoldJson {
     fn from(hold: &client::Hold) -> Self {
         let client::Hold { id, from, to, amount, until_ms, note, .. } = hold.clone();
-        Self { id, from, to, amount, amount_text: Digits(amount), unit: UnitJson::further_of(from), until_ms, note }
+        let parties = PartiesJson::new(Some(from), Some(to));
+        Self {
+            id,
+            from,
+            to,
+            parties,
+            amount,
+            amount_text: Digits(amount),
+            unit: UnitJson::further_of(from),
+            until_ms,
+            note,
+        }
     }
 }
 
@@ -217,7 +231,7 @@ impl SiteJson {
     }
 }
 
-/// A settled entry in the statement of an account.
+/// An entry in the statement of an account.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = StatementEntry))]
 pub(crate) struct StatementEntryJson {
@@ -237,6 +251,12 @@ pub(crate) struct StatementEntryJson {
     /// The other account of the payment.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) other: Option<AccountId>,
+    /// If `other` is a share, such as `alice..A@B`: its account, `alice@A`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_account: Option<AccountId>,
+    /// If `other` is a share: its site, `B`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_at: Option<NodeId>,
     /// In a statement of all sites: the site that paid or got the amount, unless that is the account's home.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) at: Option<NodeId>,
@@ -264,11 +284,16 @@ pub(crate) struct StatementEntryJson {
     /// The payment that this entry refunds, wholly or in part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) refund_of: Option<TransferId>,
+    /// Present if the entry is approved and final, and the chain of the statement does not have it yet. `number` and
+    /// `height` are 0 then.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unsettled: bool,
 }
 
 impl StatementEntryJson {
     pub(crate) fn new(account: AccountId, entry: &client::StatementEntry) -> Self {
         let DetailsJson { reference, note, refund_of } = DetailsJson::of(entry.details.as_ref());
+        let (other_account, other_at) = split_share(entry.other);
         Self {
             number: entry.number,
             height: entry.height,
@@ -276,6 +301,8 @@ impl StatementEntryJson {
             time_ms: entry.time_ms,
             id: entry.id,
             other: entry.other,
+            other_account,
+            other_at,
             at: entry.site,
             credit: entry.credit,
             credit_text: Digits(entry.credit),
@@ -287,6 +314,7 @@ impl StatementEntryJson {
             reference,
             note,
             refund_of,
+            unsettled: entry.is_unsettled,
         }
     }
 }
@@ -324,6 +352,8 @@ pub(crate) struct PaymentJson {
     pub(crate) from: AccountId,
     /// The account that was paid.
     pub(crate) to: AccountId,
+    #[serde(flatten)]
+    parties: PartiesJson,
     /// The amount.
     pub(crate) amount: Amount,
     /// `amount` as a text.
@@ -360,6 +390,7 @@ impl From<&Referred> for PaymentJson {
             id,
             from,
             to,
+            parties: PartiesJson::new(Some(from), Some(to)),
             amount,
             amount_text,
             unit: UnitJson::further_of(from),

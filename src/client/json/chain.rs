@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::fields::{ActionFields, DetailsJson, TermsJson};
+use super::parties::PartiesJson;
 use super::{Digits, FurtherUnitJson, UnitJson};
 use crate::ledger::{self, Change, Details, Genesis, Operation};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
@@ -23,6 +24,8 @@ pub(crate) struct EntryJson {
     /// The account that is paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) to: Option<AccountId>,
+    #[serde(flatten)]
+    parties: PartiesJson,
     /// The amount of a payment.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) amount: Option<Amount>,
@@ -47,7 +50,21 @@ impl EntryJson {
         let ledger::Entry { origin, seq, operation: Operation { id, action } } = *entry;
         let ActionFields { from, to, amount, open, .. } = (&action).into();
         let (amount_text, terms) = (amount.map(Digits), TermsJson::of(&action, details));
-        Self { origin, seq, id, from, to, amount, amount_text, open, time_ms, details: DetailsJson::of(details), terms }
+        let parties = PartiesJson::new(from, to);
+        Self {
+            origin,
+            seq,
+            id,
+            from,
+            to,
+            parties,
+            amount,
+            amount_text,
+            open,
+            time_ms,
+            details: DetailsJson::of(details),
+            terms,
+        }
     }
 }
 

@@ -1,12 +1,40 @@
 //! Rows of the lists of accounts and of payments.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use super::fields::DetailsJson;
 use super::{Digits, UnitJson, time};
-use crate::client::{ListedAccount, ListedPayment};
+use crate::client::{Gaps, ListedAccount, ListedPayment};
 use crate::ledger::AccountState;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+
+/// The reasons why a list, a statement or a report may lack entries.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Incomplete))]
+pub(crate) struct GapsJson {
+    /// Sites to which the answering node has no link. Their entries may be missing.
+    not_heard: BTreeSet<NodeId>,
+    /// True if the node reaches no majority. No block settles its own entries then: ask with `unsettled` for them.
+    cut_off: bool,
+    /// True if the node knows that it lacks blocks, or has not caught up since its start.
+    behind: bool,
+    /// Explanation for people.
+    message: String,
+}
+
+impl GapsJson {
+    /// Returns the gaps in an answer of this node, if it has any.
+    pub(crate) fn of(node: NodeId, gaps: Option<&Gaps>) -> Option<Self> {
+        gaps.map(|gaps| Self {
+            not_heard: gaps.not_heard.clone(),
+            cut_off: gaps.is_cut_off,
+            behind: gaps.is_behind,
+            message: gaps.text(node),
+        })
+    }
+}
 
 /// An account with its money at all sites, as the chain has it.
 #[derive(Clone, Debug, Serialize)]
@@ -44,7 +72,7 @@ impl From<&ListedAccount> for ListedAccountJson {
     }
 }
 
-/// A settled payment between two accounts.
+/// A payment between two accounts.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = ListedPayment))]
 pub(crate) struct ListedPaymentJson {
@@ -64,7 +92,7 @@ pub(crate) struct ListedPaymentJson {
     /// The unit of the amounts. Absent for the bank's own unit.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
-    /// Height of the block that contains the payment.
+    /// Height of the block that contains the payment; 0 if it is unsettled.
     height: Height,
     /// Time of approval, to the second, in UTC.
     time: String,
@@ -78,6 +106,9 @@ pub(crate) struct ListedPaymentJson {
     /// `refunded` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     refunded_text: Option<Digits>,
+    /// Present if the payment is approved and final, and the chain of the list does not have it yet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unsettled: bool,
 }
 
 impl From<&ListedPayment> for ListedPaymentJson {
@@ -99,6 +130,7 @@ impl From<&ListedPayment> for ListedPaymentJson {
             details,
             refunded,
             refunded_text: refunded.map(Digits),
+            unsettled: listed.is_unsettled,
         }
     }
 }

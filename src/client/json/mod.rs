@@ -17,9 +17,12 @@ mod fields;
 #[cfg(feature = "cli")]
 mod lists;
 mod node;
+mod parties;
 mod payment;
 mod reach;
 mod reason;
+#[cfg(feature = "cli")]
+mod report;
 #[cfg(feature = "http")]
 mod schema;
 mod unit;
@@ -31,11 +34,13 @@ use serde::{Serialize, Serializer};
 pub(crate) use account::{BalanceJson, HoldJson, PaymentsJson, StatementEntryJson};
 pub(crate) use chain::{BlockJson, EntryJson};
 #[cfg(feature = "cli")]
-pub(crate) use lists::{ListedAccountJson, ListedPaymentJson};
+pub(crate) use lists::{GapsJson, ListedAccountJson, ListedPaymentJson};
 pub(crate) use node::{MemberJson, SettledJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;
+#[cfg(feature = "cli")]
+pub(crate) use report::ReportLineJson;
 pub(crate) use unit::{FurtherUnitJson, UnitJson};
 
 use crate::types::Amount;

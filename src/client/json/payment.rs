@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::fields::{ActionFields, DetailsJson, TermsJson};
+use super::parties::PartiesJson;
 use super::{Digits, ReachJson, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Outcome, Payer, Receipt};
 use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
@@ -69,6 +70,8 @@ pub(crate) struct OutcomeJson {
     /// The account that is paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) to: Option<AccountId>,
+    #[serde(flatten)]
+    pub(crate) parties: PartiesJson,
     /// The account that is opened.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) open: Option<AccountId>,
@@ -144,6 +147,7 @@ impl OutcomeJson {
             paid_before,
             from,
             to,
+            parties: PartiesJson::default(),
             open,
             amount,
             amount_text,
@@ -235,7 +239,7 @@ impl OutcomeJson {
     /// Adds the accounts and the amount of a payment.
     pub(crate) fn moving(self, from: AccountId, to: AccountId, amount: Amount) -> Self {
         let (terms, amount_text) = (self.terms.in_unit_of(from), Some(Digits(amount)));
-        Self { from: Some(from), to: Some(to), amount: Some(amount), amount_text, terms, ..self }
+        Self { to: Some(to), amount: Some(amount), amount_text, terms, ..self }.paid_by(Some(from))
     }
 
     /// Adds the content of the request.
@@ -244,13 +248,18 @@ impl OutcomeJson {
         // A payment up to a price keeps the amount that was paid.
         let amount = self.rest.and(self.amount).or(amount);
         let (amount_text, terms) = (amount.map(Digits), TermsJson::of(action, details));
-        Self { from, to, amount, amount_text, open, terms, ..self }
+        Self { to, amount, amount_text, open, terms, ..self }.paid_by(from)
+    }
+
+    /// Replaces the payer, and names the accounts and sites of shares.
+    pub(crate) fn paid_by(self, from: Option<AccountId>) -> Self {
+        Self { from, parties: PartiesJson::new(from, self.to), ..self }
     }
 
     /// Adds the content of the request that used the id, and the refunds since.
     pub(crate) fn described_by(mut self, found: &Found) -> Self {
         match found.action() {
-            action if found.was_never_seen() => self.from = Some(action.account()),
+            action if found.was_never_seen() => self = self.paid_by(Some(action.account())),
             action => self = self.asked(&action, found.details.as_ref()),
         }
         Self { time_ms: found.time_ms, details: DetailsJson::of(found.details.as_ref()), ..self }

@@ -128,7 +128,7 @@ fn a_search_that_finds_nothing_ends_after_its_reads_and_skips_other_periods() {
     for (height, offset) in [(0, 0), (0, u64::MAX), (50, 3), (100, 999), (u64::MAX, u64::MAX)] {
         for reference in [None, Some("R-1".into())] {
             page(&PaymentsQuery {
-                before: Some(PaymentCursor(Height(height), offset)),
+                before: Some(PaymentCursor(Height(height), offset, None)),
                 reference,
                 ..Default::default()
             });

@@ -15,6 +15,7 @@
 
 mod account;
 mod book;
+mod filter;
 #[cfg(test)]
 mod lists_tests;
 mod names;
@@ -29,5 +30,6 @@ mod thread;
 mod whole;
 mod zones;
 
+pub(crate) use filter::{Candidate, PaymentFilter};
 pub(crate) use names::{Names, ReadAccess};
 pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};

@@ -6,17 +6,15 @@
 //! A *position* is the number of a row in the file. Positions differ between nodes, because each seals its file after
 //! other blocks. The rows of one block do not. So a cursor has the height of a block, and counts from its first row.
 
-use std::borrow::Cow;
 use std::io;
 use std::ops::ControlFlow;
 
 use super::book::ChainIndex;
+use super::filter::{Candidate, PaymentFilter};
 use super::names::ReadAccess;
 use super::row::{DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details};
 use super::zones::ZONE_ROWS;
 use crate::ledger::Details;
-use crate::ledger::details::canonical;
-use crate::types::text::SearchText;
 use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery};
 use crate::wire::lists::page_len;
@@ -29,9 +27,7 @@ struct Search<'a> {
     index: &'a ChainIndex,
     query: &'a PaymentsQuery,
     access: &'a dyn ReadAccess,
-    /// The wanted reference in its canonical form.
-    reference: Option<Cow<'a, str>>,
-    note: Option<SearchText<'a>>,
+    filter: PaymentFilter<'a>,
     /// The page has only rows before this position.
     end: u64,
     reads_left: u64,
@@ -61,18 +57,19 @@ impl ChainIndex {
         reads: u64,
     ) -> io::Result<PaymentsPage> {
         let end = match query.before {
-            Some(PaymentCursor(height, offset)) => {
+            // The unsettled payments of a list are followed by the whole chain at its height.
+            Some(PaymentCursor(height, _, Some(_))) => self.first_row_of(height.next())?,
+            Some(PaymentCursor(height, offset, None)) => {
                 self.first_row_of(height)?.saturating_add(offset).min(self.rows.len())
             }
             None => self.rows.len(),
         };
-        let (reference, note) = (query.reference.as_deref().map(canonical), query.note.as_deref().map(SearchText::new));
+        let filter = PaymentFilter::new(query);
         let (found, examined) = Default::default();
-        let mut search =
-            Search { index: self, query, access, reference, note, end, reads_left: reads, found, examined };
+        let mut search = Search { index: self, query, access, filter, end, reads_left: reads, found, examined };
         let next = match (search.run()?, search.examined) {
             (ControlFlow::Break(()), Some((height, position))) => {
-                Some(PaymentCursor(height, position.saturating_sub(self.first_row_of(height)?)))
+                Some(PaymentCursor(height, position.saturating_sub(self.first_row_of(height)?), None))
             }
             _ => None,
         };
@@ -80,7 +77,7 @@ impl ChainIndex {
             let refunded = self.refunded_by(payment.to, payment.from, payment.id)?;
             payment.refunded = Some(refunded).filter(|refunded| *refunded > Amount::ZERO);
         }
-        Ok(PaymentsPage { height: self.height, payments: search.found, next })
+        Ok(PaymentsPage { height: self.height, payments: search.found, next, gaps: None })
     }
 
     /// Returns the position of the first row that has this height or a greater one, or the end of the file.
@@ -102,7 +99,7 @@ impl ChainIndex {
 
 impl Search<'_> {
     fn run(&mut self) -> Searched {
-        if let Some(reference) = &self.reference
+        if let Some(reference) = &self.filter.reference
             && let Some(position) = self.index.in_chain_before(reference, self.query.before.map(|_| self.end))?
         {
             return self.search_chain(position);
@@ -213,31 +210,14 @@ impl Search<'_> {
 
     /// Returns the payment in a row if it meets the query, and the client may see it. The cheap checks come first.
     fn wanted_payment(&self, row: Row, details: impl FnOnce() -> Option<Details>) -> Option<ListedPayment> {
-        let (Row::Transfer { id, height, amount, sides, time_ms }, query) = (row, self.query) else { return None };
-        if !(query.from_ms..query.to_ms).contains(&time_ms) || !(query.min_amount..=query.max_amount).contains(&amount)
-        {
-            return None;
-        }
-        let details = details().unwrap_or_default();
-        let has_reference = |wanted: &str| details.reference_key().as_deref() == Some(wanted);
-        let has_note = |wanted: &SearchText<'_>| details.note.as_deref().is_some_and(|note| wanted.is_in(note));
-        if !self.reference.as_deref().is_none_or(has_reference) || !self.note.as_ref().is_none_or(has_note) {
-            return None;
-        }
+        let Row::Transfer { id, height, amount, sides, time_ms } = row else { return None };
+        let details = self.filter.covers(time_ms, amount).then(|| details().unwrap_or_default());
+        let details = details.filter(|details| self.filter.accepts(details))?;
         let [debited, credited] =
             sides.map(|side| self.index.accounts.nth(side.account as usize).map(|(name, _)| name));
-        let (debited, credited) = (debited?, credited?);
-        let (from, to) = (self.index.whole_of(debited), self.index.whole_of(credited));
-        let is =
-            |wanted: Option<AccountId>, parties: &[AccountId]| wanted.is_none_or(|wanted| parties.contains(&wanted));
-        // Sites move money between the parts of an account without a payment.
-        let is_wanted = from != to
-            && is(query.account, &[from, debited, to, credited])
-            && is(query.payer, &[from, debited])
-            && is(query.payee, &[to, credited])
-            && (self.access.may_read(debited) || self.access.may_read(credited));
-        let at = (debited != from).then(|| debited.home());
-        is_wanted.then_some(ListedPayment { id, from, at, to, amount, height, time_ms, details, refunded: None })
+        let candidate = Candidate { id, debited: debited?, credited: credited?, amount, time_ms };
+        let payment = self.filter.payment(candidate, |part| self.index.whole_of(part), self.access)?;
+        Some(ListedPayment { height, details, ..payment })
     }
 }
 

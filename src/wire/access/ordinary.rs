@@ -35,7 +35,7 @@ impl OrdinaryAccounts {
     }
 
     /// Returns the account whose rights apply. For a share, this is the account that it belongs to (its purse).
-    pub(super) fn purse_of(&self, account: AccountId) -> AccountId {
+    pub(crate) fn purse_of(&self, account: AccountId) -> AccountId {
         let is_ordinary = account.is_share() && self.accounts.borrow().contains(&account);
         if is_ordinary { account } else { account.purse() }
     }

@@ -6,6 +6,7 @@
 use deunicode::deunicode;
 
 use super::long_numbers::{DIGITS_KEPT, LongNumbers, RoundNumber, may_be_rounded};
+use crate::client::csv::is_error;
 
 /// Maximum length of a changed identifier. Spreadsheets create no longer ones.
 const LENGTH_MAX: usize = 40;
@@ -155,13 +156,6 @@ fn form(text: &str) -> Form {
         _ => {}
     }
     number(text).or_else(|| day(text)).unwrap_or(Form::Other)
-}
-
-/// Returns true for the name of an error, as in #N/A or #REF!, and for a cell that was too narrow.
-pub(super) fn is_error(name: &str) -> bool {
-    let is_shouted = name.trim_start_matches(['¡', '¿']).starts_with(char::is_uppercase) && name.ends_with(['!', '?']);
-    let is_too_wide = name.len() > 2 && name.bytes().all(|byte| byte == b'#');
-    is_shouted && !name.contains(char::is_whitespace) || is_too_wide || matches!(name, "N/A" | "NV" | "N/D" | "N/V")
 }
 
 /// Returns true for a number with an exponent, such as 1.23457E+15 or 5.70E-05.

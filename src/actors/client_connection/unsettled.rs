@@ -1,0 +1,153 @@
+//! Lists the unsettled entries of this node, as payments and as entries of a statement (A7).
+//!
+//! A list is about one height: it has the chain up to there, and the later entries of this node. Blocks may settle some
+//! of these between two pages. They are read from their blocks then, so that the pages skip and repeat nothing.
+
+use std::collections::BTreeMap;
+
+use super::caller::Reads;
+use super::questions::Answerer;
+use super::{Service, failure};
+use crate::ledger::{Action, Details, Entry, Operation};
+use crate::store::index::{Candidate, PaymentFilter};
+use crate::types::{AccountId, Height, Seq};
+use crate::wire::client::{
+    Failure, FailureCode, ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery, StatementEntry, StatementPage,
+    StatementQuery,
+};
+use crate::wire::lists::page_len;
+
+/// Maximum number of blocks that may be settled between the first page of a list and a later one.
+const LATER_BLOCKS_MAX: u64 = 4_096;
+
+/// A page of this node's entries.
+#[derive(Clone, Copy)]
+struct LogWindow {
+    /// Entries that the chain has at this height are left out.
+    height: Height,
+    /// The page has only earlier entries.
+    before: Seq,
+    count: usize,
+}
+
+impl Answerer {
+    /// Returns a page that begins with unsettled payments, and continues with settled ones if it has room.
+    pub(super) async fn unsettled_payments(
+        &self,
+        query: &PaymentsQuery,
+        reads: Reads,
+    ) -> Result<PaymentsPage, Failure> {
+        let (node, ordinary) = (self.service.node, &self.service.ports.ordinary);
+        let (height, before) = match query.before {
+            Some(PaymentCursor(_, _, Some(site))) if site != node => {
+                return Err(failure(FailureCode::NotHome, format!("the position is in the log of {site}; ask it")));
+            }
+            Some(PaymentCursor(height, before, _)) => (height, Seq(before)),
+            None => (self.service.chain_height().await?, Seq(u64::MAX)),
+        };
+        let (filter, count) = (PaymentFilter::new(query), page_len(query.count));
+        let pick = |Operation { id, action }: Operation, time_ms, details: Option<&Details>| {
+            let Action::Transfer { from: debited, to: credited, amount } = action else { return None };
+            let details = filter.covers(time_ms, amount).then(|| details.cloned().unwrap_or_default());
+            let details = details.filter(|details| filter.accepts(details))?;
+            let candidate = Candidate { id, debited, credited, amount, time_ms };
+            let payment = filter.payment(candidate, |part| ordinary.purse_of(part), &reads)?;
+            Some(ListedPayment { height: Height(0), details, is_unsettled: true, ..payment })
+        };
+        let found = self.service.newest_own_entries(LogWindow { height, before, count }, pick).await?;
+        let cursor = PaymentCursor(height, found.keys().next().unwrap_or(&before).0, Some(node));
+        let mut payments: Vec<_> = found.into_values().rev().collect();
+        let mut next = Some(cursor);
+        if payments.len() < count {
+            let count = (count - payments.len()) as u64;
+            let rest = PaymentsQuery { before: Some(cursor), count, ..query.clone() };
+            let settled = self.settled_payments(Box::new(rest), reads).await?;
+            payments.extend(settled.payments);
+            next = settled.next;
+        }
+        Ok(PaymentsPage { height, payments, next, gaps: None })
+    }
+}
+
+impl Service {
+    /// Returns a page of the entries of an account that this node has approved, and that the chain lacks at `height`.
+    pub(super) async fn unsettled_statement(
+        &self,
+        query: &StatementQuery,
+        height: Height,
+    ) -> Result<StatementPage, Failure> {
+        let account = query.account;
+        let is_part =
+            |part: AccountId| part == account || query.is_whole && self.ports.ordinary.purse_of(part) == account;
+        let pick = |Operation { id, action }: Operation, time_ms, details: Option<&Details>| {
+            let new = StatementEntry::new(0);
+            let (part, entry) = match action {
+                _ if !(query.from_ms..query.to_ms).contains(&time_ms) => return None,
+                Action::Open { account: opened } if opened == account => (account, new),
+                Action::Transfer { from, to, amount } => match (is_part(from), is_part(to)) {
+                    (true, false) => (from, StatementEntry { other: Some(to), debit: amount, ..new }),
+                    (false, true) => (to, StatementEntry { other: Some(from), credit: amount, ..new }),
+                    _ => return None,
+                },
+                _ => return None,
+            };
+            let (site, details) = ((part != account).then(|| part.home()), details.cloned());
+            Some(StatementEntry { time_ms: Some(time_ms), id: Some(id), details, site, is_unsettled: true, ..entry })
+        };
+        let (before, count) = (Seq(query.before.unwrap_or(u64::MAX)), page_len(query.count));
+        let found = self.newest_own_entries(LogWindow { height, before, count }, pick).await?;
+        let next = found.keys().next().filter(|_| found.len() == count).map(|seq| seq.0);
+        Ok(StatementPage { entries: found.into_values().rev().collect(), next, ..StatementPage::new(account, height) })
+    }
+
+    /// Returns the results of `pick` for the newest entries of a window for which it has one.
+    async fn newest_own_entries<T>(
+        &self,
+        LogWindow { height, before, count }: LogWindow,
+        pick: impl Fn(Operation, u64, Option<&Details>) -> Option<T>,
+    ) -> Result<BTreeMap<Seq, T>, Failure> {
+        let mut found = BTreeMap::new();
+        let mut visit = |Entry { origin, seq, operation }: Entry, time_ms: Option<u64>, details: Option<&Details>| {
+            if origin == self.node && seq < before {
+                let picked = pick(operation, time_ms.unwrap_or_else(|| operation.id.unix_ms()), details);
+                found.extend(picked.map(|picked| (seq, picked)));
+                if found.len() > count {
+                    found.pop_first();
+                }
+            }
+        };
+        // The log is read first. An entry that leaves it in the meantime is in one of the blocks.
+        let mut from = Seq(0);
+        while from < before {
+            let (entries, extras) = self.log_page(from).await?;
+            let Some(last) = entries.last() else { break };
+            from = last.seq.next();
+            for (entry, time_ms) in entries.iter().zip(extras.times_ms()) {
+                visit(*entry, time_ms, extras.details(entry.seq));
+            }
+        }
+        let (mut passed, end) = (height, self.chain_height().await?);
+        check_distance(height, end)?;
+        while passed < end {
+            let blocks = self.blocks(passed.next(), end).await?;
+            passed = blocks.last().map_or(end, |block| block.height());
+            for (entry, time_ms, details) in blocks.iter().flat_map(|block| block.entries()) {
+                visit(entry, time_ms, details);
+            }
+        }
+        Ok(found)
+    }
+
+    async fn chain_height(&self) -> Result<Height, Failure> {
+        Ok(self.account(AccountId::of_node(self.node)).await?.height)
+    }
+}
+
+/// Checks that a list that began at `height` can continue now that the chain ends with the block `end`.
+fn check_distance(height: Height, end: Height) -> Result<(), Failure> {
+    match end.0.checked_sub(height.0) {
+        Some(0..=LATER_BLOCKS_MAX) => Ok(()),
+        Some(_) => Err(failure(FailureCode::BadCall, "this list of unsettled entries is outdated; begin it again")),
+        None => Err(failure(FailureCode::NotReady, format!("this node is at height {end}, the list at {height}"))),
+    }
+}

@@ -1,0 +1,100 @@
+//! The columns of accounts, payments and reports, which the command line prints and HTTP offers as downloads.
+
+use std::borrow::Cow;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use super::Dialect;
+use crate::client::{ListedAccount, ListedPayment, PeriodReport, PeriodSums, ReportLine};
+use crate::types::{AccountId, Unit};
+
+/// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.
+pub(crate) fn time_in(zone: &TimeZone, unix_ms: u64) -> String {
+    let time = i64::try_from(unix_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    time.unwrap_or(Timestamp::MAX).to_zoned(zone.clone()).strftime("%Y-%m-%d %H:%M:%S").to_string()
+}
+
+/// Number of the columns of figures that every report has. In a table, the unit follows them.
+const FIXED_FIGURES: usize = 4;
+
+impl PeriodReport {
+    /// Returns the title of the column with the names of the lines.
+    pub(crate) fn name_title(&self) -> &'static str {
+        if self.query.by_site { "site" } else { "account" }
+    }
+
+    /// Returns the figures of a line, each with the title of its column.
+    pub(crate) fn figures(&self, sums: &PeriodSums) -> Vec<(&'static str, i128)> {
+        let mut figures =
+            vec![("before", sums.before), ("credits", sums.credits), ("debits", sums.debits), ("after", sums.after())];
+        if self.query.unsettled {
+            figures
+                .extend([("unsettled_credits", sums.unsettled_credits), ("unsettled_debits", sums.unsettled_debits)]);
+        }
+        figures
+    }
+
+    /// Returns the cells of a row in their order. Only a bank with several units has a column for them.
+    fn cells<T>(&self, name: T, figures: impl Iterator<Item = T>, unit: T) -> Vec<T> {
+        let mut cells: Vec<_> = std::iter::once(name).chain(figures).collect();
+        if !self.units.further().is_empty() {
+            cells.insert(1 + FIXED_FIGURES, unit);
+        }
+        cells
+    }
+}
+
+impl Dialect {
+    pub(crate) fn accounts_header(self) -> String {
+        self.header(["account", "state", "total", "held", "unit"])
+    }
+
+    pub(crate) fn account_row(self, listed: &ListedAccount) -> String {
+        let unit = Unit::of(listed.account);
+        let [total, held] = [listed.total, listed.held].map(|amount| self.sum(unit, amount.units().into()));
+        self.row([self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name())])
+    }
+
+    pub(crate) fn payments_header(self, zone: &TimeZone) -> String {
+        let time = if zone.iana_name() == Some("UTC") { "time_utc" } else { "time" };
+        let others = "from at to amount unit reference note refund_of refunded id height status";
+        self.header(std::iter::once(time).chain(others.split(' ')))
+    }
+
+    pub(crate) fn payment_row(self, payment: &ListedPayment, zone: &TimeZone) -> String {
+        let ListedPayment { id, from, at, to, amount, height, time_ms, details, refunded, is_unsettled } = payment;
+        let unit = Unit::of(*from);
+        let text = |text: Option<String>| Cow::from(self.text(&text.unwrap_or_default()).into_owned());
+        self.row([
+            time_in(zone, *time_ms).into(),
+            self.account(*from),
+            text(Some(at.unwrap_or(from.home()).to_string())),
+            self.account(*to),
+            self.sum(unit, amount.units().into()),
+            self.text(unit.name()),
+            self.text(details.reference.as_deref().unwrap_or_default()),
+            self.text(details.note.as_deref().unwrap_or_default()),
+            text(details.refund_of.map(|id| id.to_string())),
+            self.sum(unit, refunded.unwrap_or_default().units().into()),
+            text(Some(id.to_string())),
+            if *is_unsettled { "".into() } else { height.to_string().into() },
+            if *is_unsettled { "unsettled" } else { "settled" }.into(),
+        ])
+    }
+
+    pub(crate) fn report_header(self, report: &PeriodReport) -> String {
+        let titles = report.figures(&PeriodSums::default()).into_iter().map(|(title, _)| title);
+        self.header(report.cells(report.name_title(), titles, "unit"))
+    }
+
+    pub(crate) fn report_row(self, report: &PeriodReport, ReportLine { name, unit, sums }: &ReportLine) -> String {
+        let figures = report.figures(sums).into_iter().map(|(_, figure)| -> Cow<'_, str> { self.sum(*unit, figure) });
+        self.row(report.cells(self.text(name), figures, unit.name().into()))
+    }
+
+    /// Returns the cell of an account. It is written in full, because spreadsheets take some names of nodes for dates.
+    fn account(self, account: AccountId) -> Cow<'static, str> {
+        self.text(&format!("{}@{}", account.name(), account.home())).into_owned().into()
+    }
+}

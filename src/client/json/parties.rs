@@ -1,0 +1,35 @@
+//! The accounts and sites behind the names of shares.
+
+use serde::Serialize;
+
+use crate::types::{AccountId, NodeId};
+
+/// Payer and payee as lists name them. The fields are absent if `from` and `to` are accounts at their homes.
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Parties))]
+pub(crate) struct PartiesJson {
+    /// If `from` is a share, such as `alice..A@B`: its account, `alice@A`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from_account: Option<AccountId>,
+    /// If `from` is a share: the site that pays, `B`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    at: Option<NodeId>,
+    /// If `to` is a share: its account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to_account: Option<AccountId>,
+    /// If `to` is a share: the site that gets the money.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    to_at: Option<NodeId>,
+}
+
+impl PartiesJson {
+    pub(super) fn new(from: Option<AccountId>, to: Option<AccountId>) -> Self {
+        let ((from_account, at), (to_account, to_at)) = (split_share(from), split_share(to));
+        Self { from_account, at, to_account, to_at }
+    }
+}
+
+/// Returns the account and the site of a share, and nothing for any other account.
+pub(super) fn split_share(part: Option<AccountId>) -> (Option<AccountId>, Option<NodeId>) {
+    part.filter(|part| part.is_share()).map(|share| (share.purse(), share.home())).unzip()
+}

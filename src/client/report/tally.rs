@@ -1,0 +1,100 @@
+//! Adds up the entries of a chain for a report.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::{PeriodSums, ReportLine};
+use crate::ledger::{Action, Block, Change, Entry, Genesis};
+use crate::types::{AccountId, Amount, Unit, UnitTable};
+
+/// The name of the line out of which new money is paid. No account or site can have it.
+const NEW_MONEY: &str = "(new money)";
+
+/// The sums of all accounts for a period, as far as the chain was read.
+pub(super) struct PeriodTally {
+    period_ms: Range<u64>,
+    by_account: BTreeMap<AccountId, PeriodSums>,
+    /// All accounts of the bank.
+    opened: BTreeSet<AccountId>,
+    /// The money that was created in the period, by the account that got it.
+    created: BTreeMap<AccountId, i128>,
+}
+
+/// The columns in which a transfer counts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Booking {
+    Settled,
+    Unsettled,
+}
+
+impl PeriodTally {
+    pub(super) fn new(genesis: &Genesis, period_ms: Range<u64>) -> Self {
+        let sums = |opening: Amount| PeriodSums { before: opening.units().into(), ..PeriodSums::default() };
+        let by_account = genesis.opening().iter().map(|(account, opening)| (*account, sums(*opening))).collect();
+        Self { period_ms, by_account, opened: genesis.opening().keys().copied().collect(), created: BTreeMap::new() }
+    }
+
+    pub(super) fn add_block(&mut self, block: &Block) {
+        if let Some(Change::Supply(more)) = block.change() {
+            let (time_ms, amount) = (more.id.unix_ms(), i128::from(more.added().units()));
+            self.book(more.to, time_ms, amount, Booking::Settled);
+            *self.created.entry(more.to).or_default() += if self.period_ms.contains(&time_ms) { amount } else { 0 };
+        }
+        for (entry, time_ms, _) in block.entries() {
+            self.add_entry(&entry, time_ms, Booking::Settled);
+        }
+    }
+
+    pub(super) fn add_unsettled(&mut self, entry: &Entry, time_ms: Option<u64>) {
+        self.add_entry(entry, time_ms, Booking::Unsettled);
+    }
+
+    fn add_entry(&mut self, entry: &Entry, time_ms: Option<u64>, booking: Booking) {
+        let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
+        match entry.operation.action {
+            Action::Open { account } => drop(self.opened.insert(account)),
+            Action::Transfer { from, to, amount } if self.purse_of(from) != self.purse_of(to) => {
+                self.book(from, time_ms, -i128::from(amount.units()), booking);
+                self.book(to, time_ms, amount.units().into(), booking);
+            }
+            _ => {}
+        }
+    }
+
+    /// Adds a credit to an account, or a debit if `amount` is negative.
+    fn book(&mut self, account: AccountId, time_ms: u64, amount: i128, booking: Booking) {
+        let (none, credits, debits) = (PeriodSums::default(), amount.max(0), (-amount).max(0));
+        let booked = match booking {
+            _ if time_ms < self.period_ms.start => PeriodSums { before: amount, ..none },
+            _ if time_ms >= self.period_ms.end => return,
+            Booking::Settled => PeriodSums { credits, debits, ..none },
+            Booking::Unsettled => {
+                PeriodSums { credits, debits, unsettled_credits: credits, unsettled_debits: debits, ..none }
+            }
+        };
+        self.by_account.entry(account).or_default().add(&booked);
+    }
+
+    /// Returns the purse of a share: the account of whose money the share is one site's part. An account with the name
+    /// of a share is one only if that account exists (S1).
+    fn purse_of(&self, account: AccountId) -> AccountId {
+        Some(account.purse()).filter(|whole| self.opened.contains(whole)).unwrap_or(account)
+    }
+
+    /// Returns the lines of one of these units that have any sums.
+    pub(super) fn lines(&self, by_site: bool, units: &UnitTable, unit: Unit) -> Vec<ReportLine> {
+        let mut by_name: BTreeMap<String, PeriodSums> = BTreeMap::new();
+        for (account, sums) in self.by_account.iter().filter(|(account, _)| units.of(**account) == unit) {
+            let account = self.purse_of(*account);
+            let name =
+                if by_site { account.home().to_string() } else { format!("{}@{}", account.name(), account.home()) };
+            by_name.entry(name).or_default().add(sums);
+        }
+        // New money is paid out of a line of its own, so that each credit has its debit.
+        let created = self.created.iter().filter(|(account, _)| units.of(**account) == unit).map(|(_, sum)| sum).sum();
+        let created = PeriodSums { before: created, debits: created, ..PeriodSums::default() };
+        let all = by_name.into_iter().chain([(NEW_MONEY.to_owned(), created)]);
+        let with_sums = all.filter(|(_, sums)| *sums != PeriodSums::default());
+        with_sums.map(|(name, sums)| ReportLine { name, unit, sums }).collect()
+    }
+}

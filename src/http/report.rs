@@ -1,0 +1,136 @@
+//! Requests for the report of a period.
+
+use std::time::Duration;
+
+use actix_web::{HttpResponse, get, web};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use utoipa::{IntoParams, ToSchema};
+
+use super::answer::{NumberParam, Problem, Problems};
+use super::clients::HttpCaller;
+use super::queries::Queries;
+use super::tables::{TableParams, attachment, lines};
+use super::waiting::TimeoutParams;
+use crate::client::json::{GapsJson, ReportLineJson};
+use crate::client::{FromNode, PeriodReport, ReportQuery};
+use crate::types::{Height, NodeId};
+use crate::wire::client::CallBody;
+
+/// Permits for reports in progress. Each keeps a store busy, and has all accounts in memory.
+static REPORTS: Semaphore = Semaphore::const_new(2);
+
+/// The subject of each line.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+enum LinesBy {
+    #[default]
+    Account,
+    Site,
+}
+
+/// Parameters of a report.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ReportParams {
+    /// Beginning of the period, in milliseconds since 1970.
+    #[param(value_type = u64)]
+    from_ms: NumberParam,
+    /// End of the period, in milliseconds since 1970. Entries of this time are excluded.
+    #[param(value_type = u64)]
+    to_ms: NumberParam,
+    /// A line for each account, or for all accounts of each site.
+    #[serde(default)]
+    #[param(inline, default = "account")]
+    by: LinesBy,
+    /// Also counts the entries that this node has approved, and that no block has yet.
+    #[serde(default)]
+    #[param(default = false)]
+    unsettled: bool,
+}
+
+/// The sums of a period.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Report)]
+pub(super) struct ReportResponse {
+    /// Beginning of the period.
+    from_ms: u64,
+    /// End of the period.
+    to_ms: u64,
+    /// Height of the chain that the report covers.
+    height: Height,
+    /// The node whose chain was read.
+    node: NodeId,
+    /// Present if that node lacks links or blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
+    /// The lines that have a balance or a payment, ordered by unit and then by name.
+    lines: Vec<ReportLineJson>,
+    /// The sums of all lines, for each unit.
+    totals: Vec<ReportLineJson>,
+}
+
+/// Sums up all accounts for a period: balance before, credits, debits, balance after.
+///
+/// The whole chain is read for that, so the caller needs the right to read all accounts, and the timeout is for each
+/// page of the chain. Transfers between the sites of an account are left out.
+#[utoipa::path(
+    tag = "accounts",
+    params(ReportParams, TimeoutParams),
+    responses((status = 200, description = "The report.", body = ReportResponse), Problems)
+)]
+#[get("/report")]
+pub(super) async fn get_report(
+    caller: HttpCaller,
+    params: Queries<ReportParams, TimeoutParams>,
+) -> Result<web::Json<ReportResponse>, Problem> {
+    let FromNode { node, told: report } = make_report(&caller, &params.0, params.1.within_ms.0).await?;
+    Ok(web::Json(ReportResponse {
+        from_ms: report.query.period_ms.start,
+        to_ms: report.query.period_ms.end,
+        height: report.height,
+        node,
+        incomplete: GapsJson::of(node, report.gaps.as_ref()),
+        lines: report.lines.iter().map(|line| ReportLineJson::new(&report, line)).collect(),
+        totals: ReportLineJson::totals(&report),
+    }))
+}
+
+/// Returns the lines of a report as CSV.
+///
+/// The header `Paxbank-Incomplete` is present if the node lacks links or blocks.
+#[utoipa::path(
+    tag = "accounts",
+    params(ReportParams, TableParams),
+    responses((status = 200, description = "The table.", body = String, content_type = "text/csv"), Problems)
+)]
+#[get("/report.csv")]
+pub(super) async fn download_report(
+    caller: HttpCaller,
+    params: Queries<ReportParams, TableParams>,
+) -> Result<HttpResponse, Problem> {
+    let (dialect, _) = params.1.form()?;
+    let FromNode { node, told: report } = make_report(&caller, &params.0, params.1.within_ms.0).await?;
+    let rows = report.lines.iter().map(|line| dialect.report_row(&report, line));
+    let table = lines(std::iter::once(dialect.report_header(&report)).chain(rows));
+    Ok(attachment("report", node, report.gaps.as_ref()).body(table))
+}
+
+async fn make_report(
+    caller: &HttpCaller,
+    &ReportParams { from_ms, to_ms, by, unsettled }: &ReportParams,
+    within: Duration,
+) -> Result<FromNode<PeriodReport>, Problem> {
+    if from_ms.0 > to_ms.0 {
+        return Err(Problem::usage("from_ms is after to_ms; give the earlier time first"));
+    }
+    // A caller without the right must not take a permit.
+    caller.check(&CallBody::Genesis { after: None })?;
+    let Ok(Ok(_permit)) = timeout(within, REPORTS.acquire()).await else {
+        return Err(Problem::busy("other reports are in progress; retry"));
+    };
+    let query = ReportQuery { period_ms: from_ms.0..to_ms.0, by_site: by == LinesBy::Site, unsettled };
+    Ok(caller.client().await?.report(&query, within).await?)
+}

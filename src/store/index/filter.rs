@@ -1,0 +1,68 @@
+//! The conditions of a list of payments, for the rows of the index and for the entries of a log.
+
+use std::borrow::Cow;
+
+use super::names::ReadAccess;
+use crate::ledger::Details;
+use crate::ledger::details::canonical;
+use crate::types::text::SearchText;
+use crate::types::{AccountId, Amount, TransferId};
+use crate::wire::client::{ListedPayment, PaymentsQuery};
+
+/// A query for payments, prepared for many comparisons.
+pub(crate) struct PaymentFilter<'a> {
+    query: &'a PaymentsQuery,
+    /// The wanted reference in its canonical form.
+    pub(super) reference: Option<Cow<'a, str>>,
+    note: Option<SearchText<'a>>,
+}
+
+/// A transfer that a list may have.
+pub(crate) struct Candidate {
+    pub(crate) id: TransferId,
+    pub(crate) debited: AccountId,
+    pub(crate) credited: AccountId,
+    pub(crate) amount: Amount,
+    pub(crate) time_ms: u64,
+}
+
+impl<'a> PaymentFilter<'a> {
+    pub(crate) fn new(query: &'a PaymentsQuery) -> Self {
+        let (reference, note) = (query.reference.as_deref().map(canonical), query.note.as_deref().map(SearchText::new));
+        Self { query, reference, note }
+    }
+
+    /// Returns true if a time and an amount meet the query. This check is cheap, so it comes first.
+    pub(crate) fn covers(&self, time_ms: u64, amount: Amount) -> bool {
+        let PaymentsQuery { from_ms, to_ms, min_amount, max_amount, .. } = *self.query;
+        (from_ms..to_ms).contains(&time_ms) && (min_amount..=max_amount).contains(&amount)
+    }
+
+    /// Returns true if details meet the query.
+    pub(crate) fn accepts(&self, details: &Details) -> bool {
+        let has_reference = |wanted: &str| details.reference_key().as_deref() == Some(wanted);
+        let has_note = |wanted: &SearchText<'_>| details.note.as_deref().is_some_and(|note| wanted.is_in(note));
+        self.reference.as_deref().is_none_or(has_reference) && self.note.as_ref().is_none_or(has_note)
+    }
+
+    /// Returns a transfer as a payment without details if its accounts meet the query, and the client may see it.
+    /// `whole_of` returns the account that a share belongs to.
+    pub(crate) fn payment(
+        &self,
+        Candidate { id, debited, credited, amount, time_ms }: Candidate,
+        whole_of: impl Fn(AccountId) -> AccountId,
+        access: &dyn ReadAccess,
+    ) -> Option<ListedPayment> {
+        let (from, to) = (whole_of(debited), whole_of(credited));
+        let is =
+            |wanted: Option<AccountId>, parties: &[AccountId]| wanted.is_none_or(|wanted| parties.contains(&wanted));
+        // Sites move money between the parts of an account without a payment.
+        let is_wanted = from != to
+            && is(self.query.account, &[from, debited, to, credited])
+            && is(self.query.payer, &[from, debited])
+            && is(self.query.payee, &[to, credited])
+            && (access.may_read(debited) || access.may_read(credited));
+        let at = (debited != from).then(|| debited.home());
+        is_wanted.then(|| ListedPayment { at, time_ms, ..ListedPayment::new(id, from, to, amount) })
+    }
+}
