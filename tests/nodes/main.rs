@@ -24,6 +24,7 @@ mod deadlines;
 mod decimals;
 mod demo;
 mod disasters;
+mod feed;
 mod first_uses;
 mod followers;
 mod growing;

@@ -1,18 +1,22 @@
-//! `paxbank follow`: prints new blocks as they are settled, or sends their payments to a URL.
+//! `paxbank follow`: prints new blocks or their payments as they are settled, or sends the payments to a URL.
 
 mod endpoint;
+mod event;
 mod headers;
+mod lines;
 mod position;
 mod secrets;
 mod webhook;
 
 use std::num::NonZeroU64;
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use clap::Args;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
+use self::lines::{LinesArgs, LinesSetup, PaymentLines};
 use self::webhook::{Webhook, WebhookArgs, WebhookSetup};
 use super::balance::warn_of_unknown;
 use super::feed::{ChainFollower, FollowError};
@@ -21,12 +25,15 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, count, remark, say};
 use crate::client::Client;
 use crate::client::render::block_json;
+use crate::ledger::Block;
 use crate::types::Height;
 
 const EXAMPLES: &str = "Examples:
   paxbank follow                       from now on, until Ctrl-C
   paxbank follow --from 1              everything
   paxbank follow --from 1 --count 10 | jq .entries
+  paxbank follow --payments --from 1 --position feed.position >> payments.jsonl
+  paxbank follow --payments --after msg_23016ec9a41b77d0_12_0
   paxbank follow --post https://shop.example/paid --secret-file secret --position shop.position
   paxbank follow --position shop.position --skip msg_23016ec9a41b77d0_12_0";
 
@@ -35,11 +42,15 @@ Each block is one line of JSON, in the form that paxbank chain --output json giv
 left out, none comes twice, and each block is checked to follow on the one before. If a node fails, others are asked.
 If all are down, the command reports that on stderr and resumes as soon as one is back.
 
+With --payments, each line is a payment, without the moves between the sites of an account. A reader that stores the
+position of each line with it, and continues --after the last one, gets each payment once. The file of --position only
+records what was printed: after a kill a line can come twice, and lines that a pipe still held are not printed again.
+
 With --post, each payment is one request, in the order of the chain. It is repeated until the receiver answers 2xx, also
 after a restart of either side, so it can arrive twice: with the same header webhook-id. docs/webhooks.md has a receiver.
 A payment that the receiver rejects holds up all later ones, until it is accepted, or left out with --skip.
 
-Exit status: 0 after Ctrl-C, SIGTERM or --count blocks, or when its output is closed; 1 the receiver answered 410, 2
+Exit status: 0 after Ctrl-C, SIGTERM or --count, or when its output is closed; 1 the receiver answered 410, 2
 wrong use, 3 no node reachable at the start, 5 a block does not follow on the one before.";
 
 /// Longest pause between two requests while no node answers.
@@ -49,19 +60,21 @@ const EVERY_MAX: Duration = Duration::from_secs(60);
 /// How long to look for a node at the start.
 const START_WITHIN: Duration = Duration::from_secs(10);
 
-/// Prints new blocks as they are settled, each as a line of JSON; or sends their payments as webhooks.
+/// Prints new blocks or payments as they are settled, each as a line of JSON; or sends the payments as webhooks.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Follow {
     /// The first block [default: the one after the end of the longest chain].
     #[arg(long, value_name = "HEIGHT", value_parser = count::<NonZeroU64>)]
     from: Option<NonZeroU64>,
-    /// How many blocks to print [default: no end].
+    /// How many blocks to print, or with --payments how many payments [default: no end].
     #[arg(long, value_name = "COUNT", value_parser = count::<NonZeroU64>)]
     count: Option<NonZeroU64>,
     /// How long to wait before asking again if there was no new block: 10ms to 1m.
     #[arg(long, value_name = "TIME", default_value = "200ms", value_parser = every)]
     every: Duration,
+    #[command(flatten)]
+    lines: LinesArgs,
     #[command(flatten)]
     webhook: WebhookArgs,
     #[command(flatten)]
@@ -74,6 +87,36 @@ fn every(text: &str) -> Result<Duration, String> {
         every if every < EVERY_MIN => Err("that interval is too short; give 10ms or more".to_owned()),
         every if every > EVERY_MAX => Err("that interval is too long; give 1m or less".to_owned()),
         every => Ok(every),
+    }
+}
+
+/// The destination of the blocks.
+enum Destination {
+    BlockLines,
+    PaymentLines(Box<PaymentLines>),
+    Webhook(Box<Webhook>),
+}
+
+impl Destination {
+    /// Fails if the position comes from a block after `end`, the last block that any node has.
+    fn check_end(&self, end: Height) -> Result<(), Failure> {
+        match self {
+            Self::BlockLines => Ok(()),
+            Self::PaymentLines(lines) => lines.check_end(end),
+            Self::Webhook(webhook) => webhook.check_end(end),
+        }
+    }
+
+    /// Passes a block on. Blocks before `first` are only compared with the position. Breaks when nothing is `left`.
+    async fn take(&mut self, block: &Block, first: Height, left: &mut Option<u64>) -> Result<ControlFlow<()>, Failure> {
+        match self {
+            Self::PaymentLines(lines) => return lines.print_block(block, left),
+            Self::Webhook(webhook) => webhook.deliver_block(block).await?,
+            Self::BlockLines if block.height() >= first => say(&block_json(block).to_string()),
+            Self::BlockLines => {}
+        }
+        *left = left.map(|left| left - u64::from(block.height() >= first));
+        Ok(if *left == Some(0) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     }
 }
 
@@ -94,7 +137,7 @@ impl Follow {
     }
 
     async fn follow(&self, client: Client) -> Result<(), Failure> {
-        let (mut feed, first, mut webhook) = self.begin(client).await?;
+        let (mut feed, first, mut destination) = self.begin(client).await?;
         let (mut left, mut pause, mut is_disconnected) = (self.count.map(NonZeroU64::get), self.every, false);
         let mut is_wait_reported = false;
         loop {
@@ -115,8 +158,8 @@ impl Follow {
                 remark(format_args!("resuming with block {}", feed.next()));
             }
             if blocks.is_empty() {
-                if let Some((webhook, end)) = webhook.as_ref().zip(feed.certain_end()) {
-                    webhook.check_end(end)?;
+                if let Some(end) = feed.certain_end() {
+                    destination.check_end(end)?;
                 }
                 if let Some(end) = feed.end().filter(|end| end.next() < first && !is_wait_reported) {
                     is_wait_reported = true;
@@ -129,17 +172,7 @@ impl Follow {
             }
             for block in blocks.iter() {
                 feed.step(block)?;
-                if let Some(webhook) = &mut webhook {
-                    webhook.deliver_block(block).await?;
-                }
-                if block.height() < first {
-                    continue;
-                }
-                if webhook.is_none() {
-                    say(&block_json(block).to_string());
-                }
-                left = left.map(|left| left - 1);
-                if left == Some(0) {
+                if destination.take(block, first, &mut left).await?.is_break() {
                     return Ok(());
                 }
                 // Lets the task notice a signal between two lines, even if there are many blocks.
@@ -148,10 +181,12 @@ impl Follow {
         }
     }
 
-    /// Returns a reader of the chain, the height of the first block to print, and the sender of webhooks.
-    async fn begin(&self, client: Client) -> Result<(ChainFollower, Height, Option<Webhook>), Failure> {
+    /// Returns a reader of the chain, the height of the first block to print, and its destination.
+    async fn begin(&self, client: Client) -> Result<(ChainFollower, Height, Destination), Failure> {
         let setup = self.webhook.open()?;
-        let resumed = setup.as_ref().and_then(WebhookSetup::resumes_at).map(|height| height.0);
+        let lines = self.lines.open(self.webhook.position.as_deref())?;
+        let resumed = setup.as_ref().and_then(WebhookSetup::resumes_at);
+        let resumed = resumed.or(lines.as_ref().and_then(LinesSetup::resumes_at)).map(|height| height.0);
         let (next, tip, first) = match resumed.or(self.from.map(NonZeroU64::get)) {
             Some(first) => {
                 client.nodes(START_WITHIN).await?;
@@ -170,11 +205,15 @@ impl Follow {
                 (next, Some(tip), next)
             }
         };
-        let mut webhook = None;
-        if let Some(setup) = setup {
-            webhook = Some(setup.begin(&client, first, tip).await?);
-            warn_of_unknown(&client, self.webhook.accounts.iter().copied()).await;
-        }
-        Ok((ChainFollower::new(client, next, tip), first, webhook))
+        let destination = match (setup, lines) {
+            (Some(setup), _) => Destination::Webhook(Box::new(setup.begin(&client, first, tip).await?)),
+            (None, Some(lines)) => {
+                let bank = client.cluster().expect("a node has answered");
+                Destination::PaymentLines(Box::new(lines.begin(bank, (first, tip), &self.webhook.accounts)?))
+            }
+            (None, None) => Destination::BlockLines,
+        };
+        warn_of_unknown(&client, self.webhook.accounts.iter().copied()).await;
+        Ok((ChainFollower::new(client, next, tip), first, destination))
     }
 }

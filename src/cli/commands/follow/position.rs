@@ -1,4 +1,4 @@
-//! The file in which `paxbank follow --post` keeps its position in the chain.
+//! The file in which `paxbank follow` keeps its position among the payments of the chain.
 //!
 //! The file is one line of a fixed length within one sector, which is overwritten in place. It is not synced after a
 //! delivery: a power failure leaves an older position, which only repeats payments.
@@ -40,6 +40,41 @@ pub(super) struct ChainPosition {
 }
 
 impl ChainPosition {
+    /// Returns the position of an earlier run, which must have the same cluster id. Without one, returns the beginning
+    /// of the block `first`, with the hash of its parent if that is known.
+    pub(super) fn resume(
+        stored: Option<Self>,
+        bank: Hash,
+        first: Height,
+        parent: Option<Hash>,
+    ) -> Result<Self, Failure> {
+        match stored {
+            Some(stored) if stored.bank != bank => Err(another_bank(&format!("their cluster id is {}", bank.short()))),
+            Some(stored) => Ok(stored),
+            None => {
+                Ok(Self { bank, height: first, entry: 0, hash: parent, old_ids_to: Some(Height(0)), rejected: None })
+            }
+        }
+    }
+
+    /// Fails if the position comes from a block after `end`, the last block that any node has.
+    pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
+        let passed = self.passed_height();
+        match self.hash.is_some() && end < passed {
+            true => Err(another_bank(&format!("it has passed block {passed}, and their chain ends with block {end}"))),
+            false => Ok(()),
+        }
+    }
+
+    /// Compares the next block of the chain with the position. Returns true if it may have entries to deliver.
+    pub(super) fn reach(&mut self, block: &Block) -> Result<bool, Failure> {
+        let height = block.height();
+        if height == self.passed_height() && *self.hash.get_or_insert(block.hash()) != block.hash() {
+            return Err(another_bank(&format!("they have another block {height}")));
+        }
+        Ok(height >= self.height)
+    }
+
     /// Returns the height of the last block that is delivered, wholly or in part.
     pub(super) fn passed_height(&self) -> Height {
         Height(self.height.0 - u64::from(self.entry == 0))
@@ -62,6 +97,13 @@ impl ChainPosition {
         let hash = if is_old { self.bank } else { block.hash() };
         format!("msg_{:.16}_{}_{entry}", hash.to_string(), block.height())
     }
+}
+
+fn another_bank(evidence: &str) -> Failure {
+    Failure::usage(format!(
+        "the file of --position belongs to another bank than these nodes: {evidence}. A bank that was restored or begun \
+         anew counts its blocks anew: give a new file, and --from 1"
+    ))
 }
 
 /// A position file, locked for this process.

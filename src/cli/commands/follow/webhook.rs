@@ -13,14 +13,14 @@ use tokio::time::{Instant, sleep_until};
 use url::Url;
 
 use super::endpoint::{Endpoint, ResponseHead, parse_url};
+use super::event::payment_event;
 use super::headers::read_headers;
 use super::position::{ChainPosition, PositionFile, request_skip};
 use super::secrets::WebhookSecrets;
 use crate::cli::{Failure, Report, count, remark};
 use crate::client::Client;
-use crate::client::json::{self, EntryJson};
 use crate::client::render::{action_text, details_text};
-use crate::ledger::{Action, Block};
+use crate::ledger::Block;
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Hash, Height};
 use crate::wire::client::Status;
@@ -36,7 +36,8 @@ const SKIP_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The flags for webhooks.
 #[derive(Args)]
-#[command(group(ArgGroup::new("sender").args(["post", "skip"])))]
+#[command(group(ArgGroup::new("sender").args(["post", "skip", "payments"])))]
+#[command(group(ArgGroup::new("receiver").args(["post", "payments"])))]
 pub(super) struct WebhookArgs {
     /// Print nothing, and send each settled payment to this http or https URL, signed as Standard Webhooks describes.
     #[arg(long, value_name = "URL", value_parser = parse_url, requires_all = ["secret_file", "position"])]
@@ -47,12 +48,12 @@ pub(super) struct WebhookArgs {
     /// A file with further headers of each request, one on each line, such as Authorization: Bearer TOKEN.
     #[arg(long, value_name = "FILE", requires = "post")]
     header_file: Option<PathBuf>,
-    /// A file that records how far the payments were delivered. If it exists, the command continues there, whatever
-    /// --from says.
+    /// A file that records how far the payments were delivered or printed. If it exists, the command continues there,
+    /// whatever --from says.
     #[arg(long, value_name = "FILE", requires = "sender")]
-    position: Option<PathBuf>,
-    /// Send only payments into or out of this account. May be repeated [default: all accounts].
-    #[arg(long = "account", value_name = "ACCOUNT", requires = "post")]
+    pub(super) position: Option<PathBuf>,
+    /// Only payments into or out of this account. May be repeated [default: all accounts].
+    #[arg(long = "account", value_name = "ACCOUNT", requires = "receiver")]
     pub(super) accounts: Vec<AccountId>,
     /// Give payments up to this block the ids that paxbank 0.4.0 gave them [default: as the position file says].
     #[arg(long, value_name = "HEIGHT", value_parser = count::<u64>, requires = "post")]
@@ -109,7 +110,7 @@ impl WebhookArgs {
         let headers = self.header_file.as_deref().map(read_headers).transpose().map_err(Failure::usage)?;
         let endpoint = Endpoint::new(url.clone(), headers.unwrap_or_default()).map_err(Failure::usage)?;
         let (file, stored) = PositionFile::open(path)?;
-        let accounts = self.accounts.iter().map(|account| account.purse()).collect();
+        let accounts = self.accounts.clone();
         Ok(Some(WebhookSetup { endpoint, secrets, accounts, file, stored, old_ids_to: self.old_ids_to.map(Height) }))
     }
 }
@@ -125,15 +126,10 @@ impl WebhookSetup {
     pub(super) async fn begin(self, client: &Client, first: Height, parent: Option<Hash>) -> Result<Webhook, Failure> {
         let Self { endpoint, secrets, accounts, mut file, stored, old_ids_to } = self;
         let bank = client.cluster().expect("a node has answered");
-        let new =
-            ChainPosition { bank, height: first, entry: 0, hash: parent, old_ids_to: Some(Height(0)), rejected: None };
         if stored.is_none() {
             file.forget_skip();
         }
-        let mut position = stored.unwrap_or(new);
-        if position.bank != bank {
-            return Err(another_bank(&format!("their cluster id is {}", bank.short())));
-        }
+        let mut position = ChainPosition::resume(stored, bank, first, parent)?;
         position.old_ids_to = match old_ids_to.or(position.old_ids_to) {
             Some(last) => Some(last),
             None => Some(last_block_of_old_sender(client, &position).await?),
@@ -159,45 +155,25 @@ async fn last_block_of_old_sender(client: &Client, position: &ChainPosition) -> 
     Ok(last)
 }
 
-fn another_bank(evidence: &str) -> Failure {
-    Failure::usage(format!(
-        "the file of --position belongs to another bank than these nodes: {evidence}. A bank that was restored or begun \
-         anew counts its blocks anew: give a new file, and --from 1"
-    ))
-}
-
 impl Webhook {
     /// Fails if the position comes from a block after `end`, the last block that any node has.
     pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
-        let passed = self.position.passed_height();
-        match self.position.hash.is_some() && end < passed {
-            true => Err(another_bank(&format!("it has passed block {passed}, and their chain ends with block {end}"))),
-            false => Ok(()),
-        }
+        self.position.check_end(end)
     }
 
     /// Delivers the payments of the next block that an earlier run has not delivered. Of the block before the position,
     /// only the hash is checked.
     pub(super) async fn deliver_block(&mut self, block: &Block) -> Result<(), Failure> {
-        let height = block.height();
-        if height == self.position.passed_height() && self.position.hash.is_some_and(|hash| hash != block.hash()) {
-            return Err(another_bank(&format!("they have another block {height}")));
-        }
-        if height < self.position.height {
-            if height == self.position.passed_height() {
-                self.position.hash = Some(block.hash());
-            }
+        if !self.position.reach(block)? {
             return self.file.write(&self.position);
         }
         for (index, (entry, time_ms, details)) in block.entries().enumerate().skip(self.position.entry) {
-            let Some((from, to)) = self.parties(&entry.operation.action) else { continue };
-            let mut data = json::value(&EntryJson::new(&entry, time_ms, details));
-            (data["from"], data["to"], data["height"]) = (json!(from), json!(to), json!(height));
-            // Chains of format level 1 have no times.
-            let timestamp = json::time(time_ms.unwrap_or_else(|| entry.operation.id.unix_ms()));
+            let Some(event) = payment_event(&self.accounts, block.height(), (entry, time_ms, details)) else {
+                continue;
+            };
             let message = Message {
                 id: self.position.webhook_id(block, index),
-                body: json!({ "type": "payment.settled", "timestamp": timestamp, "data": data }).to_string(),
+                body: event.to_string(),
                 payment: format!("{}{}, id {}", action_text(&entry), details_text(details), entry.operation.id),
             };
             self.position.move_to(block, index);
@@ -207,15 +183,6 @@ impl Webhook {
         }
         self.position.move_past(block);
         self.file.write(&self.position)
-    }
-
-    /// Returns payer and payee if the receiver gets this action. Money that moves between the sites of one account is
-    /// no payment.
-    fn parties(&self, action: &Action) -> Option<(AccountId, AccountId)> {
-        let Action::Transfer { from, to, .. } = action else { return None };
-        let (from, to) = (from.purse(), to.purse());
-        let is_wanted = self.accounts.is_empty() || self.accounts.contains(&from) || self.accounts.contains(&to);
-        (from != to && is_wanted).then_some((from, to))
     }
 
     /// Sends one message until the receiver accepts it or wants no more, or the operator skips it.

@@ -1,0 +1,171 @@
+//! `paxbank follow --payments`: prints each settled payment as a line of JSON.
+//!
+//! Each line has its position, which is the `webhook-id` of the payment. A reader that stores the position together
+//! with the payment, and continues `--after` it, gets each payment once. A position file only knows what was printed.
+
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use clap::Args;
+
+use super::event::payment_event;
+use super::position::{ChainPosition, PositionFile};
+use crate::cli::{Failure, say};
+use crate::ledger::Block;
+use crate::types::{AccountId, Hash, Height};
+
+/// The flags for lines of payments.
+#[derive(Args)]
+pub(super) struct LinesArgs {
+    /// Print a line for each settled payment instead, as webhooks have it, and with its position.
+    #[arg(long)]
+    payments: bool,
+    /// Continue after the line with this position, whatever --from says. An empty text stands for no position.
+    #[arg(long, value_name = "POSITION", value_parser = parse_after, requires = "payments", conflicts_with = "position")]
+    after: Option<After>,
+}
+
+/// The value of `--after`. It is empty when a script asks a new table for its last position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct After(Option<PrintedLine>);
+
+/// The position of a line that an earlier run has printed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct PrintedLine {
+    text: String,
+    height: Height,
+    entry: u32,
+}
+
+fn parse_after(text: &str) -> Result<After, String> {
+    let read = |text: &str| {
+        let ["msg", hash, height, entry] = text.split('_').collect::<Vec<_>>()[..] else { return None };
+        let (height, entry) =
+            (height.parse().ok().filter(|height| (1..u64::MAX).contains(height))?, entry.parse().ok()?);
+        let is_hash = hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
+        is_hash.then(|| PrintedLine { text: text.to_owned(), height: Height(height), entry })
+    };
+    match text.trim() {
+        "" => Ok(After(None)),
+        text => read(text)
+            .map(|line| After(Some(line)))
+            .ok_or_else(|| "give the position of a line, such as msg_23016ec9a41b77d0_12_0".to_owned()),
+    }
+}
+
+/// The start of a printer that has not asked the bank yet.
+pub(super) struct LinesSetup {
+    file: Option<PositionFile>,
+    stored: Option<ChainPosition>,
+    after: Option<PrintedLine>,
+}
+
+/// The printer of payments.
+pub(super) struct PaymentLines {
+    accounts: Vec<AccountId>,
+    file: Option<PositionFile>,
+    position: ChainPosition,
+    /// The line of `--after`, until its block has been compared with it.
+    unchecked: Option<PrintedLine>,
+}
+
+impl LinesArgs {
+    /// Opens the position file. Returns `None` without `--payments`.
+    pub(super) fn open(&self, position: Option<&Path>) -> Result<Option<LinesSetup>, Failure> {
+        if !self.payments {
+            return Ok(None);
+        }
+        let (file, stored) = position.map(PositionFile::open).transpose()?.unzip();
+        Ok(Some(LinesSetup { file, stored: stored.flatten(), after: self.after.clone().and_then(|after| after.0) }))
+    }
+}
+
+impl LinesSetup {
+    /// Returns the block at which an earlier run has stopped.
+    pub(super) fn resumes_at(&self) -> Option<Height> {
+        self.after.as_ref().map(|line| line.height).or(self.stored.as_ref().map(|position| position.height))
+    }
+
+    /// Begins at the position of an earlier run, or else at the block `first`, whose parent may be known.
+    pub(super) fn begin(
+        self,
+        bank: Hash,
+        (first, parent): (Height, Option<Hash>),
+        accounts: &[AccountId],
+    ) -> Result<PaymentLines, Failure> {
+        let mut position = ChainPosition::resume(self.stored, bank, first, parent)?;
+        if let Some(line) = &self.after {
+            (position.entry, position.hash) = ((line.entry as usize).saturating_add(1), None);
+        }
+        let mut lines = PaymentLines { accounts: accounts.to_vec(), file: self.file, position, unchecked: self.after };
+        lines.save()?;
+        // Without its first position, a restart would begin at the end of the chain, and skip payments.
+        lines.file.as_ref().map_or(Ok(()), PositionFile::sync)?;
+        Ok(lines)
+    }
+}
+
+impl PaymentLines {
+    /// Fails if the position comes from a block after `end`, the last block that any node has.
+    pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
+        match &self.unchecked {
+            Some(line) if line.height > end => Err(line.is_foreign(&format!("their chain ends with block {end}"))),
+            _ => self.position.check_end(end),
+        }
+    }
+
+    /// Prints the payments of the next block that an earlier run has not printed. Counts them down in `left`, and
+    /// breaks after the last one.
+    pub(super) fn print_block(&mut self, block: &Block, left: &mut Option<u64>) -> Result<ControlFlow<()>, Failure> {
+        if let Some(line) = self.unchecked.take_if(|line| line.height == block.height())
+            && self.position.webhook_id(block, line.entry as usize) != line.text
+        {
+            return Err(line.is_foreign(&format!("they have another block {}", line.height)));
+        }
+        if self.position.reach(block)? {
+            for (index, entry) in block.entries().enumerate().skip(self.position.entry) {
+                let Some(mut event) = payment_event(&self.accounts, block.height(), entry) else { continue };
+                event["position"] = self.position.webhook_id(block, index).into();
+                say(&event.to_string());
+                self.position.move_to(block, index + 1);
+                self.save()?;
+                *left = left.map(|left| left - 1);
+                if *left == Some(0) {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+            self.position.move_past(block);
+        }
+        self.save().map(ControlFlow::Continue)
+    }
+
+    fn save(&mut self) -> Result<(), Failure> {
+        self.file.as_mut().map_or(Ok(()), |file| file.write(&self.position))
+    }
+}
+
+impl PrintedLine {
+    fn is_foreign(&self, evidence: &str) -> Failure {
+        Failure::usage(format!(
+            "the position {} belongs to another bank than these nodes: {evidence}. A bank that was restored or begun \
+             anew counts its blocks anew: leave out --after, and give --from 1",
+            self.text
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_position_is_the_id_of_a_line_or_empty() {
+        let text = "msg_23016ec9a41b77d0_12_3";
+        let line = PrintedLine { text: text.to_owned(), height: Height(12), entry: 3 };
+        assert_eq!([parse_after(text), parse_after(" \n")], [Ok(After(Some(line))), Ok(After(None))]);
+        for end in ["12", "0_0", "12_-1", "12_3_4", "18446744073709551615_0", "1_4294967296"] {
+            assert!(parse_after(&format!("msg_23016ec9a41b77d0_{end}")).is_err(), "{end}");
+        }
+        assert!(parse_after("msg_2301_12_3").is_err() && parse_after("null").is_err());
+    }
+}
