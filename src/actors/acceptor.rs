@@ -13,6 +13,7 @@ use super::distance::Distances;
 use super::message::{Durable, Examine, ROLE_MAILBOX, RoleMessage, Stop};
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
+use crate::ledger::Voters;
 use crate::ledger::effect::Effect;
 use crate::paxos::roles::{Step, ToAcceptor};
 use crate::paxos::{Accepted, Acceptor, AcceptorAction, Message};
@@ -48,6 +49,11 @@ impl AcceptorActor {
     ) -> Self {
         let outbox = Outbox::new(neighbours.clone(), own);
         Self { core, neighbours, outbox, watch, watch_timer: None, distances: Distances::default() }
+    }
+
+    /// Sets the voters of the bank.
+    pub(crate) fn among(self, voters: Voters) -> Self {
+        Self { core: self.core.among(voters), distances: Distances::among(voters), ..self }
     }
 
     /// Passes a PREPARE or ACCEPT to the Ledger, unless too many answers wait for the store.

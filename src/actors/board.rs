@@ -18,9 +18,9 @@ use stores::Stores;
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
 use crate::actors::advice::halt_text;
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Totals};
+use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Totals, Voters};
 use crate::paxos::message::level_read_by;
-use crate::types::shell::option;
+use crate::types::shell::{option, paxbank};
 use crate::types::text::brief;
 use crate::types::{Hash, Height, NodeId};
 use crate::wire::access::Access;
@@ -67,6 +67,12 @@ pub(crate) struct BankSummary {
     pub(crate) dials: BTreeSet<NodeId>,
     /// The node without a vote (R17).
     pub(crate) voteless: Option<NodeId>,
+    /// The voters. Empty unless a block has named them (V1).
+    pub(crate) voters: BTreeSet<NodeId>,
+    /// The addresses of nodes that the chain has (V6).
+    pub(crate) addresses: BTreeMap<NodeId, String>,
+    /// False if this node has not been added yet.
+    pub(crate) has_joined: bool,
     /// The nodes that were added, in this order.
     pub(crate) added: Vec<NodeId>,
     /// For each node that has left, its heir: the node that took over its accounts.
@@ -83,7 +89,9 @@ impl Handler<BankSummary> for Board {
     type Result = ();
 
     fn handle(&mut self, summary: BankSummary, _: &mut Context<Self>) {
-        let BankSummary { nodes, dials, voteless, heirs, money, newest, .. } = summary;
+        let BankSummary { nodes, dials, voteless, voters, added, heirs, money, newest, .. } = summary;
+        self.has_added_sites = !voters.is_empty() && !added.is_empty();
+        self.voters = voters;
         for (node, newest) in newest {
             self.peer_versions.entry(node).or_insert(newest);
         }
@@ -139,6 +147,12 @@ pub struct Board {
     peers_at: Option<String>,
     /// The node's settings name no peer, so with an empty store it would begin a new bank.
     begins_alone: bool,
+    /// Only a block admits an empty store of this node (V7).
+    no_new_bank: bool,
+    /// The voters. Empty unless a block has named them.
+    voters: BTreeSet<NodeId>,
+    /// The voters are named, and the bank has got nodes besides its founders.
+    has_added_sites: bool,
     /// The free space on the disk of the store, for warnings.
     room: Room,
     /// The units, and how much there is of each.
@@ -193,6 +207,9 @@ impl Board {
             is_reachable: false,
             peers_at: None,
             begins_alone: false,
+            no_new_bank: false,
+            voters: BTreeSet::new(),
+            has_added_sites: false,
             room: Room::default(),
             money: None,
         }
@@ -203,6 +220,12 @@ impl Board {
     #[must_use]
     pub(crate) fn with_settings(self, peers_at: Option<String>, begins_alone: bool) -> Self {
         Self { peers_at, begins_alone, ..self }
+    }
+
+    /// Sets whether only a block admits an empty store of this node.
+    #[must_use]
+    pub(crate) fn with_no_new_bank(self, no_new_bank: bool) -> Self {
+        Self { no_new_bank, begins_alone: self.begins_alone && !no_new_bank, ..self }
     }
 
     /// Adds a warning to the status if the disk of the store fills up.
@@ -226,6 +249,7 @@ impl Board {
             None => status.open = self.is_reachable,
         }
         status.peers_at.clone_from(&self.peers_at);
+        status.may_begin_anew = self.has_added_sites && self.peers_at.is_none() && !self.no_new_bank;
         let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
         status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
         Some(status).filter(|status| *status != AccessStatus::default())
@@ -257,7 +281,10 @@ impl Board {
 
     fn has_majority(&self) -> bool {
         let present = self.status.peers_up.iter().chain([&self.status.node]);
-        self.status.are_a_majority(present)
+        match self.voters.is_empty() {
+            true => self.status.are_a_majority(present),
+            false => Voters::named(&self.voters).are_enough(present),
+        }
     }
 
     /// Returns the reason why a node that has not stopped does less than its state promises.
@@ -267,6 +294,11 @@ impl Board {
             return Some(format!("this node has left the bank, and {heir} serves its customers: stop it"));
         }
         match state {
+            State::Baby if self.no_new_bank && self.peers_at.is_none() => Some(format!(
+                "its store is new, and it begins no bank: if the bank exists, run {}; for its first start, leave out \
+                 --no-new-bank",
+                paxbank("members replace").arg(self.status.node)
+            )),
             State::Baby => {
                 let rule = "its store is new: it starts once it has met all other nodes";
                 Some(format!("{rule}{}", self.missing("; missing: ", &self.confirmed_by)))
@@ -279,7 +311,7 @@ impl Board {
                 };
                 Some(format!("{rule}{}", self.missing("; not reached: ", peers_up)))
             }
-            State::Ready if self.begins_alone && self.status.homes.len() > 1 => {
+            State::Ready if self.begins_alone && self.status.homes.len() > 1 && self.voters.is_empty() => {
                 let Status { node, homes, .. } = &self.status;
                 let others = homes
                     .keys()
@@ -300,7 +332,8 @@ impl Board {
     /// Lists the peers that are not among `present`, each with the reason, after a heading. Empty if none is missing.
     fn missing(&self, heading: &str, present: &BTreeSet<NodeId>) -> String {
         let Status { node, homes, peers_up, .. } = &self.status;
-        let missing: Vec<&NodeId> = homes.keys().filter(|peer| *peer != node && !present.contains(*peer)).collect();
+        let is_needed = |peer: &&NodeId| *peer != node && (self.voters.is_empty() || self.voters.contains(*peer));
+        let missing: Vec<&NodeId> = homes.keys().filter(is_needed).filter(|peer| !present.contains(*peer)).collect();
         let describe = |peer: &&NodeId| match self.troubles.get(*peer) {
             Some(trouble) => format!("{peer} ({trouble})"),
             None if peers_up.contains(*peer) => format!("{peer} (connected, but has not confirmed this store yet)"),
@@ -417,6 +450,7 @@ impl Handler<ReadStatus> for Board {
         let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
         // The level of the chain is known to the store, and not to the Board.
         let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());
+        levels.voters.clone_from(&self.voters);
         if let Some(totals) = &self.money {
             levels.set_totals(totals);
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use actix::Message as ActixMessage;
 use tokio::time::Instant;
 
+use crate::ledger::Voters;
 pub use crate::paxos::roles::Distance;
 use crate::paxos::{Accepted, Message, Nack, Prepare, Promise};
 use crate::types::{Ballot, Height, NodeId};
@@ -18,29 +19,39 @@ pub struct Arriving(pub NodeId);
 
 /// The known answer times of the peers, as a role has received them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Distances(BTreeMap<NodeId, Duration>);
+pub(super) struct Distances {
+    by_peer: BTreeMap<NodeId, Duration>,
+    voters: Option<Voters>,
+}
 
 impl Distances {
+    /// Creates the distances of a bank with these voters.
+    pub(super) fn among(voters: Voters) -> Self {
+        Self { by_peer: BTreeMap::new(), voters: Some(voters) }
+    }
+
     pub(super) fn learn(&mut self, Distance { peer, answers_within }: Distance) {
         match answers_within {
-            Some(within) => drop(self.0.insert(peer, within)),
-            None => drop(self.0.remove(&peer)),
+            Some(within) => drop(self.by_peer.insert(peer, within)),
+            None => drop(self.by_peer.remove(&peer)),
         }
     }
 
     /// Returns the time within which this peer answers. `None` if it is not known yet.
     pub(super) fn of(&self, peer: NodeId) -> Option<Duration> {
-        self.0.get(&peer).copied()
+        self.by_peer.get(&peer).copied()
     }
 
     /// Returns the time within which all peers answer.
     pub(super) fn all_answer_within(&self) -> Duration {
-        self.0.values().max().copied().unwrap_or_default()
+        self.by_peer.values().max().copied().unwrap_or_default()
     }
 
-    /// Returns the time within which enough peers answer to be a majority together with this node.
+    /// Returns the time within which enough peers answer to be a majority together with this node. Sites without a vote
+    /// do not count (V3).
     pub(super) fn majority_answers_within(&self) -> Duration {
-        let mut times: Vec<_> = self.0.values().copied().collect();
+        let counts = |peer: NodeId| self.voters.is_none_or(|voters| !voters.is_site(peer));
+        let mut times: Vec<_> = self.by_peer.iter().filter(|(peer, _)| counts(**peer)).map(|(_, time)| *time).collect();
         times.sort_unstable();
         let others = times.len().div_ceil(2);
         others.checked_sub(1).map(|last| times[last]).unwrap_or_default()

@@ -38,9 +38,11 @@ use crate::wire::access::Access;
 
 mod connection;
 mod dialler;
+mod newcomers;
 mod openings;
 mod sent;
 
+pub(crate) use newcomers::ReadNewcomer;
 pub use sent::ReadSent;
 
 /// Timeouts and delays of the network.
@@ -95,6 +97,10 @@ pub struct TcpNetwork {
     me: NodeId,
     listeners: Vec<TcpListener>,
     addresses: BTreeMap<NodeId, String>,
+    /// The address of this node, while it does not belong to the bank.
+    joins_at: Option<String>,
+    /// The addresses of nodes that want to join the bank.
+    newcomers: BTreeMap<(NodeId, Incarnation), String>,
     /// The nodes to which this one has links.
     peers: BTreeSet<NodeId>,
     timing: NetworkTiming,
@@ -200,6 +206,8 @@ impl TcpNetwork {
             me,
             listeners: vec![listener],
             addresses,
+            joins_at: None,
+            newcomers: BTreeMap::new(),
             peers: BTreeSet::new(),
             timing,
             entropy,
@@ -293,6 +301,10 @@ pub(crate) struct AttachTo {
     pub(crate) ports: BTreeMap<NodeId, LinkPort>,
     /// The peers that this node dials.
     pub(crate) dials: BTreeSet<NodeId>,
+    /// The addresses of peers that the chain has. Configured addresses override them (V6).
+    pub(crate) addresses: BTreeMap<NodeId, String>,
+    /// The address at which this node accepts peers, if it does not belong to the bank.
+    pub(crate) joins_at: Option<String>,
     /// The cluster id. An unknown node with the same id belongs to this bank, or can be added to it.
     pub(crate) cluster: Hash,
     /// The incarnation of the node's store.
@@ -326,9 +338,13 @@ impl Handler<AttachTo> for TcpNetwork {
 
     fn handle(
         &mut self,
-        AttachTo { ports, dials, cluster, incarnation, changed, node }: AttachTo,
+        AttachTo { ports, dials, addresses, joins_at, cluster, incarnation, changed, node }: AttachTo,
         ctx: &mut Context<Self>,
     ) {
+        for (peer, address) in addresses {
+            self.addresses.entry(peer).or_insert(address);
+        }
+        self.joins_at = joins_at;
         self.attach(ports, &dials, Some(OwnBank { cluster, incarnation, changed, node }), ctx);
     }
 }
@@ -352,6 +368,7 @@ impl TcpNetwork {
                 network: network.clone(),
                 peer: *peer,
                 address: address.clone(),
+                joins_at: self.joins_at.clone(),
                 port: port.clone(),
                 timing: self.timing,
                 entropy: self.entropy.split(),

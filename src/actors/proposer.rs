@@ -81,7 +81,7 @@ impl ProposerActor {
         timing: ProposerTiming,
         entropy: Entropy,
     ) -> Self {
-        let (timers, distances, patience) = Default::default();
+        let (distances, (timers, patience)) = (Distances::among(core.voters()), Default::default());
         Self { core, neighbours, timing, entropy, timers, distances, patience, repeated: 0, counts: None }
     }
 

@@ -187,7 +187,9 @@ impl ReconcileActor {
             ReconcileTimer::GiveUp => self.timing.give_up,
         };
         let handle = ctx.run_later(delay, move |actor, ctx| {
-            if timer == ReconcileTimer::GiveUp && !actor.core.not_cleared().is_empty() {
+            if timer == ReconcileTimer::GiveUp && actor.core.waits_for_block() {
+                warn!("the store is new, and with --no-new-bank only paxbank members replace lets it in");
+            } else if timer == ReconcileTimer::GiveUp && !actor.core.not_cleared().is_empty() {
                 let peers = actor.core.not_cleared();
                 match actor.core.standing() {
                     Standing::Baby => warn!(?peers, "not heard from yet: a new store votes once all its peers know it; one that never took part in this bank is excused by \

@@ -167,7 +167,7 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
     let strangers = peers.keys().copied().filter(|peer| !genesis.nodes().contains(peer));
     let mut others = Others::new(strangers.collect(), previous.met, LISTEN_FIRST);
-    others.never_came = flags.never_came();
+    (others.never_came, others.no_new_bank) = (flags.never_came(), flags.no_new_bank);
     let mut timing = Timing::default();
     if flags.wait_for_peers {
         timing.reconcile.give_up = NEVER;
@@ -321,6 +321,7 @@ async fn until_signal(
         if let Some(http) = http {
             http.stop(true).await;
         }
+        server.drain_site().await;
         server.stop().await
     };
     tokio::select! {

@@ -18,7 +18,7 @@ use super::error::NodeError;
 use super::greeting::{Greeter, greeting};
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
 use super::units::KnownUnits;
-use crate::ledger::block::NODES_MAX;
+use crate::ledger::block::SITES_MAX;
 use crate::types::{FurtherUnit, NodeId};
 use crate::wire::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
@@ -81,7 +81,8 @@ impl NodeConnection {
         let greeted = timeout(within, greeter.greet(address, stream)).await;
         let (reader, writer, welcome, further) =
             greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
-        if !welcome.homes.contains_key(&welcome.node) || welcome.homes.len() > NODES_MAX {
+        // A node that is not in the bank also lists itself.
+        if !welcome.homes.contains_key(&welcome.node) || welcome.homes.len() > SITES_MAX + 1 {
             return Err(unreachable(format!(
                 "it claims to be node {} of a bank whose list of nodes is invalid",
                 welcome.node

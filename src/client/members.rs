@@ -27,7 +27,7 @@ const CLOCKS_APART_MAX_MS: i64 = 24 * 3_600 * 1_000;
 const NO_STORE: Incarnation = Incarnation(0);
 
 /// The interval at which the state of the nodes is read while a change waits for them.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Prefix of the failure with which nodes up to release 0.4.0 reject a change that needs a higher format level.
 const NO_ROOM: &str = "the chain has no room for that yet";
@@ -291,7 +291,9 @@ impl Client {
     ) -> Result<(NodeId, Option<MemberStatus>), ClientError> {
         let (report, survey) = (self.status().await?, self.survey_all(Duration::MAX).await);
         let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Need::Log);
-        let Some(other) = report.nodes.values().flatten().find(ready) else {
+        // A new site connects to the voters, and may not know the other sites.
+        let others = report.nodes.values().flatten().filter(ready);
+        let Some(other) = others.min_by_key(|status| status.is_site(status.node)) else {
             return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));
         };
         let (contact, response) = self.ask(Some(other.node), false, within, |_| CallBody::Members).await?;
@@ -433,6 +435,6 @@ impl Client {
     }
 }
 
-fn failed(node: NodeId, code: FailureCode, message: String) -> ClientError {
+pub(super) fn failed(node: NodeId, code: FailureCode, message: String) -> ClientError {
     ClientError::of(Arc::new(NodeError::Failed { node, failure: Failure { code, message } }))
 }

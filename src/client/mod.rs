@@ -89,6 +89,7 @@ mod transfers;
 mod units;
 mod up_to;
 mod upgrade;
+mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -54,6 +54,7 @@ pub fn block_text(block: &Block) -> String {
         Some(Change::Remove(Removal { node, heir, .. })) => {
             shown.push(format!("{node} has left, and {heir} serves its customers from here on"));
         }
+        Some(Change::Voters(new)) => shown.push(format!("the voters are {} from here on", nodes_text(&new.voters))),
         Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
         Some(Change::FurtherUnit(further)) => shown.push(format!("the unit is {further} from here on")),
         Some(Change::Supply(more)) => {

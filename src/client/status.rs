@@ -34,6 +34,35 @@ pub struct StatusReport {
     pub clocks: BTreeMap<NodeId, ClockLead>,
 }
 
+impl StatusReport {
+    /// Returns the voters, if a block has named them, according to the node with the longest chain.
+    pub fn voters(&self) -> Option<&BTreeSet<NodeId>> {
+        let named = self.nodes.values().flatten().filter_map(|status| Some((status.height, status.named_voters()?)));
+        named.max().map(|(_, voters)| voters)
+    }
+
+    /// Returns true if the voters are named, and this node is none of them.
+    pub(crate) fn is_site(&self, node: NodeId) -> bool {
+        self.voters().is_some_and(|voters| !voters.contains(&node))
+    }
+
+    /// Returns the sites without a vote that do not answer, and to which no node has a link. They count as switched off.
+    pub(crate) fn sites_off(&self) -> BTreeSet<NodeId> {
+        let is_linked = |node: &NodeId| self.nodes.values().flatten().any(|status| status.peers_up.contains(node));
+        let silent = self.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| *node);
+        silent.filter(|node| self.is_site(*node) && !is_linked(node)).collect()
+    }
+
+    /// Returns [`StatusReport::failed`] without the addresses of sites that are switched off.
+    pub(crate) fn unexpected_failures(&self) -> BTreeMap<String, NodeError> {
+        let (off, mut failed) = (self.sites_off(), self.failed.clone());
+        let homes = self.nodes.values().flatten().flat_map(|status| &status.homes);
+        let of_sites: BTreeSet<_> = homes.filter(|(node, _)| off.contains(node)).flat_map(|(_, at)| at).collect();
+        failed.retain(|at, error| !(of_sites.contains(at) && matches!(error, NodeError::Unreachable { .. })));
+        failed
+    }
+}
+
 /// The lead of a node's clock over that of this machine.
 ///
 /// The node read its clock at some time between request and answer, so only bounds are known. They are negative if the

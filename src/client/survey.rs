@@ -57,6 +57,8 @@ struct SiteReport {
     condition: Condition,
     version: u32,
     peers_up: BTreeSet<NodeId>,
+    /// Empty unless a block has named the voters.
+    voters: BTreeSet<NodeId>,
     /// Empty if the site cannot tell.
     by_id: BTreeMap<(TransferId, AccountId), Known>,
 }
@@ -95,9 +97,13 @@ impl Survey {
         matches!(self.errors.get(&site), Some(UnknownNode(_) | WrongPlace(_) | Failed(_)))
     }
 
-    /// Returns true if the nodes to which a site has no link are a majority of all `nodes`, and can make blocks.
+    /// Returns true if the nodes to which a site has no link are a majority of the voters, and can make blocks. Unless
+    /// the voters are named, they are all `nodes`.
     pub(super) fn is_outvoted(&self, site: NodeId, nodes: usize) -> bool {
-        self.reports.get(&site).is_none_or(|report| (report.peers_up.len() + 1) * 2 < nodes)
+        self.reports.get(&site).is_none_or(|SiteReport { peers_up, voters, .. }| match voters.len() {
+            0 => (peers_up.len() + 1) * 2 < nodes,
+            all => voters.iter().filter(|voter| **voter == site || peers_up.contains(voter)).count() * 2 < all,
+        })
     }
 
     /// Returns true if a site says that it has stopped.
@@ -248,12 +254,12 @@ impl Client {
         loop {
             let (ids, later) = rest.split_at(rest.len().min(RECALLED_MAX));
             let reply = connection.ask(until, |_| CallBody::Recall { ids: ids.to_vec() }).await;
-            let ReplyBody::Recalled { condition, peers_up, known } = reply.map_err(ClientError::of)? else {
+            let ReplyBody::Recalled { condition, peers_up, voters, known } = reply.map_err(ClientError::of)? else {
                 return Err(self.unexpected_response(connection.node(), "its memory of some ids"));
             };
             by_id.extend(ids.iter().copied().zip(known));
             if later.is_empty() {
-                return Ok(SiteReport { condition, version: connection.protocol_version(), peers_up, by_id });
+                return Ok(SiteReport { condition, version: connection.protocol_version(), peers_up, voters, by_id });
             }
             rest = later;
         }
@@ -289,6 +295,12 @@ impl Client {
             }
             by_id.insert((id, part), known);
         }
-        Ok(SiteReport { condition, version: connection.protocol_version(), peers_up: status.peers_up, by_id })
+        Ok(SiteReport {
+            condition,
+            version: connection.protocol_version(),
+            peers_up: status.peers_up,
+            voters: BTreeSet::new(),
+            by_id,
+        })
     }
 }

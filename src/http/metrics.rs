@@ -249,12 +249,7 @@ impl Numbers {
             let mut reasons = encoder.encode_descriptor("reason", help, None, MetricType::Gauge)?;
             reasons.encode_family(&[("reason", label_value(reason))])?.encode_gauge(&1_i64)?;
         }
-        let mut links =
-            encoder.encode_descriptor("peer_up", "Whether the link to a peer is up", None, MetricType::Gauge)?;
-        for peer in status.homes.keys().filter(|peer| **peer != status.node) {
-            let up = i64::from(status.peers_up.contains(peer));
-            links.encode_family(&[("peer", peer.as_str())])?.encode_gauge(&up)?;
-        }
+        links(encoder, status)?;
         let height = Some(to_f64(status.height.0));
         gauge(encoder, "height", "The height of this node's chain", height)?;
         gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;
@@ -294,6 +289,24 @@ impl Numbers {
         }
         Ok(())
     }
+}
+
+/// Encodes the links of a node, and its vote. Sites without a vote have a metric of their own, because their absence is
+/// no fault (V8).
+fn links(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
+    let kinds = [
+        (false, "peer_up", "Whether the link to a peer is up, except for sites without a vote"),
+        (true, "site_up", "Whether the link to a site without a vote is up"),
+    ];
+    for (is_site, name, help) in kinds {
+        let mut links = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        for peer in status.homes.keys().filter(|peer| **peer != status.node && status.is_site(**peer) == is_site) {
+            let up = i64::from(status.peers_up.contains(peer));
+            links.encode_family(&[("peer", peer.as_str())])?.encode_gauge(&up)?;
+        }
+    }
+    let may_be_off = Some(to_f64(status.is_site(status.node)));
+    gauge(encoder, "may_be_off", "1 if the voters are named, and this node is none of them", may_be_off)
 }
 
 /// Returns the resident memory of this process. `None` if the system is not Linux.

@@ -211,6 +211,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(nodes::get_members)
                 .service(watch::get_messages)
                 .service(watch::get_rights)
+                .service(nodes::name_voters)
                 .service(nodes::add_member)
                 .service(nodes::replace_member)
                 .service(nodes::remove_member),

@@ -1,6 +1,6 @@
 //! Requests about the nodes of the bank, and changes by their operators.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
 
 use actix_web::{get, post, web};
@@ -35,6 +35,9 @@ pub(super) struct Nodes {
     nodes: BTreeMap<String, StatusJson>,
     /// Addresses at which no node of this bank answers, each with the reason.
     failed: BTreeMap<String, String>,
+    /// The voters, if a block has named them. All other nodes may be off for any time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    voters: Option<BTreeSet<NodeId>>,
 }
 
 /// Returns the status of all nodes.
@@ -43,8 +46,9 @@ pub(super) struct Nodes {
 pub(super) async fn get_status(caller: HttpCaller) -> Result<web::Json<Nodes>, Problem> {
     let report = caller.client().await?.status().await?;
     let nodes = report.nodes.iter().map(|(node, status)| (node.to_string(), StatusJson::new(status.as_ref())));
+    let voters = report.voters().cloned();
     let failed = report.failed.into_iter().map(|(address, error)| (address, error.to_string()));
-    Ok(web::Json(Nodes { nodes: nodes.collect(), failed: failed.collect() }))
+    Ok(web::Json(Nodes { nodes: nodes.collect(), failed: failed.collect(), voters }))
 }
 
 /// Settles all unsettled entries now. If there are none, no block is created.
@@ -186,6 +190,33 @@ pub(super) struct MembersChanged {
     height: Height,
     /// The node that answered.
     node: NodeId,
+}
+
+/// All voters of the bank.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewVoters {
+    /// The voters: 1, 3, 5 or 7 nodes.
+    voters: BTreeSet<NodeId>,
+}
+
+/// Names all voters. The other nodes may be off for any time from then on.
+///
+/// Raises the chain to the format level 5 first. Most of the new voters must be up.
+#[utoipa::path(
+    tag = "nodes",
+    params(TimeoutParams),
+    request_body = NewVoters,
+    responses((status = 200, description = "These nodes vote.", body = MembersChanged), NotPossible, Problems)
+)]
+#[post("/members/voters")]
+pub(super) async fn name_voters(
+    caller: HttpCaller,
+    timeout: web::Query<TimeoutParams>,
+    new: Body<NewVoters>,
+) -> Result<web::Json<MembersChanged>, Problem> {
+    let reply = caller.client().await?.name_voters(&new.0.voters, timeout.within_ms.0).await.map_err(not_possible)?;
+    Ok(web::Json(MembersChanged { height: reply.told, node: reply.node }))
 }
 
 /// Adds a node that wants to join the bank.

@@ -9,7 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::members::{Addition, Removal, Replacement};
+use super::members::{Addition, Election, Removal, Replacement};
 use crate::types::{AccountId, Amount, FurtherUnit, Hasher, NodeId, TransferId, Unit};
 
 /// The lowest level, which release 0.1.0 reads.
@@ -24,8 +24,8 @@ pub const LEVEL_WITH_UNIT: u8 = 3;
 /// Adds further units (U1), and references that other sites have used, which homes must find in the chain (S10).
 pub const LEVEL_FOURTH: u8 = 4;
 
-/// Adds names of accounts with more than 32 bytes or with a colon (N2), units with more than two decimals (U8), and
-/// advances (A5).
+/// Adds names of accounts with more than 32 bytes or with a colon (N2), units with more than two decimals (U8),
+/// advances (A5), and named voters (V1).
 pub const LEVEL_FIFTH: u8 = 5;
 
 /// The highest level that this program can read.
@@ -95,6 +95,8 @@ pub enum Change {
     Supply(Supply),
     /// Adds a unit besides the bank's own. No account of it may exist (U1).
     FurtherUnit(FurtherUnit),
+    /// Names the voters (V1).
+    Voters(Election),
 }
 
 /// New money for an account. It names the new total, so that a repeated request creates nothing.
@@ -138,15 +140,31 @@ impl Change {
             Self::Replace(replacement) => replacement.hash_into(hasher),
             Self::Add(addition) => addition.hash_into(hasher),
             Self::Remove(removal) => removal.hash_into(hasher),
+            Self::Voters(election) => election.hash_into(hasher),
             Self::Unit(unit) => unit.hash_into(hasher.text("unit")),
             Self::Supply(supply) => supply.hash_into(hasher),
             Self::FurtherUnit(further) => further.hash_into(hasher.text("further unit")),
         }
     }
 
-    /// Returns true if this change adds or removes a node. Every process restarts after such a change (R17).
+    /// Returns true if this change adds or removes a node, or names the voters. Every process restarts after such a
+    /// change (R17, V2).
     pub fn has_other_nodes(&self) -> bool {
-        matches!(self, Self::Add(_) | Self::Remove(_))
+        matches!(self, Self::Add(_) | Self::Remove(_) | Self::Voters(_))
+    }
+
+    /// Returns true if this change adds a site without a vote, which leaves all majorities as they are (V6).
+    pub(crate) fn adds_site(&self) -> bool {
+        matches!(self, Self::Add(Addition { address: Some(_), .. }))
+    }
+
+    /// Returns false if no chain can contain this change.
+    pub(super) fn is_well_formed(&self) -> bool {
+        match self {
+            Self::Add(addition) => addition.is_well_formed(),
+            Self::Voters(election) => Election::is_valid_count(election.voters.len()),
+            _ => true,
+        }
     }
 
     /// Returns true if this change removes the node.
@@ -158,6 +176,7 @@ impl Change {
     pub(super) fn level(&self) -> u8 {
         match self {
             Self::Level(_) => LEVEL_FIRST,
+            Self::Voters(_) | Self::Add(Addition { address: Some(_), .. }) => LEVEL_FIFTH,
             Self::Replace(_) | Self::Add(_) | Self::Remove(_) => LEVEL_WITH_EXTRAS,
             Self::Supply(supply) if supply.to.is_extended() => LEVEL_FIFTH,
             Self::Unit(unit) | Self::FurtherUnit(FurtherUnit { unit, .. }) if unit.is_extended() => LEVEL_FIFTH,
@@ -179,6 +198,7 @@ impl Change {
             Self::Replace(replacement) => replacement.bytes_bound(),
             Self::Add(addition) => addition.bytes_bound(),
             Self::Remove(removal) => removal.bytes_bound(),
+            Self::Voters(election) => election.bytes_bound(),
             Self::Unit(_) => 32,
             Self::Supply(_) => 192,
             Self::FurtherUnit(_) => 64,

@@ -1,5 +1,5 @@
 //! The nodes of the bank and their stores, as blocks change them: a new store (R16), a new node (R17), a node that
-//! leaves (R18).
+//! leaves (R18), and the voters (V1).
 //!
 //! An *incarnation* identifies one store of a node. A *seq* numbers an entry in a home's log, and the *watermark* of a
 //! home is its last settled seq. A *founder* is a node that the bank began with.
@@ -11,11 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::types::text::is_address;
 use crate::types::{Hasher, Height, Incarnation, NodeId, Seq, TransferId};
 
+mod election;
 #[cfg(feature = "node")]
 mod view;
 
+pub use election::Election;
 #[cfg(feature = "node")]
 pub(crate) use view::{Objection, View};
 
@@ -69,22 +72,38 @@ pub struct Addition {
     pub incarnation: Incarnation,
     /// The stores of all nodes that the proposer knows, as in a [`Replacement`].
     pub known: BTreeMap<NodeId, Incarnation>,
+    /// The address at which the node accepts its peers. Only a bank with named voters records it (V6).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
 }
 
 impl Addition {
     /// Creates the change that adds `node` with its store.
     pub fn new(node: NodeId, incarnation: Incarnation, known: BTreeMap<NodeId, Incarnation>) -> Self {
-        Self { node, incarnation, known }
+        Self { node, incarnation, known, address: None }
+    }
+
+    /// Sets the address at which the node accepts its peers.
+    #[must_use]
+    pub fn at(self, address: Option<String>) -> Self {
+        Self { address, ..self }
+    }
+
+    pub(super) fn is_well_formed(&self) -> bool {
+        self.address.as_deref().is_none_or(is_address)
     }
 
     /// Returns an upper bound for the length of the encoded change.
     pub(super) fn bytes_bound(&self) -> usize {
-        bytes_bound(self.node, &self.known)
+        bytes_bound(self.node, &self.known) + self.address.as_ref().map_or(0, |address| address.len() + 16)
     }
 
     pub(super) fn hash_into(&self, hasher: &mut Hasher) {
         hasher.text("add").text(self.node.as_str()).number(self.incarnation.0);
         hash_stores(&self.known, hasher);
+        if let Some(address) = &self.address {
+            hasher.text(address);
+        }
     }
 }
 
@@ -160,12 +179,15 @@ pub struct Member {
     /// The node's earlier stores.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub before: BTreeSet<Incarnation>,
+    /// The [`Addition::address`] of the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
 }
 
 impl Member {
     fn new(incarnation: Incarnation) -> Self {
-        let (since, joined, lost_after, horizon, before) = Default::default();
-        Self { incarnation, since, joined, lost_after, horizon, before }
+        let (since, joined, lost_after, horizon, before, address) = Default::default();
+        Self { incarnation, since, joined, lost_after, horizon, before, address }
     }
 
     fn has_or_had(&self, incarnation: Incarnation) -> bool {
@@ -185,6 +207,9 @@ pub struct Members {
     /// The new home of the accounts of each node that has left.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     heirs: BTreeMap<NodeId, Heir>,
+    /// The voters. Empty until a block names them (V1).
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    voters: BTreeSet<NodeId>,
 }
 
 /// The new home of the accounts of a node that has left (R18).
@@ -229,7 +254,8 @@ impl Members {
     }
 
     /// Returns the node without a vote, if there is one: the last one that was added, while the number of nodes is
-    /// even. With its vote, a majority would need one more node and tolerate no more failures (R17).
+    /// even. With its vote, a majority would need one more node and tolerate no more failures (R17). `None` once the
+    /// [`Members::voters`] are named.
     pub fn voteless(&self) -> Option<NodeId> {
         self.voteless
     }
@@ -284,19 +310,21 @@ impl Members {
     /// or had the new store.
     pub(crate) fn after_addition(&self, change: &Addition, height: Height, nodes: usize) -> Option<Self> {
         let mut next = self.with_known_stores(&change.known, height).unless_used(change.incarnation)?;
-        let member = Member { since: height, joined: height, ..Member::new(change.incarnation) };
+        let address = change.address.clone();
+        let member = Member { since: height, joined: height, address, ..Member::new(change.incarnation) };
         next.nodes.insert(change.node, member);
-        next.voteless = (nodes + 1).is_multiple_of(2).then_some(change.node);
+        next.voteless = (self.voters.is_empty() && (nodes + 1).is_multiple_of(2)).then_some(change.node);
         Some(next)
     }
 
     /// Returns the nodes after one has left at `height`.
     ///
-    /// All remaining nodes have a vote. If one had none before, their number is odd now. Otherwise it is even, and a
-    /// majority is as large as before.
+    /// If the voters are named, nobody gets a vote (V1). Otherwise all remaining nodes have one. If one had none
+    /// before, their number is odd now. Otherwise it is even, and a majority is as large as before.
     pub(crate) fn after_removal(&self, change: &Removal, height: Height) -> Self {
         let mut next = self.with_known_stores(&change.known, height);
         next.voteless = None;
+        next.voters.remove(&change.node);
         let (node, above) = (change.heir, change.horizon);
         next.heirs.insert(change.node, Heir { node, above });
         // The heir also gets the accounts that the node had inherited itself.
@@ -313,22 +341,25 @@ impl Members {
         // If no node knows the incarnation of the lost store, 0 stands for it.
         let before = next.nodes.remove(&change.node);
         let mut ended = before.as_ref().map_or_else(|| [Incarnation(0)].into(), |member| member.before.clone());
-        let joined = self.joined(change.node);
+        let (joined, address) = (self.joined(change.node), before.as_ref().and_then(|member| member.address.clone()));
         ended.extend(before.map(|member| member.incarnation));
         let (incarnation, horizon) = (change.incarnation, Some(change.horizon));
-        let member = Member { incarnation, since: height, joined, lost_after, horizon, before: ended };
+        let member = Member { incarnation, since: height, joined, lost_after, horizon, before: ended, address };
         next.nodes.insert(change.node, member);
         Some(next)
     }
 
     pub(super) fn hash_into(&self, hasher: &mut Hasher) {
         hasher.number(self.changed.0).number(self.nodes.len() as u64);
-        for (node, Member { incarnation, since, joined, lost_after, horizon, before }) in &self.nodes {
+        for (node, Member { incarnation, since, joined, lost_after, horizon, before, address }) in &self.nodes {
             hasher.text(node.as_str()).number(incarnation.0).number(since.0).number(joined.0).number(lost_after.0);
             hasher.bytes(horizon.map(TransferId::to_bytes).as_ref().map_or(&[], |id| &id[..]));
             hasher.number(before.len() as u64);
             for incarnation in before {
                 hasher.number(incarnation.0);
+            }
+            if let Some(address) = address {
+                hasher.text("at").text(address);
             }
         }
         if !self.heirs.is_empty() {
@@ -336,6 +367,9 @@ impl Members {
             for (node, heir) in &self.heirs {
                 hasher.text(node.as_str()).text(heir.node.as_str()).bytes(&heir.above.to_bytes());
             }
+        }
+        if let Some(voters) = self.voters() {
+            election::hash_voters(voters, hasher);
         }
     }
 }

@@ -1,19 +1,47 @@
 //! The nodes that vote on blocks, and the size of a majority.
 
+use std::collections::BTreeSet;
+
 use crate::types::NodeId;
 
-/// The voters of a height, and the number of votes that decides it: all nodes of the bank, or all but one, and more
-/// than half of these (R1, R17).
+/// The largest number of voters that a block can name (V1).
+pub const VOTERS_MAX: usize = 7;
+
+/// The voters of a height, and the number of votes that decides it: more than half (R1).
+///
+/// The voters are those that the chain has named (V1). Otherwise they are all nodes of the bank, or all but one (R17).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Voters {
     enough: usize,
     voteless: Option<NodeId>,
+    named: Option<[Option<NodeId>; VOTERS_MAX]>,
 }
 
 impl Voters {
     /// Creates voters of which `enough` decide. All nodes have a vote except for `voteless`.
     pub fn new(enough: usize, voteless: Option<NodeId>) -> Self {
-        Self { enough, voteless }
+        Self { enough, voteless, named: None }
+    }
+
+    /// Creates the voters that a block has named. Takes the first [`VOTERS_MAX`] of them.
+    pub fn named(voters: &BTreeSet<NodeId>) -> Self {
+        let mut names = voters.iter().copied();
+        Self { enough: voters.len() / 2 + 1, voteless: None, named: Some(std::array::from_fn(|_| names.next())) }
+    }
+
+    /// Returns true if a block has named the voters.
+    pub fn is_named(self) -> bool {
+        self.named.is_some()
+    }
+
+    /// Returns true if a block has named the voters, and this node is none of them. Such a site may be off for any time.
+    pub fn is_site(self, node: NodeId) -> bool {
+        self.named.is_some_and(|voters| !voters.contains(&Some(node)))
+    }
+
+    /// Returns true if this node alone is a majority, so that no other node need have what it settles.
+    pub fn is_alone(self, node: NodeId) -> bool {
+        self.enough == 1 && !self.is_site(node)
     }
 
     /// Returns the voters of a bank with this number of nodes.
@@ -28,7 +56,7 @@ impl Voters {
 
     /// Returns true if a node of the bank has a vote.
     pub fn include(self, node: NodeId) -> bool {
-        self.voteless != Some(node)
+        self.voteless != Some(node) && !self.is_site(node)
     }
 
     /// Returns how many of these nodes have a vote.
@@ -59,5 +87,7 @@ mod tests {
         let voters = Voters::among(4, Some(d));
         assert!(voters.are_enough(&[a, b]) && voters.are_enough(&[a, b, c]) && !voters.are_enough(&[a, d]));
         assert!(!Voters::among(4, None).are_enough(&[a, b]) && Voters::among(4, None).are_enough(&[a, b, d]));
+        let named = Voters::named(&[b, c, d].into());
+        assert!(named.are_enough(&[c, d]) && !named.are_enough(&[a, b]) && named.is_site(a) && !voters.is_site(d));
     }
 }

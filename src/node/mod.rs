@@ -29,7 +29,7 @@ use tracing::info;
 
 use crate::actors::board::{BankSummary, ReadStatus};
 use crate::actors::client_connection::ClientPorts;
-use crate::actors::ledger::{UseClock, UseSteadyClock};
+use crate::actors::ledger::{ProposeChange, UseClock, UseSteadyClock};
 pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
     AdminCommand, BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent,
@@ -41,7 +41,7 @@ use crate::actors::proposer::ProposerTiming;
 use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
-use crate::ledger::{Answer, Answers, Deadline, Described, Genesis, HomeLimits, Opening, Order, Request};
+use crate::ledger::{Answer, Answers, Change, Deadline, Described, Genesis, HomeLimits, Opening, Order, Request};
 use crate::paxos::BlocksRequest;
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
 use crate::types::entropy::Entropy;
@@ -132,12 +132,14 @@ pub struct Others {
     pub listen_first: Duration,
     /// Nodes that have never taken part in the bank. A new store need not be confirmed by them (R11).
     pub never_came: BTreeSet<NodeId>,
+    /// True if the bank has begun. Only a block admits a new store then (V7).
+    pub no_new_bank: bool,
 }
 
 impl Others {
     /// Creates a value with these fields, and no nodes that never came.
     pub fn new(names: BTreeSet<NodeId>, met: BTreeSet<NodeId>, listen_first: Duration) -> Self {
-        Self { names, met, listen_first, never_came: BTreeSet::new() }
+        Self { names, met, listen_first, never_came: BTreeSet::new(), no_new_bank: false }
     }
 
     /// Returns nodes outside the chain to which this node must have links: those in `met`, and those in `names` until
@@ -395,6 +397,7 @@ impl Node {
             cannot_write: self.persistence.clone().recipient(),
             collect: self.ledger.clone().recipient(),
             change: self.ledger.clone().recipient(),
+            propose: self.ledger.clone().recipient(),
             add_unit: self.ledger.clone().recipient(),
             use_level: self.ledger.clone().recipient(),
             ordinary: Default::default(),
@@ -405,6 +408,7 @@ impl Node {
             head: self.persistence.clone().recipient(),
             status,
             network: None,
+            newcomers: None,
         })
     }
 
@@ -444,10 +448,20 @@ impl Node {
         collected.await.map_err(|_| NotRunning(self.id))
     }
 
+    /// Like [`Node::change`], for a change that the caller has built, such as an [`Election`](crate::ledger::Election).
+    ///
+    /// # Errors
+    /// Like [`Node::change`].
+    pub async fn propose(&self, change: Change, within: Duration) -> Result<Collected, NotRunning> {
+        let (reply_to, collected) = oneshot::channel();
+        self.ledger.send(ProposeChange { change, within, reply_to }).await.map_err(|_| NotRunning(self.id))?;
+        collected.await.map_err(|_| NotRunning(self.id))
+    }
+
     /// Waits until the node has to be started again, for one of these reasons:
     ///
     /// - A block has admitted the store of this node, which the bank had known with another one.
-    /// - The bank has other nodes than before.
+    /// - The bank has other nodes or other voters than before.
     /// - A node has connected that knows this node with another store. Returns the names of all such nodes.
     ///
     /// # Errors

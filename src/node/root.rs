@@ -1,9 +1,12 @@
 //! The root of a node. It stops all roles together, and reports events to the owner of the node.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, Recipient};
+use actix::{
+    Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle,
+};
 use tokio::sync::oneshot;
 use tracing::error;
 
@@ -12,9 +15,9 @@ use crate::actors::advice::halt_text;
 use crate::actors::message::{Halt, Happened, LinkChanged, NodeEvent, Stop};
 use crate::actors::network::Acquainted;
 use crate::actors::peer_link::{LetIn, WaitOutside};
-use crate::ledger::Change;
+use crate::ledger::Block;
 use crate::ledger::effect::HaltReason;
-use crate::paxos::roles::ToRoot;
+use crate::paxos::roles::{ToLink, ToRoot};
 use crate::types::NodeId;
 
 /// Time for a second, more serious reason to stop.
@@ -22,6 +25,13 @@ use crate::types::NodeId;
 /// A peer that has heard a later process of this node may also have seen data that this store does not have. The other
 /// roles check this before they stop.
 const SECOND_REASON_WAIT: Duration = Duration::from_millis(100);
+
+/// Time after which the links of a bank with named voters learn the node's height, which they need for their HELLOs. If
+/// each block went to each link, its cost would grow with the number of sites.
+const LINKS_TOLD_AFTER: Duration = Duration::from_millis(200);
+
+/// Time for which a restart waits for a block that adds a further site. A node that catches up may get dozens of them.
+const FURTHER_SITES_WAIT: Duration = Duration::from_millis(50);
 
 /// Knows all roles of a node, so that all of them stop if one does.
 pub(super) struct Root {
@@ -44,6 +54,11 @@ pub(super) struct Root {
     met: BTreeSet<NodeId>,
     /// True while a new store also waits for nodes outside its chain.
     asks_strangers: bool,
+    /// True if the links learn of ordinary blocks from the root.
+    tells_links: bool,
+    /// The last block, until the links know it.
+    untold: Option<Arc<Block>>,
+    restart_timer: Option<SpawnHandle>,
 }
 
 /// A request to be informed when the node has to be started again.
@@ -59,7 +74,28 @@ impl Root {
         events: Recipient<NodeEvent>,
     ) -> Self {
         let (voters, linked, halting, needs_restart, waiting, met, asks_strangers) = Default::default();
-        Self { id, voters, roles, links, events, linked, halting, needs_restart, waiting, met, asks_strangers }
+        let (tells_links, untold, restart_timer) = Default::default();
+        Self {
+            id,
+            voters,
+            roles,
+            links,
+            events,
+            linked,
+            halting,
+            needs_restart,
+            waiting,
+            met,
+            asks_strangers,
+            tells_links,
+            untold,
+            restart_timer,
+        }
+    }
+
+    /// Sets whether the links learn of ordinary blocks from the root.
+    pub(super) fn telling_links(self, tells_links: bool) -> Self {
+        Self { tells_links, ..self }
     }
 
     /// Sets whether the new store also waits for nodes outside its chain.
@@ -90,6 +126,28 @@ impl Root {
     fn stop_roles(&mut self) {
         self.roles.drain(..).for_each(|role| role.do_send(Stop));
         self.links.drain(..).for_each(|link| link.do_send(Stop));
+    }
+
+    fn on_applied(&mut self, block: Arc<Block>, ctx: &mut Context<Self>) {
+        self.emit(Happened::Applied(block.clone()));
+        match block.change() {
+            Some(change) if change.adds_site() => {
+                let timer = ctx.run_later(FURTHER_SITES_WAIT, |root, _| root.request_restart());
+                self.restart_timer.replace(timer).map(|earlier| ctx.cancel_future(earlier));
+            }
+            Some(change) if change.has_other_nodes() => self.request_restart(),
+            None if self.tells_links => {
+                if self.untold.replace(block).is_none() {
+                    ctx.run_later(LINKS_TOLD_AFTER, |root, _| root.tell_links());
+                }
+            }
+            Some(_) | None => {}
+        }
+    }
+
+    fn tell_links(&mut self) {
+        let Some(block) = self.untold.take() else { return };
+        self.links.iter().for_each(|link| link.do_send(ToLink::Applied(block.clone())));
     }
 
     fn on_link_changed(&mut self, link: LinkChanged) {
@@ -201,13 +259,7 @@ impl Handler<ToRoot> for Root {
             ToRoot::Ready => self.emit(Happened::Ready),
             ToRoot::LinkChanged(link) => self.on_link_changed(link),
             ToRoot::HelloHeard(hello) => self.emit(Happened::Heard(hello)),
-            ToRoot::Applied(block) => {
-                let has_other_nodes = block.change().is_some_and(Change::has_other_nodes);
-                self.emit(Happened::Applied(block));
-                if has_other_nodes {
-                    self.request_restart();
-                }
-            }
+            ToRoot::Applied(block) => self.on_applied(block, ctx),
         }
     }
 }

@@ -28,7 +28,7 @@ use crate::store::{Store, StoreError, StoreThread};
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
 use crate::wire::access::{Access, OrdinaryAccounts};
-use crate::wire::client::Status;
+use crate::wire::client::{CallBody, State, Status};
 use crate::wire::wall_clock_ms;
 
 /// Time for clients to receive their answers when the node stops.
@@ -37,6 +37,9 @@ const FAREWELL: Duration = Duration::from_secs(5);
 /// Like [`FAREWELL`], if the node starts again at once. Clients that wait for a settlement repeat their requests
 /// afterwards.
 const BRIEF_FAREWELL: Duration = Duration::from_millis(100);
+
+/// Time for which a site without a vote gives its money away before it stops (V8).
+const DRAINED_WITHIN_MS: u64 = 10_000;
 
 /// Configuration of a node with sockets.
 pub struct ServerConfig {
@@ -99,6 +102,7 @@ impl Server {
         let addresses = LocalAddresses::of(&peer_listener, &client_listener, &more)?;
         node.client_address.get_or_insert_with(|| addresses.client.to_string());
 
+        let peers_at = addresses.for_peers(node.client_address.as_deref());
         let (id, genesis) = (node.id, Arc::new(node.genesis.clone()));
         info!(node = %id, store = store.describe(), "using this store");
         let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()).start());
@@ -117,10 +121,11 @@ impl Server {
         let ordinary = more.access.as_ref().map(Access::ordinary).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &ordinary).await;
         board.do_send(node.summary().clone());
-        network.do_send(attachment(&node, &genesis));
+        network.do_send(attachment(&node, &genesis, peers_at));
 
         let mut ports = node.client_ports(board.clone().recipient());
         if let Some(ports) = Arc::get_mut(&mut ports) {
+            ports.newcomers = Some(network.clone().recipient());
             (ports.network, ports.ordinary) = (Some(network.recipient()), ordinary);
         }
         if let Ok(index) = &index {
@@ -205,6 +210,25 @@ impl Server {
             Some(HaltReason::Overtaken { peer, .. }) if self.board.send(HadLink(peer)).await.unwrap_or(false) => {}
             Some(HaltReason::Store(why)) if why == fenced => {}
             _ => std::future::pending().await,
+        }
+    }
+
+    /// Drains a site without a vote, and settles its log, so that no money sleeps there while it is off (V8). Does
+    /// nothing at a voter, and at a site that reaches no majority. Takes ten seconds at most.
+    pub async fn drain_site(&self) {
+        let Ok(status) = self.status().await else { return };
+        if !status.is_site(status.node) || status.state != State::Ready || status.heirs.contains_key(&status.node) {
+            return;
+        }
+        let drained = match status.are_a_majority(&status.peers_up) {
+            true => {
+                self.service.answer(CallBody::Drain { within_ms: DRAINED_WITHIN_MS }).await.map_err(|why| why.message)
+            }
+            false => Err("no majority can be reached".to_owned()),
+        };
+        match drained {
+            Ok(_) => info!("drained: the money of shared accounts is at the other sites"),
+            Err(why) => warn!("not drained, so money of shared accounts may stay here until the next start: {why}"),
         }
     }
 
@@ -295,6 +319,7 @@ fn new_board(
         .with_access(more.access.clone(), addresses.is_reachable())
         .with_room(more.room.clone())
         .with_settings(peers_at, begins_alone)
+        .with_no_new_bank(more.others.no_new_bank)
 }
 
 /// Gives the Ledger its clocks, and the facts with which calls are checked. It must have them before any client
@@ -307,10 +332,12 @@ async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts) {
 }
 
 /// Returns the message that gives the network the links of a node.
-fn attachment(node: &Node, genesis: &Genesis) -> AttachTo {
+fn attachment(node: &Node, genesis: &Genesis, peers_at: String) -> AttachTo {
     AttachTo {
         ports: node.links().clone(),
         dials: node.summary().dials.clone(),
+        addresses: node.summary().addresses.clone(),
+        joins_at: (!node.summary().has_joined).then_some(peers_at),
         cluster: genesis.id(),
         incarnation: node.incarnation(),
         changed: node.summary().changed,

@@ -132,7 +132,7 @@ impl Start {
     ) -> Addr<AcceptorActor> {
         let core = Acceptor::new(self.me, self.admitted, self.bank.height(), self.promise, self.slot.clone());
         let own = context.address().recipient();
-        context.run(AcceptorActor::new(core, neighbours, own, self.config.timing.watch))
+        context.run(AcceptorActor::new(core, neighbours, own, self.config.timing.watch).among(self.bank.voters()))
     }
 
     pub(crate) fn run_learner(
@@ -168,6 +168,7 @@ impl Start {
         let (end, force) = ((self.bank.height(), self.bank.tip()), self.config.force_admission);
         let core = Reconcile::new(self.incarnation, asked, self.bank.voters(), self.admitted, force, end);
         let core = core.of_bank(self.me, &self.bank).excusing(self.others.never_came.clone());
+        let core = core.only_by_block(self.others.no_new_bank);
         let own = context.address().recipient();
         let actor = ReconcileActor::new(core, neighbours, own, self.config.timing.reconcile);
         let is_new_and_alone = self.summary.nodes.len() == 1 && !self.admitted;
@@ -209,7 +210,7 @@ impl Start {
         journal: Journal,
     ) -> Addr<PersistenceActor> {
         let actor = PersistenceActor::new(store, journal, root, self.config.timing.persistence);
-        context.run(actor.watching_for(ledger, self.bank.voters().majority() == 1))
+        context.run(actor.watching_for(ledger, self.bank.voters().is_alone(self.me)))
     }
 }
 
@@ -232,5 +233,10 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
     // Release 0.3.0 did not record the versions of its peers.
     let newest = known_peers.iter().filter(|(_, known)| known.newest > 0);
     let newest = newest.map(|(peer, known)| (*peer, known.newest)).collect();
-    BankSummary { nodes, dials, voteless: bank.voteless(), added, heirs, changed: members.changed(), money, newest }
+    // A node that has left is not called. If it starts again, it connects by itself.
+    let addresses =
+        nodes.iter().filter_map(|node| Some((*node, members.nodes().get(node)?.address.clone()?))).collect();
+    let (voteless, voters) = (bank.voteless(), members.voters().cloned().unwrap_or_default());
+    let (has_joined, changed) = (belonged, members.changed());
+    BankSummary { nodes, dials, voteless, voters, addresses, has_joined, added, heirs, changed, money, newest }
 }

@@ -15,7 +15,7 @@ use crate::actors::steady::SteadyClock;
 use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
-use crate::paxos::roles::{Mail, RoleMessage, route};
+use crate::paxos::roles::{Mail, RoleMessage, ToLink, route};
 use crate::store::{Recovered, StoreError, StoreHost};
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
@@ -44,6 +44,8 @@ struct Addresses {
     proposer: Addr<ProposerActor>,
     reconcile: Addr<ReconcileActor>,
     links: BTreeMap<NodeId, Addr<PeerLinkActor>>,
+    /// True if the root tells the links of ordinary blocks, and only of the last one now and then.
+    root_tells_links: bool,
 }
 
 /// Creates the roles of a node, connects them, and starts them.
@@ -57,7 +59,8 @@ pub(super) fn wire(
 ) -> Result<Node, StoreError> {
     let (start, home, journal) = Start::new(config, others, recovered)?;
     let contexts = Contexts::new(start.linked_nodes());
-    let at = contexts.addresses(start.me);
+    let root_tells_links = !start.summary.voters.is_empty();
+    let at = Addresses { root_tells_links, ..contexts.addresses(start.me) };
     start.run_ledger(contexts.ledger, at.neighbours(), home);
     start.run_acceptor(contexts.acceptor, at.neighbours());
     start.run_learner(contexts.learner, at.neighbours());
@@ -71,7 +74,7 @@ pub(super) fn wire(
     let informed = (at.root.clone().recipient(), at.ledger.clone().recipient());
     start.run_persistence(contexts.persistence, informed, store, journal);
     let root = Root::new(start.me, at.roles(), at.links.values().cloned().collect(), events);
-    contexts.root.run(root.asking_strangers(!start.strangers.is_empty()));
+    contexts.root.run(root.asking_strangers(!start.strangers.is_empty()).telling_links(root_tells_links));
     Ok(Node {
         id: start.me,
         incarnation: start.incarnation,
@@ -112,6 +115,7 @@ impl Contexts {
             proposer: self.proposer.address(),
             reconcile: self.reconcile.address(),
             links: self.links.iter().map(|(peer, link)| (*peer, link.address())).collect(),
+            root_tells_links: false,
         }
     }
 }
@@ -163,6 +167,7 @@ impl Neighbours for Addresses {
                     post(link, message, may_be_dropped);
                 }
             }
+            Mail::Links(ToLink::Applied(block)) if self.root_tells_links && block.change().is_none() => {}
             Mail::Links(message) => self.links.values().for_each(|link| post(link, message.clone(), may_be_dropped)),
         });
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::message::{Accept, Accepted, Message, Nack, NackKind, Prepare, Promise};
 use crate::ledger::effect::{Effect, HaltReason, Record, Slot, WaitsFor};
-use crate::ledger::{Block, BlockFault, LogOffer};
+use crate::ledger::{Block, BlockFault, LogOffer, Voters};
 use crate::types::{Ballot, CollectionNumber, Hash, Height, NodeId};
 
 /// The ledger's state when a PREPARE arrives.
@@ -69,6 +69,9 @@ pub struct Acceptor {
     me: NodeId,
     /// False for a baby: a node with a new store, which the bank has not admitted yet (R11).
     votes: bool,
+    /// True at a site without a vote. It promises and accepts like any node, so that its proposer never reuses a ballot,
+    /// but no majority counts it (V3).
+    is_site: bool,
     /// The greatest height that the ledger has reported. Its block may not be durable yet. A vote above it is written
     /// after the block.
     height: Height,
@@ -92,7 +95,13 @@ impl Acceptor {
     /// Creates an acceptor with the state from the store. `votes` is false for a baby.
     pub fn new(me: NodeId, votes: bool, height: Height, promise: Option<Ballot>, slot: Option<Slot>) -> Self {
         let round_at = slot.as_ref().map(|slot| slot.block.height());
-        Self { me, votes, height, promise, slot, round_at, deferred: BTreeMap::new() }
+        Self { me, votes, is_site: false, height, promise, slot, round_at, deferred: BTreeMap::new() }
+    }
+
+    /// Sets the voters of the bank.
+    #[must_use]
+    pub fn among(self, voters: Voters) -> Self {
+        Self { is_site: voters.is_site(self.me), ..self }
     }
 
     /// Returns the actions at the start of the process.
@@ -100,7 +109,12 @@ impl Acceptor {
     /// If the store has a vote, its outcome is unknown. A comparison of chains would not find a block that was chosen
     /// but not applied by any node.
     pub fn start(&self) -> Effects {
-        self.slot.iter().map(|slot| act(AcceptorAction::Watch(slot.ballot, slot.block.height()))).collect()
+        self.slot.iter().filter_map(|slot| self.watch(slot.ballot, slot.block.height())).collect()
+    }
+
+    /// Watches a vote, if it counts. Only then can it belong to a chosen block that nobody has applied (V3).
+    fn watch(&self, ballot: Ballot, height: Height) -> Option<Effect<AcceptorAction>> {
+        (!self.is_site).then(|| act(AcceptorAction::Watch(ballot, height)))
     }
 
     /// Lets the acceptor vote, because the node was admitted (R11).
@@ -156,7 +170,7 @@ impl Acceptor {
             return vec![self.nack(from, ballot, height, NackKind::Invalid, verdict.height, verdict.state)];
         }
         let hash = accept.block.hash();
-        let voted = announce_vote(ballot, &accept.block);
+        let voted = announce_vote(ballot, &accept.block, self.is_site);
         if let Some(slot) = self.slot.as_ref().filter(|slot| slot.ballot == ballot && slot.block.height() == height) {
             // R6: a proposer sends only one block for a ballot and height. A second one is a bug of the proposer, and
             // gets no vote.
@@ -169,7 +183,7 @@ impl Acceptor {
         self.slot = Some(slot.clone());
         let mut effects = vec![Effect::Persist(Record::Accepted(slot))];
         effects.extend(overtaken);
-        effects.push(act(AcceptorAction::Watch(ballot, height)));
+        effects.extend(self.watch(ballot, height));
         effects.extend(voted);
         effects
     }
@@ -276,10 +290,10 @@ impl Acceptor {
 }
 
 /// Sends ACCEPTED to the proposer, and to the homes whose entries are in the block. These can count a majority
-/// themselves, a round trip before COMMIT arrives.
-fn announce_vote(ballot: Ballot, block: &Block) -> Effects {
+/// themselves, a round trip before COMMIT arrives. A site without a vote only tells the proposer that it has the block.
+fn announce_vote(ballot: Ballot, block: &Block, is_site: bool) -> Effects {
     let vote = Accepted { ballot, height: block.height(), hash: block.hash() };
-    let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node);
+    let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node && !is_site);
     let receivers = std::iter::once(ballot.node).chain(homes);
     receivers.map(|node| act(AcceptorAction::Send(node, Message::Accepted(vote)))).collect()
 }

@@ -14,6 +14,7 @@ use crate::ledger::effect::{Effect, HaltReason, Record};
 use crate::ledger::{LEVEL_FIRST, Lack, Members, Replacement};
 use crate::paxos::message::{Clocks, PROTOCOL_NEWEST, PROTOCOL_VERSION, protocol_for};
 use crate::paxos::{Hello, KnownOfYou, Message};
+use crate::types::text::is_address;
 use crate::types::{Epoch, Hash, Height, Incarnation, NodeId, Seq};
 
 mod messages;
@@ -103,14 +104,6 @@ pub struct Link {
     newest: u32,
 }
 
-/// The longest accepted client address of a peer, in bytes: a host name and a port.
-const ADDRESS_BYTES_MAX: usize = 280;
-
-/// Returns true if the text can be an address. It is sent to clients and printed, so other characters are rejected.
-fn is_address(text: &str) -> bool {
-    text.len() <= ADDRESS_BYTES_MAX && text.bytes().all(|byte| byte.is_ascii_graphic())
-}
-
 /// The number of silent heartbeats after which a peer counts as gone.
 const SILENT_MAX: u32 = 8;
 
@@ -157,14 +150,19 @@ impl Link {
         self.send_hello()
     }
 
-    /// Sets the known wall clocks for the next HELLOs.
-    pub fn set_clocks(&mut self, clocks: Clocks) {
+    /// Sets the known wall clocks for the next HELLOs. If the voters are named, only they pass on the clocks of other
+    /// nodes, and only to each other (V9).
+    pub fn set_clocks(&mut self, mut clocks: Clocks) {
+        let own = self.own.node;
+        if self.members.voters().is_some_and(|voters| !voters.contains(&own) || !voters.contains(&self.peer)) {
+            clocks = clocks.remove_entry(&own).into_iter().collect();
+        }
         self.known.clocks = clocks;
     }
 
     /// Sets the height of this node's durable chain.
     pub fn set_height(&mut self, height: Height) {
-        self.height = height;
+        self.height = self.height.max(height);
     }
 
     /// Sets the format level of this node's durable chain. Closes the link if the peer cannot read it.

@@ -118,6 +118,10 @@ pub struct Reconcile {
     named: Option<Height>,
     /// True if this node does not belong to the bank. Then only a block can admit it (R17).
     joins: bool,
+    /// False if the answers of peers do not admit a new store, but only a block (V7).
+    may_begin_bank: bool,
+    /// Height of the last change of the bank's nodes that a peer has reported.
+    reported_change: Height,
 }
 
 type Effects = Vec<Effect<ReconcileAction>>;
@@ -153,6 +157,8 @@ impl Reconcile {
             progress: false,
             named: None,
             joins: false,
+            may_begin_bank: true,
+            reported_change: Height(0),
         }
     }
 
@@ -167,7 +173,10 @@ impl Reconcile {
             // enough to fetch the chain.
             (self.standing, self.named, self.voters) = (Standing::Baby, None, 1.into());
         }
-        self.voters = Voters::new(self.voters.majority(), bank.voteless());
+        self.voters = match members.voters() {
+            Some(named) if !self.joins => Voters::named(named),
+            _ => Voters::new(self.voters.majority(), bank.voteless()),
+        };
         self.has_vote = !self.joins && self.voters.include(me);
         self
     }
@@ -176,6 +185,17 @@ impl Reconcile {
     #[must_use]
     pub fn excusing(self, never_came: BTreeSet<NodeId>) -> Self {
         Self { never_came, ..self }
+    }
+
+    /// Sets whether only a block admits a new store (V7).
+    #[must_use]
+    pub fn only_by_block(self, only_by_block: bool) -> Self {
+        Self { may_begin_bank: !only_by_block, ..self }
+    }
+
+    /// Returns true if this is a new store that only a block admits, because the node must begin no bank (V7).
+    pub fn waits_for_block(&self) -> bool {
+        self.standing == Standing::Baby && !self.may_begin_bank && !self.joins
     }
 
     /// Returns the progress of the node.
@@ -211,6 +231,7 @@ impl Reconcile {
         members: Height,
     ) -> Effects {
         let Some(peer) = self.peers.get_mut(&from) else { return Vec::new() };
+        self.reported_change = self.reported_change.max(members);
         if let Some(known) = knows.filter(|known| *known != self.own) {
             // The peer knows another store of this node. That is harmless if it only lacks the block that admitted this
             // one. Otherwise the store was lost.
@@ -435,7 +456,9 @@ impl Reconcile {
         let (heard, own) = (self.voters.count(heard), usize::from(self.has_vote));
         // A baby has no vote and can read any chain. At its height, the bank may have nodes that have left since.
         let is_enough = heard + own >= self.voters.majority() || self.standing == Standing::Baby && heard > 0;
-        if self.fetch.is_some() || !is_enough {
+        // V5: the voters that this node knows may be gone. A block is chosen, whoever sends it.
+        let fetches_from_any = self.voters.is_named() || self.reported_change > self.height;
+        if self.fetch.is_some() || !(is_enough || fetches_from_any) {
             return Vec::new();
         }
         let candidates = self.peers.iter().filter(|(_, peer)| peer.up && !peer.failed);
@@ -448,7 +471,7 @@ impl Reconcile {
                 let retry = act(ReconcileAction::Start(ReconcileTimer::Retry));
                 self.fetch_more().into_iter().chain([retry]).collect()
             }
-            _ if self.peers.values().all(|peer| peer.ack <= Some(self.height)) => self.become_ready(),
+            _ if is_enough && self.peers.values().all(|peer| peer.ack <= Some(self.height)) => self.become_ready(),
             // A peer with more blocks has failed to deliver them. The retry timer asks again.
             _ => Vec::new(),
         }
@@ -469,7 +492,7 @@ impl Reconcile {
     }
 
     fn admit_if_cleared(&mut self) -> Effects {
-        if self.standing != Standing::Baby || self.joins || !self.is_cleared() {
+        if self.standing != Standing::Baby || self.joins || !self.may_begin_bank || !self.is_cleared() {
             return Vec::new();
         }
         let mut effects = self.admit();

@@ -26,6 +26,9 @@ pub struct AccessStatus {
     /// Address at which an added node accepts its peers.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub peers_at: Option<String>,
+    /// The node is a founder of a bank with further sites, and would begin the bank again with an empty store (V7).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_begin_anew: bool,
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,

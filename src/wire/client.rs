@@ -362,6 +362,13 @@ pub enum CallBody {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
+    /// Names all voters of the bank. Answered by [`ReplyBody::Settled`] when the chain has the change. Version 7.
+    Voters {
+        /// The voters: 1, 3, 5 or 7 nodes.
+        voters: BTreeSet<NodeId>,
+        /// Time limit in milliseconds.
+        within_ms: u64,
+    },
     /// Adds a new node to the bank. Answered by [`ReplyBody::Added`] when the chain has the change. Version 4.
     Add {
         /// The node.
@@ -464,6 +471,9 @@ pub enum ReplyBody {
         condition: Condition,
         /// Nodes to which this node has a link.
         peers_up: BTreeSet<NodeId>,
+        /// The voters. Empty unless a block has named them.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        voters: BTreeSet<NodeId>,
         /// The node's memory of each id, in the order of the call. Empty if the node cannot tell.
         known: Vec<Known>,
     },

@@ -44,6 +44,9 @@ pub struct MemberStatus {
     /// The node does not belong to the bank, and has recently tried to connect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outside: bool,
+    /// True if the node has a vote. `None` unless a block has named the voters. Version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub votes: Option<bool>,
     /// State of the node as a peer. About itself, the answering node reports only its store.
     pub peer: PeerStatus,
 }
@@ -51,7 +54,7 @@ pub struct MemberStatus {
 impl MemberStatus {
     /// Returns a node that has had its store since this height.
     pub fn new(node: NodeId, since: Height, peer: PeerStatus) -> Self {
-        Self { node, since, lost_after: None, joined: Height(0), heir: None, outside: false, peer }
+        Self { node, since, lost_after: None, joined: Height(0), heir: None, outside: false, votes: None, peer }
     }
 }
 

@@ -90,7 +90,7 @@ pub struct Status {
     /// Heir of each node that has left: the node that serves its customers now.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub heirs: BTreeMap<NodeId, NodeId>,
-    /// The node without a vote, if there is one.
+    /// The node without a vote, if there is one, in a bank without [`Status::named_voters`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voteless: Option<NodeId>,
     /// Access settings of the node.
@@ -100,7 +100,17 @@ pub struct Status {
 
 impl Status {
     fn voters(&self) -> Voters {
-        Voters::among(self.homes.len(), self.voteless)
+        self.named_voters().map_or_else(|| Voters::among(self.homes.len(), self.voteless), Voters::named)
+    }
+
+    /// Returns the voters, if a block has named them. A node that has stopped for good does not report them.
+    pub fn named_voters(&self) -> Option<&BTreeSet<NodeId>> {
+        self.levels.as_ref().map(|levels| &levels.voters).filter(|voters| !voters.is_empty())
+    }
+
+    /// Returns true if the voters are named, and this node is none of them. Such a site may be off for any time.
+    pub fn is_site(&self, node: NodeId) -> bool {
+        self.named_voters().is_some_and(|voters| !voters.contains(&node))
     }
 
     /// Returns how many nodes must take part in a settlement.
@@ -115,7 +125,7 @@ impl Status {
     }
 }
 
-/// Format levels, units and totals of the bank.
+/// Format levels, units, totals and voters of the bank.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Levels {
@@ -136,6 +146,9 @@ pub struct Levels {
     /// The further units, each with the sum of its balances if the client may know that. Version 6.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub further_units: Vec<(FurtherUnit, Option<Amount>)>,
+    /// The voters. Empty unless a block has named them. Version 7.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub voters: BTreeSet<NodeId>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
@@ -146,7 +159,8 @@ fn is_zero(level: &u8) -> bool {
 impl Levels {
     /// Returns the levels of a chain with this format level.
     pub fn new(chain: u8, read: BTreeMap<NodeId, u8>) -> Self {
-        Self { chain, read, rises_to: 0, unit: Unit::NONE, total: None, further_units: Vec::new() }
+        let (further_units, voters) = Default::default();
+        Self { chain, read, rises_to: 0, unit: Unit::NONE, total: None, further_units, voters }
     }
 
     /// Sets the units and their totals.

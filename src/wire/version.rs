@@ -23,7 +23,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists; any site freezes an account;
 ///   balances, holds and statements of an account at all sites; further units.
 /// - 7: chains of format level 5; names of accounts with more than 32 bytes or with a colon; units with more than
-///   two decimals; the call `recall`.
+///   two decimals; the call `recall`; named voters, and banks of more than 15 nodes.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 7;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -56,6 +56,9 @@ pub(crate) const DECIDES_ALONE: u32 = 7;
 
 /// Lowest version with which a node lists its unsettled entries, and names the gaps of its answers.
 pub(crate) const LISTS_UNSETTLED: u32 = 7;
+
+/// Lowest version with which a client names voters, and accepts a bank of more than 15 nodes (V9).
+pub(crate) const KNOWS_VOTERS: u32 = 7;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

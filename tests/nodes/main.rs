@@ -80,4 +80,5 @@ mod tables;
 #[cfg(feature = "http")]
 mod told;
 mod units;
+mod voters;
 mod webhooks;

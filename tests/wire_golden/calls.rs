@@ -106,6 +106,7 @@ fn asks() -> Vec<Example> {
             node: node("C"), store: Incarnation(u64::MAX), within_ms: 10_000,
         },
         Remove: "call.remove" => CallBody::Remove { node: node("C"), heir: node("B"), within_ms: 10_000 },
+        Voters: "call.voters" => CallBody::Voters { voters: ["A", "B", "C"].map(node).into(), within_ms: 10_000 },
         Add: "call.add" => CallBody::Add { node: node("D"), store: Incarnation(u64::MAX), within_ms: 10_000 },
     })
 }
@@ -286,7 +287,7 @@ fn replies() -> Vec<Example> {
             height: Height(1), traces: vec![trace(Verdict::Approved(approval(Some(1)))).into()],
         },
         Recalled: "reply.recalled" => ReplyBody::Recalled {
-            condition: Condition::Ready, peers_up: [node("B")].into(), known: vec![Known::Approved],
+            condition: Condition::Ready, peers_up: [node("B")].into(), voters: [].into(), known: vec![Known::Approved],
         },
         Balance: "reply.balance" => ReplyBody::Balance(balance),
         WholeBalance: "reply.whole_balance" => ReplyBody::WholeBalance {

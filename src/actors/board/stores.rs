@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix::Message as ActixMessage;
 use tokio::time::Instant;
 
-use crate::ledger::block::NODES_MAX;
+use crate::ledger::block::SITES_MAX;
 use crate::types::{Incarnation, NodeId};
 use crate::wire::client::PeerStatus;
 
@@ -45,7 +45,7 @@ impl Stores {
         } else if !is_up {
             self.newcomers.retain(|_, (_, shown)| shown.elapsed() < SHOWN_FOR);
             // The number is bounded, because anybody can connect under any name.
-            if self.newcomers.len() < NODES_MAX || self.newcomers.contains_key(&peer) {
+            if self.newcomers.len() < SITES_MAX || self.newcomers.contains_key(&peer) {
                 self.newcomers.insert(peer, (incarnation, Instant::now()));
             }
         }

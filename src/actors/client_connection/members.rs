@@ -1,5 +1,5 @@
 //! Calls of operators about the nodes of the bank: to replace a lost store (R16), to add a node (R17), to remove one
-//! (R18). The *heir* of a removed node becomes the home of its accounts.
+//! (R18), to name the voters (V1). The *heir* of a removed node becomes the home of its accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,14 +9,17 @@ use tokio::time::{Instant, sleep};
 
 use super::questions::{PATIENCE, await_reply};
 use super::{Service, failure, stopped};
+use crate::actors::ledger::ProposeChange;
 use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
-use crate::ledger::Members;
-use crate::ledger::block::NODES_MAX;
+use crate::actors::network::ReadNewcomer;
+use crate::ledger::block::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use crate::ledger::members::{Objection, View};
+use crate::ledger::{Addition, Change, Election, Members};
 use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
 use crate::wire::members::name_is_used_up;
+use crate::wire::version::KNOWS_VOTERS;
 
 /// Pause between two checks whether a change has been made.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -46,6 +49,7 @@ impl Service {
             let replaced = members.nodes().get(node).filter(|member| member.since > member.joined);
             row.lost_after = replaced.map(|member| member.lost_after);
             row.joined = members.joined(*node);
+            row.votes = members.voters().map(|voters| voters.contains(node));
             row
         };
         let nodes = self.nodes(&members);
@@ -100,17 +104,51 @@ impl Service {
             return Ok(status.height);
         }
         let (view, known) = (self.view(&members, &status), self.known_stores(&status));
-        let (allowed, wish) = match replaces {
-            true => (view.may_replace(node, incarnation), AdminCommand::Store { node, incarnation, known }),
-            false => (view.may_add(node, incarnation), AdminCommand::Node { node, incarnation, known }),
-        };
+        let allowed = if replaces { view.may_replace(node, incarnation) } else { view.may_add(node, incarnation) };
         allowed.map_err(|objection| refusal(&view, node, objection))?;
         self.make_room_for_members(&[node].into(), within, client_version).await?;
-        let height = self.change(wish, until.saturating_duration_since(Instant::now())).await?;
+        let left = until.saturating_duration_since(Instant::now());
+        let height = if replaces {
+            self.change(AdminCommand::Store { node, incarnation, known }, left).await?
+        } else {
+            let address = self.address_for_block((node, incarnation), &members).await;
+            self.propose(Change::Add(Addition::new(node, incarnation, known).at(address)), left).await?.height
+        };
         match self.read_members().await?.store_of(node) == Some(incarnation) {
             true => Ok(height),
             false => Err(changed_by_another(node)),
         }
+    }
+
+    /// Returns the address of a new node, if the bank records such addresses (V6).
+    async fn address_for_block(&self, newcomer: (NodeId, Incarnation), members: &Members) -> Option<String> {
+        let network = self.ports.newcomers.as_ref().filter(|_| members.voters().is_some())?;
+        network.send(ReadNewcomer(newcomer)).await.ok()?
+    }
+
+    /// Names the voters, if that is possible. Raises the format level first.
+    pub(super) async fn name_voters(&self, voters: BTreeSet<NodeId>, within: Duration) -> Result<ReplyBody, Failure> {
+        let until = Instant::now() + within;
+        self.check_ready().await?;
+        let (members, status) = (self.read_members().await?, self.status().await?);
+        if members.voters() == Some(&voters) {
+            return Ok(ReplyBody::Settled { height: status.height, not_heard: BTreeSet::new() });
+        }
+        let (view, election) = (self.view(&members, &status), Election::new(voters, self.known_stores(&status)));
+        view.may_elect(&election).map_err(|objection| refusal(&view, self.node, objection))?;
+        self.upgrade(&BTreeSet::new(), within, KNOWS_VOTERS).await?;
+        let left = until.saturating_duration_since(Instant::now());
+        let Collected { height, not_heard } = self.propose(Change::Voters(election.clone()), left).await?;
+        if self.read_members().await?.voters() == Some(&election.voters) {
+            return Ok(ReplyBody::Settled { height, not_heard });
+        }
+        Err(match election.has_majority_among(election.voters.difference(&not_heard)) {
+            true => failure(FailureCode::Busy, "another change of the bank came first; ask again"),
+            false => {
+                let away = election.voters.intersection(&not_heard).copied().collect();
+                refusal(&view, self.node, Objection::VotersAway(away))
+            }
+        })
     }
 
     /// Removes a node, and makes `heir` the home of its accounts, if that is possible.
@@ -162,6 +200,12 @@ impl Service {
         Ok(self.change_or_drain(wish, within).await?.height)
     }
 
+    async fn propose(&self, change: Change, within: Duration) -> Result<Collected, Failure> {
+        let (reply_to, changed) = oneshot::channel();
+        self.ports.propose.send(ProposeChange { change, within, reply_to }).await.map_err(|_| stopped())?;
+        self.explain_timeout(await_reply(changed, within).await).await
+    }
+
     pub(super) async fn change_or_drain(&self, wish: AdminCommand, within: Duration) -> Result<Collected, Failure> {
         let (reply_to, changed) = oneshot::channel();
         self.ports.change.send(ChangeBank { wish, within, reply_to }).await.map_err(|_| stopped())?;
@@ -170,15 +214,33 @@ impl Service {
 }
 
 /// Returns the failure for a change of `node` that is not possible, with advice for the operator.
-fn refusal(View { me, nodes, .. }: &View<'_>, node: NodeId, objection: Objection) -> Failure {
-    let is_temporary = matches!(objection, Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_));
+fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: Objection) -> Failure {
+    let is_temporary = matches!(
+        objection,
+        Objection::NotSeen | Objection::NoNewStore | Objection::HeirAway(_) | Objection::VotersAway(_)
+    );
     let text = match objection {
         Objection::Belongs => {
             let replace = paxbank("members replace").arg(node);
             format!("the bank has a node {node} already; if it has lost its store, run {replace}")
         }
         Objection::HasLeft => name_is_used_up(node),
-        Objection::Full => format!("a bank has at most {NODES_MAX} nodes"),
+        Objection::Full if members.voters().is_some() => {
+            format!("a bank has at most {SITES_MAX} nodes, and {NODES_EVER_MAX} with those that have left")
+        }
+        Objection::Full => {
+            format!(
+                "a bank has at most {NODES_MAX} nodes, or {SITES_MAX} once paxbank members voters has named its voters"
+            )
+        }
+        Objection::LastVoter => {
+            format!("{node} is the last voter, and cannot leave; name others first, with paxbank members voters")
+        }
+        Objection::VoterCount(count) => format!("name 1, 3, 5 or 7 voters, not {count}"),
+        Objection::VotersAway(away) => format!(
+            "the bank would stop, because most of the new voters do not answer ({}); start them, or name others",
+            nodes_text(&away)
+        ),
         Objection::NotSeen => format!("{me} has not seen {node} recently; start it, and ask again"),
         Objection::Unknown(stranger) => format!("the bank has no node {stranger}; it has {}", nodes_text(nodes)),
         Objection::OwnHeir => format!("{node} cannot serve its own customers once it has left; name another heir"),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own_unit};
 use super::{Service, failure};
+use crate::ledger::block::NODES_MAX;
 use crate::ledger::level::program_for;
 use crate::ledger::{LEVEL_FIFTH, LEVEL_WITH_UNIT};
 use crate::types::{AccountId, Height, Unit};
@@ -57,8 +58,13 @@ impl Service {
     }
 
     /// Leaves an extended unit out of a greeting. Fails if the client could use no account of the bank: it would take
-    /// the bank for one without a unit and without accounts.
+    /// the bank for one without a unit and without accounts. Also fails if it would reject the list of nodes (V9).
     fn fit_welcome(&self, welcome: &mut Welcome, client_version: u32) -> Result<(), Failure> {
+        if welcome.homes.len() > NODES_MAX {
+            let program = program_for(LEVEL_FIFTH);
+            let message = format!("this bank has more than {NODES_MAX} nodes; use paxbank {program} or later for it");
+            return Err(failure(FailureCode::Version, message));
+        }
         let Some(own) = welcome.unit.filter(|unit| unit.is_extended()) else { return Ok(()) };
         welcome.unit = Some(Unit::NONE);
         let has_other_unit = further_units_for(client_version, &self.ports.ordinary.units()).next().is_some();

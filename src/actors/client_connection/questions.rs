@@ -21,9 +21,7 @@ use crate::actors::message::{
     ReadHead, ReadLog, ReadTrace, StoreView,
 };
 use crate::actors::network::ReadSent;
-use crate::ledger::{
-    Approval, Block, Details, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Verdict, Voters,
-};
+use crate::ledger::{Approval, Block, Details, Entry, Extras, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, Verdict};
 use crate::paxos::BlocksRequest;
 use crate::store::index::{self, PastQuery, Statement};
 use crate::store::{Head, StoreError};
@@ -247,6 +245,7 @@ impl Service {
             CallBody::Replace { node, store, within_ms } => {
                 self.replace(node, store, within(within_ms), client_version).await
             }
+            CallBody::Voters { voters, within_ms } => self.name_voters(voters, within(within_ms)).await,
             CallBody::Add { node, store, within_ms } => self.add(node, store, within(within_ms), client_version).await,
             CallBody::Remove { node, heir, within_ms } => {
                 self.remove(node, heir, within(within_ms), client_version).await
@@ -345,7 +344,7 @@ impl Service {
         let peers_up = self.board_status().await?.peers_up;
         let members = self.read_members().await?;
         let nodes = self.nodes(&members);
-        let voters = Voters::among(nodes.len(), members.voteless());
+        let voters = members.voters_among(nodes.len());
         let (reachable, unreachable): (Vec<_>, Vec<_>) = nodes
             .iter()
             .filter(|node| voters.include(**node))

@@ -16,7 +16,8 @@ impl Service {
             let message = format!("{} ids in one call; at most {RECALLED_MAX} are allowed", ids.len());
             return Err(failure(FailureCode::BadCall, message));
         }
-        let Status { state, peers_up, .. } = self.board_status().await?;
+        let Status { state, peers_up, levels, .. } = self.board_status().await?;
+        let voters = levels.map(|levels| levels.voters).unwrap_or_default();
         let (condition, found) = match state {
             State::Stopped => (Condition::Stopped, Vec::new()),
             State::Baby | State::Zombie => (Condition::Starting, Vec::new()),
@@ -28,7 +29,7 @@ impl Service {
         };
         let known = found.into_iter().map(|found| found.filter(|found| reads.may_recall(found)));
         let known = known.map(|found| found.as_ref().map_or(Known::New, Known::of)).collect();
-        Ok(ReplyBody::Recalled { condition, peers_up, known })
+        Ok(ReplyBody::Recalled { condition, peers_up, voters, known })
     }
 }
 

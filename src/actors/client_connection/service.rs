@@ -6,12 +6,12 @@ use actix::Recipient;
 
 use super::ChainSearches;
 use crate::actors::board::ReadStatus;
-use crate::actors::ledger::{AddUnit, SubmitChecked, UseLevel};
+use crate::actors::ledger::{AddUnit, ProposeChange, SubmitChecked, UseLevel};
 use crate::actors::message::{
     ChangeBank, Collect, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
     ReadMembers, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
 };
-use crate::actors::network::ReadSent;
+use crate::actors::network::{ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
 use crate::ledger::Genesis;
 use crate::types::{Incarnation, NodeId};
@@ -34,6 +34,7 @@ pub struct ClientPorts {
     pub(crate) cannot_write: Recipient<IsHindered>,
     pub collect: Recipient<Collect>,
     pub change: Recipient<ChangeBank>,
+    pub(crate) propose: Recipient<ProposeChange>,
     pub add_unit: Recipient<AddUnit>,
     pub use_level: Recipient<UseLevel>,
     /// The units of the bank, which the Ledger keeps up to date.
@@ -49,6 +50,8 @@ pub struct ClientPorts {
     pub status: Recipient<ReadStatus>,
     /// The network, if it remembers sent messages.
     pub network: Option<Recipient<ReadSent>>,
+    /// The network, if it knows where new nodes accept their peers.
+    pub(crate) newcomers: Option<Recipient<ReadNewcomer>>,
     /// The monotonic clock on which deadlines of payments are measured.
     pub steady: SteadyClock,
 }

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::distance::Distances;
 use crate::actors::message::{Examine, RoleMessage};
-use crate::ledger::BLOCKS_AHEAD_MAX;
+use crate::ledger::{BLOCKS_AHEAD_MAX, Voters};
 use crate::paxos::Prepare;
 
 /// The next block waits for clients for this fraction of a round trip.
@@ -40,6 +40,10 @@ struct Expected {
 }
 
 impl Far {
+    pub(super) fn among(voters: Voters) -> Self {
+        Self { distances: Distances::among(voters), ..Self::default() }
+    }
+
     /// Records that `count` clients were answered while `waiting` requests were open.
     pub(super) fn answered(&mut self, count: usize, waiting: usize) {
         let patience = self.distances.majority_answers_within() / CLIENT_WAIT_DIVISOR;

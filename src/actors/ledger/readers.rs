@@ -224,6 +224,26 @@ impl Handler<ChangeBank> for LedgerActor {
     }
 }
 
+/// Like [`ChangeBank`], for a change that the caller has built.
+#[derive(Debug, actix::Message)]
+#[rtype(result = "()")]
+pub struct ProposeChange {
+    /// The change.
+    pub change: Change,
+    /// Time after which the node gives up.
+    pub within: Duration,
+    /// Receives the end of the collection.
+    pub reply_to: oneshot::Sender<Collected>,
+}
+
+impl Handler<ProposeChange> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ProposeChange { change, within, reply_to }: ProposeChange, ctx: &mut Context<Self>) {
+        self.request_change(within, reply_to, ctx, |core, ticket| core.change(ticket, change));
+    }
+}
+
 impl LedgerActor {
     /// Requests a change of the bank with `request`, and answers when its collection ends.
     pub(super) fn request_change(

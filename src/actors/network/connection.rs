@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error};
 
+use super::newcomers::{Application, NewcomerAt, address_in};
 use super::openings::{OpeningPlace, Openings};
 use super::{
     Acquainted, Closed, ConnectionReport, NetworkTiming, Opened, OwnBank, PEER_FRAME_BYTES_MAX, QUEUE_MAX, Queued,
@@ -138,7 +139,7 @@ async fn answer(
     let mut who = from.ip().to_string();
     let served = async {
         let mut connection = Connection::accept(stream, access, timing).await?;
-        let hello = connection.read_hello().await?;
+        let (hello, address) = connection.read_hello().await?;
         let peer = hello.node;
         if let Err(reason) = connection.check_identity(peer) {
             return Ok(connection.refuse(reason).await);
@@ -153,6 +154,9 @@ async fn answer(
                     let knows_another = hello.known.incarnation.is_some_and(|known| known != own.incarnation);
                     if knows_another || hello.members > own.changed {
                         own.node.do_send(Acquainted(peer));
+                    }
+                    if let Some(address) = address {
+                        network.do_send(NewcomerAt((peer, hello.incarnation), address));
                     }
                     network.do_send(StoreShown { peer, incarnation: hello.incarnation, let_in: false, secured: false });
                     format!("the bank has no node {peer}; if it is to be one, run {}", paxbank("members add").arg(peer))
@@ -232,8 +236,15 @@ impl Connection {
         write(&mut self.to, message, self.timing.frame).await
     }
 
-    /// Reads the HELLO of the other side. Any other first message is refused.
-    pub(super) async fn read_hello(&mut self) -> Result<Hello, Ended> {
+    /// Sends the first HELLO, with the address of this node if it wants to join the bank.
+    pub(super) async fn send_hello(&mut self, hello: Hello, joins_at: Option<&str>) -> Result<(), Ended> {
+        let Some(peer_address) = joins_at else { return self.send(&hello.into()).await };
+        let frame = frame_of(&Application::Hello { hello: &hello, peer_address });
+        write_frame(&mut self.to, &frame, self.timing.frame).await
+    }
+
+    /// Reads the HELLO of the other side, and its address if it has sent one. Any other first message is refused.
+    pub(super) async fn read_hello(&mut self) -> Result<(Hello, Option<String>), Ended> {
         let frame = match read_frame(&mut self.from, &self.timing.hello_limits()).await {
             Err(FrameError::TooLong { bytes, .. }) if self.access.is_none() && bytes >> 24 == HANDSHAKE => {
                 return Err(Ended::Unsecured("it speaks TLS, and this node has no --identity".to_owned()));
@@ -241,7 +252,7 @@ impl Connection {
             frame => frame?,
         };
         let refusal = match codec::decode(&frame) {
-            Ok(Message::Hello(hello)) => return Ok(*hello),
+            Ok(Message::Hello(hello)) => return Ok((*hello, address_in(&frame))),
             Ok(Message::Refused(Refused { reason })) => return Err(Ended::RefusedByPeer(brief(&reason, REASON_MAX))),
             Ok(other) => format!("the first message is {}, not HELLO", other.name()),
             Err(error) => match codec::decode(&frame) {
@@ -341,14 +352,18 @@ async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing
     Ended::Replaced
 }
 
-/// Writes one message. `within` limits each step and not the whole frame, so that a slow connection can finish it.
+/// Writes one message.
 async fn write(to: &mut WriteHalf, message: &Message, within: Duration) -> Result<(), Ended> {
     let frame = frame_of(message);
     if frame.len() > PEER_FRAME_BYTES_MAX {
         error!(message = message.name(), bytes = frame.len(), "not sent: the frame exceeds the size limit of peers");
         return Ok(());
     }
-    let mut rest = &frame[..];
+    write_frame(to, &frame, within).await
+}
+
+/// Writes a frame. `within` limits each step and not the whole frame, so that a slow connection can finish it.
+async fn write_frame(to: &mut WriteHalf, mut rest: &[u8], within: Duration) -> Result<(), Ended> {
     while !rest.is_empty() {
         let taken = timeout(within, to.write(rest)).await.map_err(|_| Ended::Stalled)?.map_err(FrameError::Io)?;
         if taken == 0 {

@@ -46,6 +46,8 @@ pub(super) struct Dialler {
     pub(super) network: Addr<TcpNetwork>,
     pub(super) peer: NodeId,
     pub(super) address: String,
+    /// The address of this node, while it does not belong to the bank.
+    pub(super) joins_at: Option<String>,
     pub(super) port: LinkPort,
     pub(super) timing: NetworkTiming,
     pub(super) entropy: Entropy,
@@ -158,8 +160,8 @@ impl Dialler {
             return Err(Ended::Unsecured(reason));
         }
         let introduction = port.introduce.send(Introduce).await.map_err(|_| Ended::Stopping)?;
-        connection.send(&introduction.hello.into()).await?;
-        let hello = connection.read_hello().await.map_err(|ended| match (ended, access) {
+        connection.send_hello(introduction.hello, self.joins_at.as_deref()).await?;
+        let (hello, _) = connection.read_hello().await.map_err(|ended| match (ended, access) {
             // A peer that rejects this node's certificate says so only now.
             (Ended::Frame(FrameError::Io(error)), Some(access)) => {
                 Ended::Unsecured(tls::trouble(&error, access.now().identity()))

@@ -8,8 +8,9 @@ use std::rc::Rc;
 
 use tokio::task::AbortHandle;
 
-/// The largest number of connections that may be in their opening at the same time.
-const OPENING_MAX: usize = 32;
+/// The largest number of connections that may be in their opening at the same time. After a change of the nodes, all
+/// of them connect at once (V9).
+const OPENING_MAX: usize = 128;
 
 /// The connections in their opening, by the order in which they came.
 #[derive(Clone, Default)]
@@ -73,8 +74,8 @@ mod tests {
     async fn the_oldest_handshake_of_the_busiest_address_is_closed() {
         let openings = Openings::default();
         let mut places = vec![enter(&openings, 1, "10.0.0.1"), enter(&openings, 2, "10.0.0.2")];
-        places.extend((3..=100).map(|number| enter(&openings, number, "10.0.0.9")));
-        let held: Vec<u64> = [1, 2].into_iter().chain(71..=100).collect();
+        places.extend((3..=200).map(|number| enter(&openings, number, "10.0.0.9")));
+        let held: Vec<u64> = [1, 2].into_iter().chain(75..=200).collect();
         assert_eq!(numbers(&openings), held, "a crowd crowds out itself alone");
         drop(places);
         assert!(numbers(&openings).is_empty());
@@ -83,8 +84,8 @@ mod tests {
     #[tokio::test]
     async fn among_equally_busy_addresses_the_oldest_handshake_is_closed() {
         let openings = Openings::default();
-        let places: Vec<_> = (1..=40).map(|number| enter(&openings, number, &format!("10.0.0.{number}"))).collect();
-        assert_eq!(numbers(&openings), (9..=40).collect::<Vec<_>>());
+        let places: Vec<_> = (1..=136).map(|number| enter(&openings, number, &format!("10.0.0.{number}"))).collect();
+        assert_eq!(numbers(&openings), (9..=136).collect::<Vec<_>>());
         drop(places);
     }
 }

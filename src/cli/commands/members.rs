@@ -1,6 +1,7 @@
-//! `paxbank members`: lists, adds, replaces and removes the nodes of a bank.
+//! `paxbank members`: lists, adds, replaces and removes the nodes of a bank, and names its voters.
 
 mod lost;
+mod voters;
 
 use std::time::Duration;
 
@@ -13,16 +14,19 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
-use crate::client::{Client, FromNode};
+use crate::client::{Client, FromNode, Status, StatusReport};
+use crate::ledger::block::NODES_MAX;
 use crate::types::shell::{option, paxbank};
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
 use lost::Lost;
+use voters::NameVoters;
 
 const EXAMPLES: &str = "Examples:
   paxbank members
   paxbank members replace C          node C has lost its store, and was started with an empty one
   paxbank members add D              node D was started, and the bank does not have it yet
+  paxbank members voters A B C       these three vote; all other sites may be off
   paxbank members remove C --heir B  node C leaves for good, and B serves its customers";
 
 const NOTES: &str = "Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
@@ -44,7 +48,7 @@ The unsettled approvals of the node are lost. If its old store is found later, a
 Exit status: 0 the node is back, 2 wrong use, or the node has not lost its store, 3 not in time: run it again, which
 is safe; 130 interrupted.";
 
-/// Lists the nodes of the bank, adds or removes a node, and readmits a node that has lost its store.
+/// Lists the nodes of the bank, adds or removes a node, names the voters, and readmits a node that has lost its store.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES, args_conflicts_with_subcommands = true)]
 pub(in crate::cli) struct Members {
@@ -61,6 +65,7 @@ enum MembersCommand {
     Replace(Replace),
     Add(Add),
     Remove(Remove),
+    Voters(NameVoters),
     Lost(Box<Lost>),
 }
 
@@ -126,7 +131,8 @@ const ADD_EXAMPLES: &str = "Examples:
 
 const ADD_NOTES: &str = "\
 Start the node first: it waits to be added. Its accounts are opened as usual (paxbank open alice@D), and have nothing
-at first. With an even number of nodes, the one that was added last has no vote until one more is added.
+at first. Once paxbank members voters has named the voters, a new node has no vote, and needs --peer only for the nodes
+that the bank had then. Otherwise, with an even number of nodes, the one that was added last has no vote.
 
 Exit status: 0 the node takes part, 2 wrong use, 3 not in time: run it again, which is safe; 130 interrupted.";
 
@@ -136,6 +142,9 @@ Exit status: 0 the node takes part, 2 wrong use, 3 not in time: run it again, wh
 struct Add {
     /// The new node.
     node: NodeId,
+    /// Do not ask before the sixteenth node, which locks out the clients of earlier releases.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -145,17 +154,34 @@ struct Add {
 impl Add {
     async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
+        // If no node answers, the addition reports that.
+        let report = client.status().await.unwrap_or_default();
+        if !self.yes && would_be_sixteenth(&report, self.node) {
+            let what =
+                format!("Clients of release 0.4.0 and earlier cannot use a bank of more than {NODES_MAX} nodes.");
+            confirm(&what, "Are all of them updated?")?;
+        }
         let FromNode { node, told } =
             unless_interrupted(client.add(self.node, self.deadline.deadline), INTERRUPTED).await?;
-        let settings = settings(&client, self.deadline.deadline).await?;
+        let (role, receivers, settings) = match report.voters() {
+            Some(_) => (" without a vote", "founders", "--no-new-bank".to_owned()),
+            None => ("", "others", settings(&client, self.deadline.deadline).await?),
+        };
         let human = format!(
-            "{} takes part, and serves customers (from node {node} at height {told}). Add this to the settings of the others, or one that loses \
+            "{} takes part{role}, and serves customers (from node {node} at height {told}). Add this to the settings of the {receivers}, or one that loses \
              its store may take itself for the first node of a new bank:\n{settings}",
             self.node
         );
         Ok(Report { human, json: json!({ "added": self.node, "height": told, "node": node, "settings": settings }) }
             .into())
     }
+}
+
+/// Returns true if the bank has named voters, and as many nodes as the clients of earlier releases accept (V9).
+fn would_be_sixteenth(report: &StatusReport, new: NodeId) -> bool {
+    let newest = report.nodes.values().flatten().filter(|status| status.node != new).max_by_key(|status| status.height);
+    let is_full = |status: &Status| status.homes.len() == NODES_MAX && !status.homes.contains_key(&new);
+    report.voters().is_some() && newest.is_some_and(is_full)
 }
 
 /// Returns flags for the nodes with which the bank began. With them, a node that lost its store does not begin a new
@@ -190,7 +216,7 @@ struct Replace {
 
 impl Members {
     pub(super) fn is_read_only(&self) -> bool {
-        !matches!(self.change, Some(MembersCommand::Replace(_) | MembersCommand::Add(_) | MembersCommand::Remove(_)))
+        matches!(self.change, None | Some(MembersCommand::Lost(_)))
     }
 
     pub(super) async fn run(self) -> Result<Finished, Failure> {
@@ -198,6 +224,7 @@ impl Members {
             Some(MembersCommand::Replace(replace)) => replace.run().await,
             Some(MembersCommand::Add(add)) => add.run().await,
             Some(MembersCommand::Remove(remove)) => remove.run().await,
+            Some(MembersCommand::Voters(voters)) => voters.run().await,
             Some(MembersCommand::Lost(lost)) => lost.run().await,
             None => list(&self.nodes.client()?, self.deadline.deadline).await,
         }
@@ -238,7 +265,8 @@ fn line(member: &MemberStatus, responder: NodeId) -> String {
         (Some(ms), None) => format!("; away for {}", seconds(ms)),
         (None, None) => String::new(),
     };
-    format!("{node}  {since}{state}")
+    let role = member.votes.map_or("", |votes| if votes { "voter, " } else { "no vote, " });
+    format!("{node}  {role}{since}{state}")
 }
 
 fn seconds(ms: u64) -> impl std::fmt::Display {

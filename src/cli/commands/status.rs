@@ -1,5 +1,7 @@
 //! `paxbank status`: shows the state of all nodes.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use serde_json::json;
 
@@ -16,10 +18,12 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Each address is asked once, all at the same time, for two seconds, or longer if a node is far away. A node is a baby
 until every peer has confirmed that it knows it, a zombie while it catches up, ready when it serves clients, stopped
-when it stopped for good.
+when it stopped for good. If the voters are named, they come first, and other sites that are off share one line.
 
 Exit status: 0 if any node answers, 3 if none does, 5 if a node that --nodes or PAXBANK_NODES names has stopped for
 good. A peer that such a node only lists does not count, so that a health check of one node fails for that node alone.";
+
+const OPEN: &str = "whoever can reach it may do everything; see paxbank certs";
 
 /// Shows the state of all nodes.
 #[derive(Args)]
@@ -50,36 +54,51 @@ fn report(report: &StatusReport) -> Report {
         .iter()
         .map(|(node, status)| (node.to_string(), json::value(&json::StatusJson::new(status.as_ref()))));
     let failed = report.failed.iter().map(|(address, error)| (address.clone(), json!(error.to_string())));
-    let json = json!({
+    let mut json = json!({
         "nodes": nodes.collect::<serde_json::Map<_, _>>(),
         "failed": failed.collect::<serde_json::Map<_, _>>(),
     });
-    let mut human = table(report);
-    for status in report.nodes.values().flatten() {
-        if let Some(reason) = &status.reason {
-            human.push_str(&format!("\n{}, {}: {reason}", status.node, status.state.name()));
+    let mut lines = vec![table(report)];
+    if let Some(voters) = report.voters() {
+        json["voters"] = json!(voters);
+        lines.push(roles(report, voters));
+    }
+    let statuses = || report.nodes.values().flatten();
+    let reasons = statuses()
+        .filter_map(|status| Some((status.node, format!(", {}: {}", status.state.name(), status.reason.as_ref()?))));
+    let accesses = statuses().flat_map(|status| {
+        let open = status.access.as_ref().filter(|access| access.open).map(|_| OPEN);
+        let trouble = status.access.as_ref().and_then(|access| access.trouble.as_deref());
+        open.into_iter().chain(trouble).map(|text| (status.node, format!(": {text}")))
+    });
+    // In a bank that can have 64 nodes, those with the same remark share a line.
+    let mut remarks: Vec<(Vec<NodeId>, String)> = Vec::new();
+    for (node, text) in reasons.chain(accesses) {
+        match remarks.iter_mut().find(|(_, other)| *other == text && report.voters().is_some()) {
+            Some((nodes, _)) => nodes.push(node),
+            None => remarks.push((vec![node], text)),
         }
     }
-    let accesses = report.nodes.values().flatten().filter_map(|status| Some((status.node, status.access.as_ref()?)));
-    for (node, access) in accesses {
-        if access.open {
-            human.push_str(&format!("\n{node}: whoever can reach it may do everything; see paxbank certs"));
-        }
-        if let Some(trouble) = &access.trouble {
-            human.push_str(&format!("\n{node}: {trouble}"));
-        }
-    }
-    for error in report.failed.values() {
-        human.push_str(&format!("\n{error}"));
-    }
-    Report { human, json }
+    lines.extend(remarks.iter().map(|(nodes, text)| format!("{}{text}", nodes_text(nodes))));
+    lines.extend(report.unexpected_failures().values().map(ToString::to_string));
+    Report { human: lines.join("\n"), json }
+}
+
+/// Names the voters, and counts the other sites. Those that are off have no row in the table, and are named here.
+fn roles(report: &StatusReport, voters: &BTreeSet<NodeId>) -> String {
+    let (sites, off) = (report.nodes.keys().filter(|node| !voters.contains(node)).count(), report.sites_off());
+    let names = if off.is_empty() { String::new() } else { format!(" ({})", nodes_text(&off)) };
+    format!("voters: {}; sites without a vote: {} on, {} off{names}", nodes_text(voters), sites - off.len(), off.len())
 }
 
 /// Formats the state of all nodes as a table with aligned columns.
 fn table(report: &StatusReport) -> String {
     let head = ["node", "state", "height", "behind", "tip", "log", "ballot", "peers up", "store"];
     let mut rows = vec![head.map(str::to_owned)];
-    rows.extend(report.nodes.iter().map(|(node, status)| row(node, status.as_ref())));
+    let off = report.sites_off();
+    let mut shown: Vec<_> = report.nodes.iter().filter(|(node, _)| !off.contains(node)).collect();
+    shown.sort_by_cached_key(|(node, _)| report.is_site(**node));
+    rows.extend(shown.into_iter().map(|(node, status)| row(node, status.as_ref())));
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or_default();
     let widths: Vec<_> = (0..head.len()).map(width).collect();
     let line = |row: &[String; 9]| {
@@ -96,7 +115,13 @@ fn row(node: &NodeId, status: Option<&Status>) -> [String; 9] {
         (row[0], row[1]) = (node.to_string(), "unreachable".to_owned());
         return row;
     };
-    let peers = nodes_text(&status.peers_up);
+    let (sites, voters): (Vec<_>, Vec<_>) = status.peers_up.iter().partition(|peer| status.is_site(**peer));
+    let peers = match sites.len() {
+        0 => nodes_text(voters),
+        1 => format!("{} + 1 site", nodes_text(voters)),
+        sites => format!("{} + {sites} sites", nodes_text(voters)),
+    };
+    let peers = peers.trim_start_matches(" + ").to_owned();
     [
         node.to_string(),
         status.state.name().to_owned(),

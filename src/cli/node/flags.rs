@@ -102,6 +102,12 @@ pub(in crate::cli) struct NodeFlags {
           num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false",
           hide_short_help = true)]
     pub force_admission: Excused,
+    /// Never begin a bank: an empty store waits until paxbank members replace lets it in. Give it to the founders after
+    /// the first start of the bank.
+    #[arg(long, env = "PAXBANK_NODE_NO_NEW_BANK", value_name = "true|false", action = ArgAction::Set,
+          num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false",
+          hide_short_help = true)]
+    pub no_new_bank: bool,
     /// After a restart, serve clients only when enough nodes have reported what they hold. For a store that may be an
     /// old copy.
     #[arg(long, env = "PAXBANK_NODE_WAIT_FOR_PEERS", value_name = "true|false", action = ArgAction::Set,

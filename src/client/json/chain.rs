@@ -133,6 +133,9 @@ pub(crate) struct BlockJson {
     /// A node that leaves the bank with this block.
     #[serde(skip_serializing_if = "Option::is_none")]
     removed: Option<Removed>,
+    /// The voters from this block on, if the block names them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    voters: Option<Vec<NodeId>>,
     /// The currency unit from this block on.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
@@ -156,7 +159,7 @@ impl BlockJson {
     pub(crate) fn with_first(block: &ledger::Block, most: usize) -> Self {
         let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details);
         let (mut level, mut replaced, mut added, mut removed, mut unit, mut supplied) = Default::default();
-        let mut further_units = Vec::new();
+        let (mut further_units, mut voters) = (Vec::new(), None);
         match block.change() {
             Some(Change::Level(raised)) => level = Some(*raised),
             Some(Change::Replace(change)) => {
@@ -166,6 +169,7 @@ impl BlockJson {
                 added = Some(NewStore { node: change.node, store: change.incarnation.to_string() });
             }
             Some(Change::Remove(change)) => removed = Some(Removed { node: change.node, heir: change.heir }),
+            Some(Change::Voters(change)) => voters = Some(change.voters.iter().copied().collect()),
             Some(Change::Unit(named)) => unit = UnitJson::new(*named),
             Some(Change::FurtherUnit(further)) => further_units.push(FurtherUnitJson::new(*further, None)),
             Some(Change::Supply(more)) => {
@@ -185,6 +189,7 @@ impl BlockJson {
             replaced,
             added,
             removed,
+            voters,
             unit,
             further_units,
             supplied,
@@ -206,8 +211,8 @@ impl From<&Genesis> for BlockJson {
 impl BlockJson {
     /// Returns block 0 of the bank with this id.
     pub(crate) fn first(hash: Hash) -> Self {
-        let (level, replaced, added, removed, unit, further_units, supplied) = Default::default();
+        let (level, replaced, added, removed, voters, unit, further_units, supplied) = Default::default();
         let (height, parent, entries) = (Height(0), Hash::ZERO, Vec::new());
-        Self { height, hash, parent, entries, level, replaced, added, removed, unit, further_units, supplied }
+        Self { height, hash, parent, entries, level, replaced, added, removed, voters, unit, further_units, supplied }
     }
 }

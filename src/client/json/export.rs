@@ -1,14 +1,14 @@
 //! Lines of an exported chain as JSON, and their conversion from and to blocks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::fields::ActionFields;
 use crate::ledger::level::{LEVELS, versions_of};
 use crate::ledger::{
-    AccountState, Addition, Block, BlockError, Change, DebtMark, Details, Entry, Extras, Genesis, LEVEL_NEWEST,
-    Operation, Removal, Replacement, Run, Supply,
+    AccountState, Addition, Block, BlockError, Change, DebtMark, Details, Election, Entry, Extras, Genesis,
+    LEVEL_NEWEST, Operation, Removal, Replacement, Run, Supply,
 };
 use crate::types::{
     AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit, UnitTable,
@@ -53,6 +53,9 @@ pub(crate) struct BlockLine {
     /// Node that leaves the bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     remove: Option<RemoveLine>,
+    /// The new voters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    voters: Option<VotersLine>,
     /// New unit of the bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unit: Option<Unit>,
@@ -88,6 +91,15 @@ struct ReplaceLine {
 struct AddLine {
     node: NodeId,
     store: StoreId,
+    known: BTreeMap<NodeId, StoreId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    address: Option<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct VotersLine {
+    nodes: BTreeSet<NodeId>,
     known: BTreeMap<NodeId, StoreId>,
 }
 
@@ -162,9 +174,22 @@ pub(crate) fn growing_line(genesis: &Genesis) -> String {
 pub(crate) fn block_line(block: &Block) -> String {
     let entries = block.entries().map(|(entry, time_ms, details)| EntryLine::of(&entry, time_ms, details)).collect();
     let (height, hash, parent, state) = (block.height(), block.hash(), block.parent(), block.state());
-    let (level, replace, add, remove, unit, further_unit, supply) = Default::default();
-    let mut line =
-        BlockLine { height, hash, parent, state, level, replace, add, remove, unit, further_unit, supply, entries };
+    let (level, replace, add, remove, voters, unit, further_unit, supply) = Default::default();
+    let mut line = BlockLine {
+        height,
+        hash,
+        parent,
+        state,
+        level,
+        replace,
+        add,
+        remove,
+        voters,
+        unit,
+        further_unit,
+        supply,
+        entries,
+    };
     if let Some(change) = block.change() {
         line.set_change(change);
     }
@@ -282,8 +307,12 @@ impl BlockLine {
                 self.replace =
                     Some(ReplaceLine { node, store: StoreId(incarnation), horizon, known: store_ids(known) });
             }
-            Change::Add(Addition { node, incarnation, ref known }) => {
-                self.add = Some(AddLine { node, store: StoreId(incarnation), known: store_ids(known) });
+            Change::Add(Addition { node, incarnation, ref known, ref address }) => {
+                let (known, address) = (store_ids(known), address.clone());
+                self.add = Some(AddLine { node, store: StoreId(incarnation), known, address });
+            }
+            Change::Voters(Election { ref voters, ref known }) => {
+                self.voters = Some(VotersLine { nodes: voters.clone(), known: store_ids(known) });
             }
             Change::Remove(Removal { node, heir, horizon, ref known }) => {
                 self.remove = Some(RemoveLine { node, heir, horizon, known: store_ids(known) });
@@ -298,7 +327,8 @@ impl BlockLine {
 
     fn change(&self) -> Result<Option<Change>, String> {
         let replace = |line: &ReplaceLine| Replacement::new(line.node, line.store.0, line.horizon, stores(&line.known));
-        let add = |line: &AddLine| Addition::new(line.node, line.store.0, stores(&line.known));
+        let add = |line: &AddLine| Addition::new(line.node, line.store.0, stores(&line.known)).at(line.address.clone());
+        let voters = |line: &VotersLine| Election::new(line.nodes.clone(), stores(&line.known));
         let remove = |line: &RemoveLine| Removal::new(line.node, line.heir, line.horizon, stores(&line.known));
         let supply = |line: &SupplyLine| Supply::new(line.id, line.to, [line.before, line.after]);
         let changes = [
@@ -306,6 +336,7 @@ impl BlockLine {
             self.replace.as_ref().map(replace).map(Change::Replace),
             self.add.as_ref().map(add).map(Change::Add),
             self.remove.as_ref().map(remove).map(Change::Remove),
+            self.voters.as_ref().map(voters).map(Change::Voters),
             self.unit.map(Change::Unit),
             self.further_unit.map(Change::FurtherUnit),
             self.supply.as_ref().map(supply).map(Change::Supply),

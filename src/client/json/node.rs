@@ -32,6 +32,9 @@ pub(crate) struct StatusJson {
     /// Peers with which the node is connected.
     #[cfg_attr(feature = "http", schema(required))]
     peers_up: Option<BTreeSet<NodeId>>,
+    /// The voters, if a block has named them. All other nodes may be off for any time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    voters: Option<BTreeSet<NodeId>>,
     /// Location of its store.
     #[cfg_attr(feature = "http", schema(required))]
     store: Option<String>,
@@ -84,6 +87,7 @@ impl StatusJson {
             unit: status.and_then(|status| status.levels.as_ref()).and_then(|levels| UnitJson::new(levels.unit)),
             further_units: further_units.map(|(further, total)| FurtherUnitJson::new(*further, *total)).collect(),
             peers_up: known.as_ref().map(|status| status.peers_up.clone()),
+            voters: status.and_then(|status| status.named_voters().cloned()),
             program: known.as_ref().and_then(|status| status.program.clone()),
             reason: known.as_ref().and_then(|status| status.reason.clone()),
             access: known.as_ref().and_then(|status| status.access.clone()),
@@ -103,6 +107,9 @@ pub(crate) struct MemberJson {
     /// The node that serves its customers, if the node has left the bank.
     #[cfg_attr(feature = "http", schema(required))]
     heir: Option<NodeId>,
+    /// True if the node has a vote. Absent unless a block has named the voters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    votes: Option<bool>,
     /// Height of the block since which the node uses its current store.
     since: Height,
     /// Time since the node was last connected, in milliseconds. `null` if it is connected.
@@ -120,8 +127,8 @@ impl From<&MemberStatus> for MemberJson {
     fn from(member: &MemberStatus) -> Self {
         let [store, new_store] =
             [member.peer.store, member.peer.newcomer].map(|store| store.map(|store| store.to_string()));
-        let MemberStatus { joined, outside, heir, since, peer, .. } = *member;
-        Self { joined, outside, heir, since, away_ms: peer.away_ms, store, new_store }
+        let MemberStatus { joined, outside, heir, votes, since, peer, .. } = *member;
+        Self { joined, outside, heir, votes, since, away_ms: peer.away_ms, store, new_store }
     }
 }
 

@@ -37,8 +37,14 @@ pub enum GenesisError {
     TotalTooLarge,
 }
 
-/// The most nodes a cluster may have.
+/// The most nodes that a bank may begin with, and have while its voters are not named.
 pub const NODES_MAX: usize = 15;
+
+/// The most nodes of a bank with named voters (V9).
+pub const SITES_MAX: usize = 64;
+
+/// The most nodes of such a bank together with those that have left. The index numbers them with one byte.
+pub const NODES_EVER_MAX: usize = 255;
 
 impl Genesis {
     /// Creates the genesis of a bank with an odd number of nodes.

@@ -1,12 +1,11 @@
-//! Checks whether a node can join, leave or continue with a new store (R16, R17, R18), from what one node sees.
+//! Checks whether a node can join, leave or continue with a new store (R16, R17, R18), and whether nodes can be
+//! named as voters (V1), from what one node sees.
 //!
 //! An *incarnation* identifies one store of a node. An *heir* takes over the accounts of a node that leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Members;
-use crate::ledger::block::NODES_MAX;
-use crate::ledger::voters::Voters;
+use super::{Election, Members};
 use crate::types::{Incarnation, NodeId};
 
 /// The nodes of the bank, as one of them sees them.
@@ -21,7 +20,7 @@ pub(crate) struct View<'a> {
     pub(crate) newcomers: BTreeMap<NodeId, Incarnation>,
 }
 
-/// Why a node cannot be added, removed or given a new store.
+/// Why a node cannot be added, removed or given a new store, or why voters cannot be named.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Objection {
     /// The bank has this node already.
@@ -46,6 +45,11 @@ pub(crate) enum Objection {
     /// The node had this store before.
     OldStore,
     NoNewStore,
+    LastVoter,
+    /// The number of voters is not 1, 3, 5 or 7.
+    VoterCount(usize),
+    /// These new voters are not connected, and the others are no majority.
+    VotersAway(Vec<NodeId>),
 }
 
 /// Returns the first objection whose condition is true.
@@ -59,7 +63,7 @@ impl View<'_> {
         first_objection([
             (self.nodes.contains(&node), Objection::Belongs),
             (self.members.heirs().contains_key(&node), Objection::HasLeft),
-            (self.nodes.len() >= NODES_MAX, Objection::Full),
+            (!self.members.has_room(self.nodes.len()), Objection::Full),
             (self.newcomers.get(&node) != Some(&store), Objection::NotSeen),
         ])
     }
@@ -72,6 +76,7 @@ impl View<'_> {
             (!self.nodes.contains(&node), Objection::Unknown(node)),
             (!self.nodes.contains(&heir), Objection::Unknown(heir)),
             (node == heir, Objection::OwnHeir),
+            (self.members.is_last_voter(node), Objection::LastVoter),
             (self.up.contains(&node), Objection::Runs),
             (heir != self.me && !self.up.contains(&heir), Objection::HeirAway(heir)),
             (lost.is_some(), Objection::MajorityLost(lost.unwrap_or_default())),
@@ -91,9 +96,23 @@ impl View<'_> {
         ])
     }
 
+    /// Checks whether these nodes can become the voters.
+    pub(crate) fn may_elect(&self, election: &Election) -> Result<(), Objection> {
+        let voters = &election.voters;
+        if let Some(stranger) = voters.difference(&self.nodes).next() {
+            return Err(Objection::Unknown(*stranger));
+        }
+        let (present, away): (Vec<NodeId>, Vec<NodeId>) =
+            voters.iter().partition(|voter| **voter == self.me || self.up.contains(*voter));
+        first_objection([
+            (!Election::is_valid_count(voters.len()), Objection::VoterCount(voters.len())),
+            (!election.has_majority_among(&present), Objection::VotersAway(away)),
+        ])
+    }
+
     /// Returns the voters whose stores are lost, `node` included, if the remaining ones are no majority.
     fn lost_majority(&self, node: NodeId) -> Option<Vec<NodeId>> {
-        let voters = Voters::among(self.nodes.len(), self.members.voteless());
+        let voters = self.members.voters_among(self.nodes.len());
         let is_lost = |voter: &&NodeId| **voter == node || self.newcomers.contains_key(voter);
         let (lost, left): (Vec<_>, Vec<_>) = self.nodes.iter().partition(is_lost);
         let lost = lost.into_iter().copied().filter(|node| voters.include(*node));

@@ -101,6 +101,22 @@ impl CheckResults {
         self.0.push(Finding { level, subject: subject.to_owned(), message, advice });
     }
 
+    /// Joins equal findings about several nodes, so that the report of a large bank stays short.
+    fn merge_nodes(&mut self) {
+        for finding in std::mem::take(&mut self.0) {
+            let is_equal = |other: &&mut Finding| {
+                (other.level, &other.message, other.advice) == (finding.level, &finding.message, finding.advice)
+                    && other.subject.starts_with("node")
+            };
+            match (finding.subject.strip_prefix("node "), self.0.iter_mut().find(is_equal)) {
+                (Some(node), Some(first)) => {
+                    first.subject = format!("{}, {node}", first.subject.replacen("node ", "nodes ", 1));
+                }
+                _ => self.0.push(finding),
+            }
+        }
+    }
+
     fn count(&self, level: Level) -> usize {
         self.0.iter().filter(|finding| finding.level == level).count()
     }

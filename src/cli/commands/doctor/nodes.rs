@@ -1,6 +1,6 @@
 //! Checks a running bank: which nodes answer, their state, and whether they agree.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{CheckResults, access};
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
@@ -26,13 +26,13 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
 
 fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     let statuses: Vec<&Status> = report.nodes.values().flatten().collect();
-    let mut failed = report.failed.clone();
+    let (mut failed, off) = (report.unexpected_failures(), report.sites_off());
     let of_another_bank = failed.values().any(|error| matches!(error, NodeError::WrongCluster { .. }));
     let unknown = if of_another_bank { "see which node answers for another bank below" } else { UNREACHABLE_ADVICE };
-    for (node, status) in &report.nodes {
+    for (node, status) in report.nodes.iter().filter(|(node, _)| !off.contains(node)) {
         let subject = format!("node {node}");
         match status {
-            Some(status) => check_node(&subject, status, findings),
+            Some(status) => check_node(&subject, status, &off, findings),
             None => match statuses.iter().find_map(|status| failed.remove(status.homes.get(node)?.as_ref()?)) {
                 Some(error) => report_unreachable(&subject, &error, findings),
                 None => findings.problem(&subject, "nobody knows where it listens for clients", unknown),
@@ -42,30 +42,50 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     for (address, error) in &failed {
         report_unreachable(address, error, findings);
     }
-    let ready_nodes = || statuses.iter().filter(|status| status.state == State::Ready).map(|status| &status.node);
+    let is_ready_voter = |status: &&&Status| status.state == State::Ready && !report.is_site(status.node);
+    let ready_nodes = || statuses.iter().filter(is_ready_voter).map(|status| &status.node);
     // The node with the longest chain knows the members of the bank best.
     let newest = statuses.iter().max_by_key(|status| status.height);
     let majority = newest.map_or(report.nodes.len() / 2 + 1, |status| status.majority());
     match !newest.is_some_and(|status| status.are_a_majority(ready_nodes())) {
         true => {
             let verb = if majority == 1 { "is" } else { "are" };
-            let message =
-                format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report.nodes.len()));
+            let message = format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report));
             findings.problem("bank", message, "nothing is settled until more of them are up");
         }
-        false => findings.ok("bank", ready_text(ready_nodes().count(), report.nodes.len())),
+        false => findings.ok("bank", ready_text(ready_nodes().count(), report)),
     }
     check_tips(&statuses, findings);
     check_versions(&statuses, findings);
     check_level(&statuses, findings);
     check_clocks(report, findings);
     access::check_all(&statuses, findings);
+    if report.voters().is_some() {
+        check_sites(&statuses, &off, findings);
+        findings.merge_nodes();
+    }
 }
 
-fn ready_text(ready: usize, nodes: usize) -> String {
-    match nodes {
-        1 => format!("{ready} of 1 node is ready"),
-        _ => format!("{ready} of {nodes} nodes are ready"),
+/// Names the sites without a vote that are off, and checks that their absence cannot lead to a second bank (V7, V8).
+fn check_sites(statuses: &[&Status], off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
+    if !off.is_empty() {
+        findings.ok("bank", format!("sites without a vote that are off: {}", nodes_text(off)));
+    }
+    for status in statuses.iter().filter(|status| status.access.as_ref().is_some_and(|access| access.may_begin_anew)) {
+        let message =
+            "if the founders lost their stores while the other sites are off, they would begin the bank again";
+        findings.warning(
+            &format!("node {}", status.node),
+            message,
+            "add --no-new-bank to the settings of each founder",
+        );
+    }
+}
+
+fn ready_text(ready: usize, report: &StatusReport) -> String {
+    match report.voters().map_or((report.nodes.len(), "node"), |voters| (voters.len(), "voter")) {
+        (1, kind) => format!("{ready} of 1 {kind} is ready"),
+        (all, kind) => format!("{ready} of {all} {kind}s are ready"),
     }
 }
 
@@ -90,7 +110,7 @@ fn report_unreachable(subject: &str, error: &NodeError, findings: &mut CheckResu
     findings.problem(subject, error.to_string(), advice);
 }
 
-fn check_node(subject: &str, status: &Status, findings: &mut CheckResults) {
+fn check_node(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
     let Status { state, height, behind, reason, .. } = status;
     let reason = reason.as_deref();
     match state {
@@ -117,15 +137,16 @@ fn check_node(subject: &str, status: &Status, findings: &mut CheckResults) {
         let message = format!("{} the longest chain", blocks_behind(*behind));
         findings.warning(subject, message, "wait; if that does not change, look at its links");
     }
-    check_links(subject, status, findings);
+    check_links(subject, status, off, findings);
     if status.store == "memory" {
         findings.warning(subject, "keeps everything in memory", "give it a --store, or its data is lost when it stops");
     }
 }
 
-fn check_links(subject: &str, status: &Status, findings: &mut CheckResults) {
-    let missing: Vec<&NodeId> =
-        status.homes.keys().filter(|peer| **peer != status.node && !status.peers_up.contains(*peer)).collect();
+/// Checks that a node has links with all others, except for the sites that are `off`.
+fn check_links(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
+    let expected = status.homes.keys().filter(|peer| **peer != status.node && !off.contains(*peer));
+    let missing: Vec<&NodeId> = expected.filter(|peer| !status.peers_up.contains(*peer)).collect();
     if missing.is_empty() {
         return;
     }

@@ -17,7 +17,7 @@ use crate::cli::files::table::{RoundNumber, TableOptions};
 use crate::cli::files::triplets::{Reader, Triplet, TripletError, TripletFault};
 use crate::cli::{Failure, remark};
 use crate::client::Client;
-use crate::ledger::block::NODES_MAX;
+use crate::ledger::block::NODES_EVER_MAX;
 use crate::ledger::level::program_for;
 use crate::ledger::{Details, DetailsError, LEVEL_WITH_EXTRAS};
 use crate::types::text::printable;
@@ -107,7 +107,7 @@ impl Checked {
     fn keep(&mut self, number: u64, triplet: &Triplet, details: &Details) -> io::Result<()> {
         let Triplet { from, to, amount } = triplet;
         for account in [from, to] {
-            if self.homes.len() <= NODES_MAX {
+            if self.homes.len() <= NODES_EVER_MAX {
                 self.homes.entry(account.home()).or_insert((number, *account));
             }
         }

@@ -1,0 +1,64 @@
+//! The addresses of nodes that want to join the bank (V6).
+//!
+//! Such a node adds its address to the first HELLO of a connection. The block that adds the node takes it from here.
+
+use actix::{Context, Handler, Message as ActixMessage};
+use serde::{Deserialize, Serialize};
+
+use super::TcpNetwork;
+use crate::ledger::block::SITES_MAX;
+use crate::paxos::Hello;
+use crate::types::text::is_address;
+use crate::types::{Incarnation, NodeId, codec};
+
+/// The first message of a node that does not belong to the bank. Other programs read it as a plain HELLO.
+#[derive(Serialize)]
+pub(super) enum Application<'a> {
+    #[serde(rename = "HELLO")]
+    Hello {
+        #[serde(flatten)]
+        hello: &'a Hello,
+        peer_address: &'a str,
+    },
+}
+
+/// Returns the address in the frame of a HELLO, if it has a valid one.
+pub(super) fn address_in(frame: &[u8]) -> Option<String> {
+    #[derive(Deserialize)]
+    enum First {
+        #[serde(rename = "HELLO")]
+        Hello { peer_address: String },
+    }
+    let First::Hello { peer_address } = codec::decode(frame).ok()?;
+    is_address(&peer_address).then_some(peer_address)
+}
+
+/// A node that the bank does not have has connected with this store, and accepts peers at this address.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(super) struct NewcomerAt(pub(super) (NodeId, Incarnation), pub(super) String);
+
+impl Handler<NewcomerAt> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, NewcomerAt(newcomer, address): NewcomerAt, _: &mut Context<Self>) {
+        // The map is bounded, because anybody can connect under any name. Nodes that still wait connect again.
+        if self.newcomers.len() > 2 * SITES_MAX {
+            self.newcomers.clear();
+        }
+        self.newcomers.insert(newcomer, address);
+    }
+}
+
+/// Asks for the address of a node that has connected with this store.
+#[derive(ActixMessage)]
+#[rtype(result = "Option<String>")]
+pub(crate) struct ReadNewcomer(pub(crate) (NodeId, Incarnation));
+
+impl Handler<ReadNewcomer> for TcpNetwork {
+    type Result = Option<String>;
+
+    fn handle(&mut self, ReadNewcomer(newcomer): ReadNewcomer, _: &mut Context<Self>) -> Self::Result {
+        self.newcomers.get(&newcomer).cloned()
+    }
+}

@@ -1,0 +1,56 @@
+//! `paxbank members voters`: names the nodes that vote.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use serde_json::json;
+
+use super::{DeadlineArgs, INTERRUPTED, NodesArgs};
+use crate::cli::signals::unless_interrupted;
+use crate::cli::{Failure, Finished, Report};
+use crate::client::FromNode;
+use crate::ledger::Election;
+use crate::types::{NodeId, nodes_text};
+
+const EXAMPLES: &str = "Examples:
+  paxbank members voters A B C       these three vote; all other sites may be off";
+
+const NOTES: &str = "\
+Name all voters at once: 1, 3, 5 or 7 nodes that are always on. Most of them must run. The other nodes, and those that
+are added later, do everything but vote, and the bank can have 64. You can name other voters at any time. This raises
+the format level to 5, which earlier releases cannot read. All nodes restart by themselves.
+
+Exit status: 0 these nodes vote, 2 wrong use, 3 not in time: run it again, which is safe; 130 interrupted.";
+
+/// Names the nodes that vote. The others may be off for any time.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(super) struct NameVoters {
+    /// All voters.
+    #[arg(required = true, value_name = "NODE", value_delimiter = ',')]
+    voters: Vec<NodeId>,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl NameVoters {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let voters: BTreeSet<_> = self.voters.iter().copied().collect();
+        if voters.len() < self.voters.len() {
+            return Err(Failure::usage("a voter is named twice; name each of them once"));
+        }
+        if !Election::is_valid_count(voters.len()) {
+            return Err(Failure::usage(format!("name 1, 3, 5 or 7 voters, not {}", voters.len())));
+        }
+        let client = self.nodes.client()?;
+        let FromNode { node, told } =
+            unless_interrupted(client.name_voters(&voters, self.deadline.deadline), INTERRUPTED).await?;
+        let human = format!(
+            "The voters are {} (from node {node} at height {told}). Other sites may be off for any time.",
+            nodes_text(&voters)
+        );
+        Ok(Report { human, json: json!({ "voters": voters, "height": told, "node": node }) }.into())
+    }
+}

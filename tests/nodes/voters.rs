@@ -1,0 +1,196 @@
+//! Tests of a bank with named voters, and with sites that have no vote and are switched off (V1 to V9).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use paxos_banking::client::{Client, ClientOptions, State, Status};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, Reply, ReplyBody};
+use paxos_banking::wire::{FrameLimits, read_frame, write_frame};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::bank::node;
+use crate::process::{NodeProcess, PATIENCE};
+
+/// A bank that A has founded. Each other node is only told where A is.
+struct Shops {
+    directory: TempDir,
+    nodes: BTreeMap<String, NodeProcess>,
+    /// The addresses of each node for peers and for clients. Restarts do not change them.
+    at: BTreeMap<String, [String; 2]>,
+}
+
+impl Shops {
+    /// Starts a bank of A alone, which is its named voter.
+    async fn start() -> Self {
+        let mut bank = Self { directory: tempfile::tempdir().unwrap(), nodes: BTreeMap::new(), at: BTreeMap::new() };
+        bank.run("A", &[]).await;
+        bank.ok("members voters A").await;
+        bank
+    }
+
+    async fn run(&mut self, name: &str, more: &[&str]) {
+        let [peers, clients] = self.at.get(name).cloned().unwrap_or_else(|| ["127.0.0.1:0"; 2].map(str::to_owned));
+        let store = format!("redb:{}", self.directory.path().join(name).display());
+        let own = ["--id", name, "--peer-listen", &peers, "--client-listen", &clients, "--store", &store];
+        let mut arguments: Vec<_> = own.iter().chain(more).map(|word| (*word).to_owned()).collect();
+        if name != "A" {
+            arguments.extend(["--founders=A".to_owned(), format!("--peer=A={}", self.at["A"][0])]);
+        }
+        let process = NodeProcess::start(&arguments, "info").await;
+        self.at.insert(name.to_owned(), [process.peer_address.clone(), process.client_address.clone()]);
+        self.nodes.insert(name.to_owned(), process);
+    }
+
+    async fn add(&mut self, name: &str) -> String {
+        self.run(name, &[]).await;
+        self.ok(&format!("members add {name}")).await
+    }
+
+    async fn kill(&mut self, names: &[&str]) {
+        for name in names {
+            self.nodes.remove(*name).unwrap().kill().await;
+        }
+    }
+
+    /// Runs a command that is given the first running node. Returns its exit status and its output.
+    async fn paxbank(&self, line: &str) -> (i32, String) {
+        let first = &self.nodes.values().next().unwrap().client_address;
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        command.args(line.split(' ')).env("PAXBANK_NODES", first).current_dir(self.directory.path());
+        let waits = ["members ", "transfer "].iter().any(|word| line.starts_with(word)) && !line.contains("--output");
+        command.args(["--deadline", "50s"].iter().filter(|_| waits && !line.contains("--deadline")));
+        let output = timeout(PATIENCE, command.output()).await.expect("it ends in bounded time").unwrap();
+        (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    async fn ok(&self, line: &str) -> String {
+        self.ends(line, 0, "").await
+    }
+
+    async fn ends(&self, line: &str, status: i32, text: &str) -> String {
+        let (found, output) = self.paxbank(line).await;
+        assert!(found == status && output.contains(text), "{line}: {found}: {output}");
+        output
+    }
+
+    async fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.ok(&format!("{line} --output json")).await).unwrap()
+    }
+
+    async fn until(&self, name: &str, wanted: impl Fn(&Status) -> bool) {
+        let (client, began) = (Client::new([&self.at[name][1]], ClientOptions::default()).unwrap(), Instant::now());
+        loop {
+            let status = client.status().await.ok().and_then(|mut report| report.nodes.remove(&node(name))?);
+            if status.as_ref().is_some_and(&wanted) {
+                return;
+            }
+            assert!(began.elapsed() < PATIENCE, "{status:?}\n{}", self.nodes[name].log());
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+
+    /// Waits until all running nodes serve clients, and have links with exactly each other.
+    async fn all_ready(&self) {
+        for name in self.nodes.keys() {
+            self.until(name, |status| status.state == State::Ready && status.peers_up.len() + 1 == self.nodes.len())
+                .await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn v1_the_voters_settle_while_most_sites_are_off() {
+    let mut bank = Shops::start().await;
+    for name in ["B", "C", "S", "T"] {
+        let added = bank.add(name).await;
+        assert!(added.contains("without a vote") && added.contains("--no-new-bank"), "{added}");
+    }
+    // V6: the chain has told them where the others are.
+    bank.all_ready().await;
+    bank.ends("members voters A B", 2, "1, 3, 5 or 7").await;
+    bank.ends("members voters A B Z", 2, "has no node Z").await;
+    bank.ends("members remove A --heir B --yes", 2, "last voter").await;
+    bank.ends("members voters A B C", 0, "The voters are A, B, C").await;
+    bank.all_ready().await;
+    let members = bank.json("members").await;
+    assert_eq!(["C", "S"].map(|name| members["members"][name]["votes"].clone()), [json!(true), json!(false)]);
+
+    // V8: half of the account has gone to S, and comes back when S stops.
+    bank.ok("open till@B").await;
+    bank.ok("transfer A till@B 10 --at S").await;
+    let (status, log) = bank.nodes.remove("S").unwrap().terminate().await;
+    assert!(status.success() && log.contains("drained: the money"), "{log}");
+    bank.kill(&["T"]).await;
+    bank.all_ready().await;
+    let status = bank.ends("status", 0, "voters: A, B, C; sites without a vote: 0 on, 2 off (S, T)").await;
+    assert_eq!(status.lines().count(), 5, "{status}");
+    let doctor = bank.ends("doctor", 0, "3 of 3 voters are ready").await;
+    assert!(doctor.contains("add --no-new-bank") && doctor.contains("problems: 0, warnings: 1"), "{doctor}");
+    bank.ends("members voters A S T --deadline 2s", 3, "most of the new voters do not answer (S, T)").await;
+    bank.kill(&["C"]).await;
+    bank.ok("transfer A till@B 90 --wait settled").await;
+
+    bank.ends("chain", 0, "the voters are A, B, C from here on").await;
+    bank.ok("export chain.jsonl").await;
+    bank.ok("restore chain.jsonl --out genesis.toml").await;
+}
+
+#[tokio::test]
+async fn v5_a_site_catches_up_and_sells_although_all_nodes_that_it_knows_are_gone() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.kill(&["S"]).await;
+    bank.add("N").await;
+    bank.ok("members voters N").await;
+    bank.ok("members remove A --heir N --yes").await;
+    bank.kill(&["A"]).await;
+    bank.run("S", &[]).await;
+    bank.until("S", |status| status.state == State::Ready && status.heirs.contains_key(&node("A"))).await;
+    bank.all_ready().await;
+    bank.ok("open till@S").await;
+    bank.ok("transfer A till@S 10 --at S --wait settled").await;
+}
+
+#[tokio::test]
+async fn v7_a_founder_that_has_lost_its_store_begins_no_second_bank_while_the_sites_are_off() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.kill(&["A", "S"]).await;
+    bank.run("A", &["--no-new-bank"]).await;
+    bank.all_ready().await;
+    bank.ends("doctor", 0, "problems: 0, warnings: 0").await;
+    bank.kill(&["A"]).await;
+    std::fs::remove_dir_all(bank.directory.path().join("A")).unwrap();
+    bank.run("A", &["--no-new-bank"]).await;
+    // The node writes this when it has waited for five seconds. Without the flag, it would begin after one.
+    bank.nodes["A"].logged("--no-new-bank").await;
+    bank.until("A", |status| status.state == State::Baby).await;
+    bank.ends("status", 0, "it begins no bank").await;
+}
+
+#[tokio::test]
+async fn v9_the_sixteenth_node_needs_a_confirmation_and_earlier_clients_are_told_to_update() {
+    let mut bank = Shops::start().await;
+    for number in 2..16 {
+        let name = format!("S{number}");
+        bank.add(&name).await;
+        bank.kill(&[&name]).await;
+    }
+    assert!(matches!(greet_as_release_0_1(&bank).await, ReplyBody::Welcome(_)));
+    bank.run("S16", &[]).await;
+    bank.ends("members add S16", 2, "add --yes").await;
+    bank.ok("members add S16 --yes").await;
+    bank.ends("status", 0, "1 on, 14 off").await;
+    let reply = greet_as_release_0_1(&bank).await;
+    assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.code == FailureCode::Version), "{reply:?}");
+}
+
+async fn greet_as_release_0_1(bank: &Shops) -> ReplyBody {
+    let mut stream = TcpStream::connect(&bank.at["A"][1]).await.unwrap();
+    write_frame(&mut stream, &Call { tag: 1, ask: CallBody::Hello { version: 2 } }).await.unwrap();
+    let frame = read_frame(&mut stream, &FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE }).await;
+    paxos_banking::types::codec::decode::<Reply>(&frame.unwrap()).unwrap().told
+}
