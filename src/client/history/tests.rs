@@ -55,6 +55,7 @@ const GOOD: &str = r#"
 {"client":"a","call":70,"ret":80,"op":"transfer","id":"~6","from":"A","to":"B","amount":50,"result":"refused","reason":"insufficient_funds","height":2,"spendable":10,"not_heard":[]}
 {"client":"a","call":90,"ret":95,"op":"transfer","id":"~5","from":"A","to":"B","amount":5,"result":"approved","origin":"A","seq":4,"note":"not settled yet"}
 {"client":"b","call":46,"ret":64,"op":"open","id":"~8","account":"x@B","result":"approved","origin":"B","seq":2,"height":2}
+{"client":"b","call":47,"ret":48,"op":"balance","account":"x@B","read":"local","seen":1,"result":"balance","node":"B","settled":0,"height":1,"spendable":0}
 {"client":"b","call":91,"ret":92,"op":"open","id":"~9","account":"x@B","result":"refused","reason":"account_exists","height":2}
 {"client":"b","call":93,"ret":94,"op":"transfer","id":"~A","from":"B","to":"y@B","amount":1,"result":"refused","reason":"unknown_account","unknown_account":"y@B","height":2}
 {"client":"b","call":96,"ret":97,"op":"transfer","id":"~3","from":"B","to":"A","amount":71,"result":"conflict"}

@@ -347,7 +347,9 @@ impl<'a> Witness<'a> {
             match entries.next() {
                 Some(entry) if too_late.is_none_or(|late| entry.seq < late) => {
                     reached = entry.seq;
-                    sum = sum.and_then(|sum| balance_after(sum, account, &entry));
+                    // The home uses an account from its opening on (A3).
+                    let is_opened = entry.operation.action == Action::Open { account };
+                    sum = sum.or(is_opened.then_some(Amount::ZERO)).and_then(|sum| balance_after(sum, account, &entry));
                 }
                 Some(_) => return Possible::No,
                 // Later entries may be in a log that could not be read.
@@ -401,7 +403,8 @@ impl<'a> Witness<'a> {
             self.count_unchecked();
             return Ok(());
         };
-        if bank.balance(account) != Some(balance.settled) {
+        // An account that only its home's log has opened has nothing settled (A3).
+        if bank.balance(account).or(balance.spendable.map(|_| Amount::ZERO)) != Some(balance.settled) {
             return wrong_balance(
                 Rule::TrueBalance,
                 format!("the settled balance at that height is {:?}", bank.balance(account)),

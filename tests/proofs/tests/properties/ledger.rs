@@ -110,8 +110,14 @@ impl Reference {
         self.approved.iter().filter(move |(origin, _)| *origin == home).skip(settled)
     }
 
+    /// Returns the settled balances, and those of the accounts that a home has opened since (A3).
+    fn known_at(&self, home: NodeId) -> BTreeMap<AccountId, i128> {
+        let openings = self.unsettled(home).filter(|(_, operation)| matches!(operation.action, Action::Open { .. }));
+        Self::balances(self.settled_at(home).chain(openings))
+    }
+
     fn spendable(&self, home: NodeId) -> BTreeMap<AccountId, i128> {
-        let mut balances = Self::balances(self.settled_at(home));
+        let mut balances = self.known_at(home);
         balances.retain(|account, _| account.home() == home);
         for (_, operation) in self.unsettled(home) {
             if let Action::Transfer { from, to, amount } = operation.action {
@@ -160,16 +166,14 @@ impl Reference {
             return Some(answer);
         }
         let height = Height(self.height(home) as u64);
-        let balances = Self::balances(self.settled_at(home));
-        let opening = self.unsettled(home).any(|(_, other)| other.action == operation.action);
-        if is_opening && (balances.contains_key(&from) || opening) {
+        let balances = self.known_at(home);
+        if is_opening && balances.contains_key(&from) {
             return Some(self.refuse(&operation, Reason::AccountExists { height, account: from }));
         }
         let missing: Vec<_> = [from, to].into_iter().filter(|account| !balances.contains_key(account)).collect();
         for &account in missing.iter().filter(|_| !is_opening) {
-            // A later block may still open an account that this home has opened, or that belongs to another home.
-            let opened = self.unsettled(home).any(|(_, other)| other.action == Action::Open { account });
-            if account.home() == home && !opened {
+            // A later block may still open an account that belongs to another home.
+            if account.home() == home {
                 return Some(self.refuse(&operation, Reason::UnknownAccount { height, account }));
             }
         }
@@ -276,7 +280,7 @@ impl Homes {
     fn check_pending_request(&mut self, home: NodeId, operation: Operation, arrival: ArrivalNumber) {
         let (from, to, amount) = operation.parts();
         let unknown = |reference: &Reference| {
-            let balances = Reference::balances(reference.settled_at(home));
+            let balances = reference.known_at(home);
             [from, to].into_iter().find(|account| !balances.contains_key(account))
         };
         let has_funds = |reference: &Reference| {
@@ -348,11 +352,11 @@ impl Homes {
             assert_eq!(balances.collect::<BTreeMap<_, _>>(), settled, "{me}: settled");
             assert_eq!(settled.values().sum::<i128>(), 3 * i128::from(OPENING), "R12");
             assert!(settled.values().all(|balance| *balance >= 0), "R12");
-            assert_eq!(
-                home.all_spendable().map(units).collect::<BTreeMap<_, _>>(),
-                self.reference.spendable(*me),
-                "{me}: spendable"
-            );
+            let mut expected = self.reference.spendable(*me);
+            let spendable = (0..ACCOUNTS.len()).map(account).filter_map(|one| Some((one, home.spendable(one)?)));
+            assert_eq!(spendable.map(units).collect::<BTreeMap<_, _>>(), expected, "{me}: spendable");
+            expected.retain(|account, _| settled.contains_key(account));
+            assert_eq!(home.all_spendable().map(units).collect::<BTreeMap<_, _>>(), expected, "{me}: in the chain");
             let log: Vec<_> = self.reference.unsettled(*me).map(|(_, operation)| *operation).collect();
             assert_eq!(home.log().copied().collect::<Vec<_>>(), log, "{me}: log");
             assert_eq!(home.parked_len(), 0);
