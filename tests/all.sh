@@ -23,6 +23,8 @@ tests/need openssl openssl
 tests/need curl curl
 # Reads JSON in commands of the manual, and cargo's list of test programs.
 tests/need jq jq
+# Compares the manual with the help and the OpenAPI document.
+tests/need python3 python3
 
 # Most tests wait, for disks and processes: twice as many at once as there are processors end sooner.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}

@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-/// The commands of each group, in the order of `docs/cli.md`.
+/// The commands of each group, which `docs/generate` also uses for `docs/cli.md`.
 const GROUPS: [(&str, &[&str]); 5] = [
     (
         "Money",

@@ -94,7 +94,7 @@ fn r10_the_shared_shelf_forgets_its_smallest_ids_first_and_none_of_the_local_log
 
 #[test]
 fn a_remembered_approval_takes_40_bytes_and_a_shelf_one_line_of_a_cache() {
-    assert_eq!(size_of::<Approved>(), 40, "docs/performance.md tells it");
+    assert_eq!(size_of::<Approved>(), 40, "docs/internals/measurements.md tells it");
     assert_eq!(size_of::<Shelf>(), 64);
 }
 

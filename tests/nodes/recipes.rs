@@ -1,4 +1,4 @@
-//! Tests of the examples in `docs/recipes.md`. They must work as they are, and print what the page shows.
+//! Tests of the recipes in the manual. They must work as they are, and print what the page shows.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,11 +13,17 @@ use crate::demo::Demo;
 use crate::process::PATIENCE;
 
 const PAGE: &str = include_str!("../../docs/recipes.md");
-const OPERATIONS: &str = include_str!("../../docs/operations.md");
+const DEPLOYMENT: &str = include_str!("../../docs/deployment.md");
+const UPGRADING: &str = include_str!("../../docs/upgrading.md");
 
-/// Returns the code blocks of a section, each with its language.
+/// Returns the code blocks of a recipe, each with its language.
 pub fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let (_, from) = PAGE.split_once(&format!("\n## {heading}\n")).unwrap();
+    blocks_of(PAGE, heading)
+}
+
+/// Returns the code blocks of a section of any page, each with its language.
+pub fn blocks_of(page: &'static str, heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+    let (_, from) = page.split_once(&format!("\n## {heading}\n")).unwrap();
     let section = from.split("\n## ").next().unwrap();
     section.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap())
 }
@@ -79,7 +85,8 @@ async fn prepaid_cards_and_month_end() {
         "An order that two cards pay",
         "A card that has too little",
         "Lists for the back office",
-        "Many cards at once",
+        "Moving cards in from another system",
+        "Correcting a wrong load",
         "Gift cards, points and 40 seats",
     ];
     for (language, block) in recipes.into_iter().flat_map(blocks) {
@@ -99,6 +106,9 @@ async fn prepaid_cards_and_month_end() {
                 ids.iter().fold(here(command), |command, (there, id): (&&str, &String)| command.replace(there, id));
             let output = shell(&command, directory.path(), &[("PAXBANK_NODES", &nodes)]).await;
             let reply = String::from_utf8(output.stdout).unwrap();
+            // The page shows the line with an id only where it needs the id later.
+            let is_shown = |line: &&str| !line.starts_with("id ") || documented.contains("\nid ");
+            let reply = reply.lines().filter(is_shown).collect::<Vec<_>>().join("\n");
             assert_eq!(reply.lines().count(), documented.lines().count(), "{command}:\n{reply}");
             for (reply, documented) in reply.lines().zip(here(documented).lines()) {
                 assert_eq!(words(reply).0, words(documented).0, "{command}:\n{reply}");
@@ -117,8 +127,10 @@ async fn three_machines() {
     let programs = root.path().join("usr/local/bin");
     std::fs::create_dir_all(&programs).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_paxbank"), programs.join("paxbank")).unwrap();
-    let mut script: String =
-        blocks("Three machines").filter(|(language, _)| *language == "sh").map(|(_, text)| text).collect();
+    let mut script: String = blocks_of(DEPLOYMENT, "Three machines")
+        .filter(|(language, _)| *language == "sh")
+        .map(|(_, text)| text)
+        .collect();
     for place in ["/etc/", "/var/lib/", "/usr/local/"] {
         script = script.replace(place, &format!("{at}{place}"));
     }
@@ -144,7 +156,7 @@ async fn the_downgrade_recipe_gathers_the_money_of_each_account_at_its_home() {
         let (status, reply) = bank.json(&command.split(' ').collect::<Vec<_>>()).await;
         assert_eq!(status, 0, "{command}: {reply}");
     }
-    let (_, section) = OPERATIONS.split_once("\n### Go back to 0.2.0\n").unwrap();
+    let (_, section) = UPGRADING.split_once("\n### Go back to 0.2.0\n").unwrap();
     let script = section.split("```sh\n").nth(1).unwrap().split("```").next().unwrap();
     let (directory, nodes) = (tempfile::tempdir().unwrap(), bank.addresses());
     let mut gathered = 0;

@@ -1,4 +1,4 @@
-//! Reads the file of an exported chain: a line of JSON for the genesis, then one for each block (docs/export.md).
+//! Reads the file of an exported chain: a line of JSON for the genesis, then one for each block (docs/internals/export.md).
 
 use std::io::BufRead;
 use std::sync::Arc;

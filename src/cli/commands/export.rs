@@ -31,7 +31,7 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 The file holds the genesis and every block up to the height that the longest chain had at the beginning, a line of
-JSON each (docs/export.md). Every block is verified as it is written. The blocks come from any nodes; if one fails,
+JSON each (docs/internals/export.md). Every block is verified as it is written. The blocks come from any nodes; if one fails,
 another one is asked. Unsettled approvals are not in the file: they are counted by home, and paxbank settle settles
 them.
 
