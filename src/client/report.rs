@@ -40,6 +40,8 @@ pub struct PeriodReport {
     pub units: UnitTable,
     /// The lines that have a balance or a payment, ordered by unit and then by name.
     pub lines: Vec<ReportLine>,
+    /// True if the bank has ever made an advance.
+    pub has_advances: bool,
     /// The reasons why entries may be missing.
     pub gaps: Option<Gaps>,
 }
@@ -66,6 +68,8 @@ pub struct PeriodSums {
     pub credits: i128,
     /// Payments that went out.
     pub debits: i128,
+    /// Advances and repayments that came in, minus those that went out. They are no turnover (A6).
+    pub advances: i128,
     /// The part of `credits` that no block has yet.
     pub unsettled_credits: i128,
     /// The part of `debits` that no block has yet.
@@ -75,13 +79,14 @@ pub struct PeriodSums {
 impl PeriodSums {
     /// Returns the balance after the period.
     pub fn after(&self) -> i128 {
-        self.before + self.credits - self.debits
+        self.before + self.credits - self.debits + self.advances
     }
 
     fn add(&mut self, other: &Self) {
         self.before += other.before;
         self.credits += other.credits;
         self.debits += other.debits;
+        self.advances += other.advances;
         self.unsettled_credits += other.unsettled_credits;
         self.unsettled_debits += other.unsettled_debits;
     }
@@ -127,13 +132,14 @@ impl Client {
         }
         for (entries, extras) in &log {
             for (entry, time_ms) in entries.iter().zip(extras.times_ms()).filter(|(entry, _)| entry.seq > settled) {
-                tally.add_unsettled(entry, time_ms);
+                tally.add_unsettled(entry, time_ms, extras.details(entry.seq));
             }
         }
         let gaps = Gaps::of(&self.status_of(node, page_within).await?);
         let units = self.directory.units.table();
         let lines = units.iter().flat_map(|unit| tally.lines(query.by_site, &units, unit)).collect();
-        Ok(FromNode { node, told: PeriodReport { query: query.clone(), height, units, lines, gaps } })
+        let (query, has_advances) = (query.clone(), tally.has_advances);
+        Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps } })
     }
 
     /// Prefers the node with the longest chain, because others may lack the last blocks of a period that just ended.

@@ -24,6 +24,9 @@ in the period comes out of the line (new money).
 
 Each unit of the bank has its own lines and sums, and they name it.
 
+In a bank that makes advances, they and their repayments are neither credits nor debits: the column advances has what
+came in that way, minus what went out.
+
 With --unsettled, two more columns have the parts of the credits and debits that no block has yet.
 If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
 
@@ -108,11 +111,16 @@ fn aligned_rows(report: &PeriodReport) -> Vec<String> {
     for unit in report.units.iter() {
         lines.extend(report.lines.iter().filter(|line| line.unit == unit).cloned().chain([report.total(unit)]));
     }
-    let digits = |line: &ReportLine| -> Vec<String> {
-        report.figures(&line.sums).into_iter().map(|(_, figure)| line.unit.signed_digits(figure)).collect()
+    // People add up from left to right, so the balance after the period follows the advances.
+    let figures = |sums: &PeriodSums| {
+        let mut figures = report.figures(sums);
+        figures.sort_by_key(|(title, _)| (title.starts_with("unsettled"), *title == "after"));
+        figures
     };
-    let titles: Vec<_> =
-        report.figures(&PeriodSums::default()).into_iter().map(|(title, _)| title.to_owned()).collect();
+    let digits = |line: &ReportLine| -> Vec<String> {
+        figures(&line.sums).into_iter().map(|(_, figure)| line.unit.signed_digits(figure)).collect()
+    };
+    let titles: Vec<_> = figures(&PeriodSums::default()).into_iter().map(|(title, _)| title.to_owned()).collect();
     let name_width = lines.iter().map(|line| line.name.len()).fold(NAME_WIDTH_MIN, usize::max);
     let width = lines.iter().flat_map(digits).map(|figure| figure.len()).fold(FIGURE_WIDTH_MIN, usize::max);
     let row = |name: &str, figures: Vec<String>, unit: &str| {

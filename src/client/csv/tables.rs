@@ -24,10 +24,11 @@ impl PeriodReport {
         if self.query.by_site { "site" } else { "account" }
     }
 
-    /// Returns the figures of a line, each with the title of its column.
+    /// Returns the figures of a line, each with the title of its column. Those that every report has come first.
     pub(crate) fn figures(&self, sums: &PeriodSums) -> Vec<(&'static str, i128)> {
         let mut figures =
             vec![("before", sums.before), ("credits", sums.credits), ("debits", sums.debits), ("after", sums.after())];
+        figures.extend(self.has_advances.then_some(("advances", sums.advances)));
         if self.query.unsettled {
             figures
                 .extend([("unsettled_credits", sums.unsettled_credits), ("unsettled_debits", sums.unsettled_debits)]);

@@ -8,8 +8,8 @@ use super::fields::DetailsJson;
 use super::parties::{PartiesJson, split_share};
 use super::{Digits, UnitJson, time};
 use crate::client::{self, Findings, FromNode, PastBalance, ReadLevel, Referred, WholeBalance};
-use crate::ledger::AccountState;
 use crate::ledger::home::sum;
+use crate::ledger::{AccountState, DebtMark};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 
 /// Money that is reserved for a payee.
@@ -251,10 +251,10 @@ pub(crate) struct StatementEntryJson {
     /// The other account of the payment.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) other: Option<AccountId>,
-    /// If `other` is a share, such as `alice..A@B`: its account, `alice@A`.
+    /// If `other` is a part, such as `alice..A@B`: its account, `alice@A`.
     #[serde(skip_serializing_if = "Option::is_none")]
     other_account: Option<AccountId>,
-    /// If `other` is a share: its site, `B`.
+    /// If `other` is a part: its site, `B`.
     #[serde(skip_serializing_if = "Option::is_none")]
     other_at: Option<NodeId>,
     /// In a statement of all sites: the site that paid or got the amount, unless that is the account's home.
@@ -284,6 +284,9 @@ pub(crate) struct StatementEntryJson {
     /// The payment that this entry refunds, wholly or in part.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) refund_of: Option<TransferId>,
+    /// Present if the entry is no payment, but an advance of a site or its repayment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    debt: Option<DebtMark>,
     /// Present if the entry is approved and final, and the chain of the statement does not have it yet. `number` and
     /// `height` are 0 then.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -314,6 +317,7 @@ impl StatementEntryJson {
             reference,
             note,
             refund_of,
+            debt: entry.details.as_ref().and_then(|details| details.debt),
             unsettled: entry.is_unsettled,
         }
     }

@@ -8,16 +8,16 @@ use crate::types::{AccountId, NodeId};
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Parties))]
 pub(crate) struct PartiesJson {
-    /// If `from` is a share, such as `alice..A@B`: its account, `alice@A`.
+    /// If `from` is a part, such as `alice..A@B`: its account, `alice@A`.
     #[serde(skip_serializing_if = "Option::is_none")]
     from_account: Option<AccountId>,
-    /// If `from` is a share: the site that pays, `B`.
+    /// If `from` is a part: the site that pays, `B`.
     #[serde(skip_serializing_if = "Option::is_none")]
     at: Option<NodeId>,
-    /// If `to` is a share: its account.
+    /// If `to` is a part: its account.
     #[serde(skip_serializing_if = "Option::is_none")]
     to_account: Option<AccountId>,
-    /// If `to` is a share: the site that gets the money.
+    /// If `to` is a part: the site that gets the money.
     #[serde(skip_serializing_if = "Option::is_none")]
     to_at: Option<NodeId>,
 }

@@ -34,7 +34,14 @@ pub(crate) struct ReportLineJson {
     debits: Value,
     /// `debits` as a text.
     debits_text: String,
-    /// The balance after the period.
+    /// If the bank has made advances: the advances and repayments that came in, minus those that went out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "http", schema(value_type = Option<i64>))]
+    advances: Option<Value>,
+    /// `advances` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    advances_text: Option<String>,
+    /// The balance after the period: `before + credits - debits + advances`.
     #[cfg_attr(feature = "http", schema(value_type = i64))]
     after: Value,
     /// `after` as a text.
@@ -73,6 +80,8 @@ impl ReportLineJson {
             credits_text: sums.credits.to_string(),
             debits: number(sums.debits),
             debits_text: sums.debits.to_string(),
+            advances: report.has_advances.then(|| number(sums.advances)),
+            advances_text: report.has_advances.then(|| sums.advances.to_string()),
             after: number(sums.after()),
             after_text: sums.after().to_string(),
             unsettled_credits: unsettled_credits.map(number),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{PeriodSums, ReportLine};
-use crate::ledger::{Action, Block, Change, Entry, Genesis};
+use crate::ledger::{Action, Block, Change, Details, Entry, Genesis};
 use crate::types::{AccountId, Amount, Unit, UnitTable};
 
 /// The name of the line out of which new money is paid. No account or site can have it.
@@ -18,6 +18,7 @@ pub(super) struct PeriodTally {
     opened: BTreeSet<AccountId>,
     /// The money that was created in the period, by the account that got it.
     created: BTreeMap<AccountId, i128>,
+    pub(super) has_advances: bool,
 }
 
 /// The columns in which a transfer counts.
@@ -25,13 +26,21 @@ pub(super) struct PeriodTally {
 enum Booking {
     Settled,
     Unsettled,
+    /// An advance or a repayment.
+    Debt,
 }
 
 impl PeriodTally {
     pub(super) fn new(genesis: &Genesis, period_ms: Range<u64>) -> Self {
         let sums = |opening: Amount| PeriodSums { before: opening.units().into(), ..PeriodSums::default() };
         let by_account = genesis.opening().iter().map(|(account, opening)| (*account, sums(*opening))).collect();
-        Self { period_ms, by_account, opened: genesis.opening().keys().copied().collect(), created: BTreeMap::new() }
+        Self {
+            period_ms,
+            by_account,
+            opened: genesis.opening().keys().copied().collect(),
+            created: BTreeMap::new(),
+            has_advances: false,
+        }
     }
 
     pub(super) fn add_block(&mut self, block: &Block) {
@@ -40,16 +49,18 @@ impl PeriodTally {
             self.book(more.to, time_ms, amount, Booking::Settled);
             *self.created.entry(more.to).or_default() += if self.period_ms.contains(&time_ms) { amount } else { 0 };
         }
-        for (entry, time_ms, _) in block.entries() {
-            self.add_entry(&entry, time_ms, Booking::Settled);
+        for (entry, time_ms, details) in block.entries() {
+            self.add_entry(&entry, time_ms, details, Booking::Settled);
         }
     }
 
-    pub(super) fn add_unsettled(&mut self, entry: &Entry, time_ms: Option<u64>) {
-        self.add_entry(entry, time_ms, Booking::Unsettled);
+    pub(super) fn add_unsettled(&mut self, entry: &Entry, time_ms: Option<u64>, details: Option<&Details>) {
+        self.add_entry(entry, time_ms, details, Booking::Unsettled);
     }
 
-    fn add_entry(&mut self, entry: &Entry, time_ms: Option<u64>, booking: Booking) {
+    fn add_entry(&mut self, entry: &Entry, time_ms: Option<u64>, details: Option<&Details>, booking: Booking) {
+        let booking = details.and_then(|details| details.debt).map_or(booking, |_| Booking::Debt);
+        self.has_advances |= booking == Booking::Debt;
         let time_ms = time_ms.unwrap_or(entry.operation.id.unix_ms());
         match entry.operation.action {
             Action::Open { account } => drop(self.opened.insert(account)),
@@ -67,6 +78,7 @@ impl PeriodTally {
         let booked = match booking {
             _ if time_ms < self.period_ms.start => PeriodSums { before: amount, ..none },
             _ if time_ms >= self.period_ms.end => return,
+            Booking::Debt => PeriodSums { advances: amount, ..none },
             Booking::Settled => PeriodSums { credits, debits, ..none },
             Booking::Unsettled => {
                 PeriodSums { credits, debits, unsettled_credits: credits, unsettled_debits: debits, ..none }
@@ -96,5 +108,36 @@ impl PeriodTally {
         let all = by_name.into_iter().chain([(NEW_MONEY.to_owned(), created)]);
         let with_sums = all.filter(|(_, sums)| *sums != PeriodSums::default());
         with_sums.map(|(name, sums)| ReportLine { name, unit, sums }).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::{DebtMark, Operation};
+    use crate::types::Seq;
+
+    #[test]
+    fn a6_advances_and_repayments_are_no_turnover() {
+        let [float, ann, shop] = ["float@B", "ann@B", "shop@B"].map(|name| name.parse::<AccountId>().unwrap());
+        let mut tally = PeriodTally::new(&Genesis::new([float.home()], [(float, Amount::new(50))]).unwrap(), 10..20);
+        for (from, to, amount, time_ms, debt) in [
+            (float, ann, 1, 9, Some(DebtMark::Advance)),
+            (float, ann, 7, 10, Some(DebtMark::Advance)),
+            (ann, shop, 5, 10, None),
+            (ann, float, 3, 19, Some(DebtMark::Repayment)),
+        ] {
+            let operation =
+                Operation { id: 1.into(), action: Action::Transfer { from, to, amount: Amount::new(amount) } };
+            let details = Details { debt, ..Details::default() };
+            let entry = Entry { origin: float.home(), seq: Seq(1), operation };
+            tally.add_entry(&entry, Some(time_ms), Some(&details), Booking::Settled);
+        }
+        let figures = |ReportLine { sums, .. }: &ReportLine| {
+            [sums.before, sums.credits, sums.debits, sums.advances, sums.after()]
+        };
+        let lines: Vec<_> = tally.lines(false, &UnitTable::default(), Unit::NONE).iter().map(figures).collect();
+        assert_eq!(lines, [[1, 0, 5, 4, 0], [49, 0, 0, -4, 45], [0, 5, 0, 0, 5]]);
+        assert!(tally.has_advances);
     }
 }

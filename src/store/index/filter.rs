@@ -38,11 +38,13 @@ impl<'a> PaymentFilter<'a> {
         (from_ms..to_ms).contains(&time_ms) && (min_amount..=max_amount).contains(&amount)
     }
 
-    /// Returns true if details meet the query.
+    /// Returns true if details meet the query. Advances and repayments are no payments (A6).
     pub(crate) fn accepts(&self, details: &Details) -> bool {
         let has_reference = |wanted: &str| details.reference_key().as_deref() == Some(wanted);
         let has_note = |wanted: &SearchText<'_>| details.note.as_deref().is_some_and(|note| wanted.is_in(note));
-        self.reference.as_deref().is_none_or(has_reference) && self.note.as_ref().is_none_or(has_note)
+        details.debt.is_none()
+            && self.reference.as_deref().is_none_or(has_reference)
+            && self.note.as_ref().is_none_or(has_note)
     }
 
     /// Returns a transfer as a payment without details if its accounts meet the query, and the client may see it.

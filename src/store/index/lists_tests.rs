@@ -8,10 +8,10 @@ use tempfile::TempDir;
 use super::book::ChainIndex;
 use super::names::ReadAccess;
 use super::tests::RandomChain;
-use crate::ledger::{Action, Block, Details, Extras, Genesis, Operation, Run};
+use crate::ledger::{Action, Block, DebtMark, Details, Extras, Genesis, Operation, Run};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq};
 use crate::wire::access::rights::{Accounts, Grants};
-use crate::wire::client::{AccountsQuery, ListedPayment, PaymentCursor, PaymentsQuery};
+use crate::wire::client::{AccountsQuery, ListedPayment, PaymentCursor, PaymentsQuery, StatementQuery};
 
 /// The rights of a client, and the number of times that they were checked.
 struct Reader(Grants, Cell<usize>);
@@ -179,6 +179,32 @@ fn n1_a_payment_out_of_a_share_is_one_of_its_account_and_moves_between_parts_are
     assert_eq!(payers(PaymentsQuery { note: Some("É üB".into()), ..all() }, Reader::of_all()), [alice]);
     assert_eq!(payers(all(), Reader::of(&["alice@A"], &[])), [alice]);
     assert_eq!(payers(PaymentsQuery { payee: Some(account("shop@B")), ..all() }, Reader::of(&["x@A"], &[])), []);
+}
+
+#[test]
+fn a6_advances_and_repayments_are_labelled_entries_and_no_payments() {
+    let directory = TempDir::new().unwrap();
+    let [float, card, shop] = ["float@B", "card@B", "shop@B"].map(account);
+    let (mut index, genesis) = index_of(&directory, [float, card, shop]);
+    let transfers =
+        [(float, card, Some(DebtMark::Advance)), (card, shop, None), (card, float, Some(DebtMark::Repayment))];
+    let (mut extras, mut operations, amount) = (Extras::default(), Vec::new(), Amount::new(1));
+    extras.push(0, transfers.len(), 7);
+    for (seq, (from, to, debt)) in (1_u64..).zip(transfers) {
+        extras.put(Seq(seq), Details { debt, ..Details::default() });
+        operations.push(Operation { id: u128::from(seq).into(), action: Action::Transfer { from, to, amount } });
+    }
+    let run = Run { origin: float.home(), first: Seq(1), operations };
+    index.add(&[Block::with_extras(Height(1), genesis, Hash::ZERO, vec![run], vec![extras]).unwrap().into()]).unwrap();
+
+    let listed = index.payments(&PaymentsQuery::default(), &Reader::of_all(), 100).unwrap().payments;
+    assert_eq!(listed.iter().map(|payment| payment.to).collect::<Vec<_>>(), [shop]);
+    let entries = index.page(&StatementQuery::new(card), None, 100).unwrap().unwrap().entries;
+    let marks: Vec<_> = entries.into_iter().map(|entry| entry.details.and_then(|details| details.debt)).collect();
+    assert_eq!(marks, [Some(DebtMark::Repayment), None, Some(DebtMark::Advance), None]);
+    for (id, (from, to, debt)) in (1_u128..).zip(transfers) {
+        assert_eq!(index.amount_paid(from, to, id.into()).unwrap() == amount, debt.is_none(), "{debt:?}");
+    }
 }
 
 /// Returns the names of all pages.

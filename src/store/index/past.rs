@@ -174,7 +174,11 @@ impl ChainIndex {
         while reads > 0 {
             let Some(page) = self.page(&query, None, PAGE_READS)? else { return Ok(None) };
             let amount = |entry: &StatementEntry| if is_payer { entry.debit } else { entry.credit };
-            let is_wanted = |entry: &&StatementEntry| entry.id == Some(id) && entry.other == Some(other);
+            // Nobody can refund an advance or a repayment (A6).
+            let is_payment =
+                |entry: &StatementEntry| entry.details.as_ref().is_none_or(|details| details.debt.is_none());
+            let is_wanted =
+                |entry: &&StatementEntry| entry.id == Some(id) && entry.other == Some(other) && is_payment(entry);
             let mut found = page.entries.iter().filter(is_wanted).map(amount).filter(|amount| *amount > Amount::ZERO);
             if let Some(amount) = found.next() {
                 return Ok(Some(amount));

@@ -1,7 +1,7 @@
 //! The rows of an index: 72 bytes each, of nine kinds.
 
-use crate::ledger::Details;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
+use crate::ledger::{DebtMark, Details};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, SHARE_NAME_BYTES_MAX, Seq, TransferId};
 
 pub(super) const ROW_BYTES: usize = 72;
@@ -90,6 +90,7 @@ pub(super) struct DetailsRow {
     /// The seq of the entry at its home.
     pub(super) seq: Seq,
     pub(super) refund_of: Option<TransferId>,
+    debt: Option<DebtMark>,
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
     text: [u8; FIRST_TEXT_BYTES],
@@ -127,7 +128,7 @@ pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec
         text[..chunk.len()].copy_from_slice(chunk);
         Row::Text(text)
     });
-    let head = DetailsRow { before, seq, refund_of: details.refund_of, lengths, text };
+    let head = DetailsRow { before, seq, refund_of: details.refund_of, debt: details.debt, lengths, text };
     std::iter::once(Row::Details(head)).chain(more).collect()
 }
 
@@ -139,7 +140,8 @@ pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     let (reference, rest) = all.split_at_checked(head.lengths[0].into())?;
     let note = rest.get(..head.lengths[1].into())?;
     let text = |bytes| std::str::from_utf8(bytes).ok();
-    Some((head, Details::as_stored(text(reference)?, text(note)?, head.refund_of).ok()?))
+    let details = Details::as_stored(text(reference)?, text(note)?, head.refund_of).ok()?;
+    Some((head, Details { debt: head.debt, ..details }))
 }
 
 // The first byte of each kind of row.
@@ -152,6 +154,11 @@ const DETAILS: u64 = 6;
 const TEXT: u64 = 7;
 const SUPPLY: u64 = 8;
 const NAME: u64 = 9;
+
+// The flags in a row of details.
+const IS_REFUND: u64 = 1;
+const IS_ADVANCE: u64 = 2;
+const IS_REPAYMENT: u64 = 4;
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -195,11 +202,12 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { before, seq, refund_of, lengths, text }) => {
+            Self::Details(DetailsRow { before, seq, refund_of, debt, lengths, text }) => {
                 to.number::<1>(DETAILS);
                 before.iter().for_each(|before| to.number::<5>(*before));
                 to.number::<8>(seq.0);
-                to.number::<1>(refund_of.is_some().into());
+                let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
+                to.number::<1>(mark | refund_of.map_or(0, |_| IS_REFUND));
                 to.bytes(&refund_of.unwrap_or(0.into()).to_bytes());
                 to.bytes(lengths);
                 to.bytes(text);
@@ -255,9 +263,14 @@ impl Row {
             }
             DETAILS => {
                 let before = [(); 3].map(|()| from.number::<5>());
-                let (seq, refund_of) = (Seq(from.number::<8>()), (from.number::<1>() > 0, from.id()));
-                let refund_of = refund_of.0.then_some(refund_of.1);
-                Self::Details(DetailsRow { before, seq, refund_of, lengths: from.bytes(), text: from.bytes() })
+                let (seq, flags, refunded) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
+                let refund_of = (flags & IS_REFUND != 0).then_some(refunded);
+                let debt = match flags & !IS_REFUND {
+                    IS_ADVANCE => Some(DebtMark::Advance),
+                    IS_REPAYMENT => Some(DebtMark::Repayment),
+                    _ => None,
+                };
+                Self::Details(DetailsRow { before, seq, refund_of, debt, lengths: from.bytes(), text: from.bytes() })
             }
             TEXT => Self::Text(from.bytes()),
             SPAN_KIND => Self::Span(Span {

@@ -16,8 +16,8 @@ pub(super) fn payment_event(
     let Action::Transfer { from, to, .. } = entry.operation.action else { return None };
     let (from, to) = (from.purse(), to.purse());
     let is_wanted = accounts.is_empty() || accounts.iter().any(|account| [from, to].contains(&account.purse()));
-    // Money that moves between the sites of one account is no payment.
-    if from == to || !is_wanted {
+    // Money that moves between the sites of one account is no payment. Nor are advances and repayments (A6).
+    if from == to || details.is_some_and(|details| details.debt.is_some()) || !is_wanted {
         return None;
     }
     let mut data = json::value(&EntryJson::new(&entry, time_ms, details));
@@ -27,4 +27,22 @@ pub(super) fn payment_event(
     // Chains of format level 1 have no times.
     let timestamp = json::time(time_ms.unwrap_or_else(|| entry.operation.id.unix_ms()));
     Some(json!({ "type": "payment.settled", "timestamp": timestamp, "data": data }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::{DebtMark, Operation};
+    use crate::types::{Amount, Seq};
+
+    #[test]
+    fn a6_advances_and_repayments_are_no_events() {
+        let [from, to] = ["float@B", "ann..A@B"].map(|name| name.parse::<AccountId>().unwrap());
+        let operation = Operation { id: 1.into(), action: Action::Transfer { from, to, amount: Amount::new(1) } };
+        for debt in [None, Some(DebtMark::Advance), Some(DebtMark::Repayment)] {
+            let (entry, details) =
+                (Entry { origin: from.home(), seq: Seq(1), operation }, Details { debt, ..Details::default() });
+            assert_eq!(payment_event(&[], Height(1), (entry, None, Some(&details))).is_some(), debt.is_none());
+        }
+    }
 }
