@@ -25,6 +25,9 @@ tests/need curl curl
 tests/need jq jq
 # Compares the manual with the help and the OpenAPI document.
 tests/need python3 python3
+# For the recipes of the feed. Debian keeps initdb out of PATH, and starts a service on port 5432, which no test uses.
+compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/need initdb postgresql
+tests/need kcat kcat
 
 # Most tests wait, for disks and processes: twice as many at once as there are processors end sooner.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}

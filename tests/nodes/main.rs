@@ -14,6 +14,7 @@ mod bank;
 mod cards;
 mod certificates;
 mod load;
+mod postgres;
 mod process;
 mod proxy;
 

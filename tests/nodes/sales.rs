@@ -9,6 +9,7 @@ use crate::bank::{Bank, node};
 use crate::http::{self, Http};
 use crate::process::PATIENCE;
 use crate::proxy::Way;
+use crate::rights;
 use crate::shares::run_json;
 
 const ALWAYS: &str = "--from 2020-01-01 --to 2099-12-31";
@@ -139,6 +140,15 @@ async fn a7_a_site_that_is_cut_off_names_the_missing_sites_and_lists_its_own_sal
     let sums = columns(&report["lines"], &["site", "credits", "unsettled_credits", "unsettled_debits", "after"]);
     assert_eq!(sums, json!([["A", 40, 0, 9, 90], ["B", 0, 0, 0, 100], ["C", 10, 9, 0, 110]]));
 
+    succeeds(&bank, &format!("open new@C --wait local {at_c}")).await;
+    succeeds(&bank, &format!("transfer C new@C 7 {at_c}")).await;
+    let statement = succeeds(&bank, &format!("statement new@C --unsettled {at_c}")).await;
+    assert_eq!(
+        columns(&statement["entries"], &["credit", "balance", "unsettled"]),
+        json!([[7, 7, true], [0, 0, true]])
+    );
+    assert_eq!(http.get("/v1/accounts/nobody@C/statement?unsettled=true").await.0, 404);
+
     // Blocks settle the sales between two pages of a list.
     let page = async |before: &str| http.get(&format!("/v1/payments?payee=C&unsettled=true&count=2{before}")).await.1;
     let first = page("").await;
@@ -166,4 +176,20 @@ async fn assert_waits_for_no_dead_line(bank: &Bank) {
     // Programs run these calls in tasks of their own.
     let reads: std::pin::Pin<Box<dyn Future<Output = _> + Send + '_>> = Box::pin(reads);
     assert_eq!(tokio::time::timeout(Duration::from_secs(30), reads).await.unwrap(), [node("C"); 3]);
+}
+
+#[tokio::test]
+async fn a7_a_client_gets_only_the_unsettled_entries_that_it_may_read() {
+    let known = rights::bank().await;
+    known.bank.set_around("A", Way::Cut);
+    let ask = async |client, command: &str| {
+        let output = rights::paxbank(&known, client, &format!("{command} --output json"), "").await;
+        serde_json::from_slice::<Value>(&output.stdout).unwrap()
+    };
+    assert_eq!(ask("payer", "transfer A B 3").await["outcome"], "approved");
+    for (client, expected) in [("reader", json!([[3, true]])), ("nobody", json!([]))] {
+        assert_eq!(columns(&ask(client, "payments --unsettled").await["payments"], &["amount", "unsettled"]), expected);
+    }
+    assert_eq!(ask("reader", "statement A --unsettled").await["entries"][0]["debit"], 3);
+    assert!(ask("reader", "statement B --unsettled").await.to_string().contains("may not read"));
 }

@@ -11,9 +11,10 @@ use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
     AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallFrame,
-    Condition, Failure, FailureCode, GenesisPage, HoldPage, Known, Levels, ListedAccount, ListedPayment, LogEntry,
-    MemberStatus, Outcome, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyBody, ReplyFrame,
-    SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer, Welcome, newest_in,
+    Condition, Failure, FailureCode, Gaps, GenesisPage, HoldPage, Known, Levels, ListedAccount, ListedPayment,
+    LogEntry, MemberStatus, Outcome, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyBody,
+    ReplyFrame, SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer, Welcome,
+    newest_in,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -21,10 +22,21 @@ use crate::example::{Example, every_variant};
 use crate::values::{account, ballot, block_1, extras, genesis, held, hold, id, node, opening, points, transfer};
 
 pub fn examples() -> Vec<Example> {
-    [asks(), envelopes(), replies(), whole_statement(), names(), outcomes(), reasons(), verdicts(), operations()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        asks(),
+        envelopes(),
+        replies(),
+        whole_statement(),
+        unsettled(),
+        names(),
+        outcomes(),
+        reasons(),
+        verdicts(),
+        operations(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 fn asks() -> Vec<Example> {
@@ -201,6 +213,19 @@ fn whole_statement() -> Vec<Example> {
     vec![
         Example::frame("call.whole_statement", Call { tag: 7, ask: CallBody::Statement(query) }),
         Example::frame("reply.whole_statement", Reply { tag: 7, told: ReplyBody::Statement(page) }),
+    ]
+}
+
+/// Returns a query for the unsettled payments of a site that is cut off, and a page of them.
+fn unsettled() -> Vec<Example> {
+    let (mut query, mut page, mut gaps) = (payments_query(), payments(), Gaps::default());
+    (query.unsettled, query.before) = (true, "2-9-A".parse().ok());
+    (gaps.not_heard, gaps.is_cut_off) = ([node("B"), node("C")].into(), true);
+    (page.payments[0].height, page.payments[0].is_unsettled) = (Height(0), true);
+    (page.next, page.gaps) = ("2-8-A".parse().ok(), Some(gaps));
+    vec![
+        Example::frame("call.unsettled", Call { tag: 7, ask: CallBody::Payments(Box::new(query)) }),
+        Example::frame("reply.unsettled", Reply { tag: 7, told: ReplyBody::Payments(page) }),
     ]
 }
 
