@@ -26,7 +26,41 @@ tests:
         values: "7+1x20"
       - series: 'paxbank_certificate_end_seconds{instance="b"}'
         values: "86400x20"
+      - series: 'paxbank_float_owed_amount{float="float@B", instance="b"}'
+        values: "700x70"
+      - series: 'paxbank_float_owed_amount{float="float@C", instance="c"}'
+        values: "700x30 0 700x39"
+      - series: 'paxbank_float_limit_amount{float="float@B", instance="b"}'
+        values: "2000x10"
+      - series: 'paxbank_float_balance_amount{float="float@B", instance="b"}'
+        values: "10000x5 9999x5"
+      - series: 'paxbank_reason{reason="float@F advances nothing: it is frozen or closed; reopen it", instance="f"}'
+        values: "1x10"
     alert_rule_test:
+      - eval_time: 65m
+        alertname: PaxbankAdvancesOpen
+        exp_alerts:
+          - exp_labels: { severity: warning, float: float@B, instance: b }
+            exp_annotations:
+              summary: float@B has had open advances for an hour
+              advice: paxbank debts lists who owes what. The site collects nothing from a frozen or empty account.
+      - eval_time: 5m
+        alertname: PaxbankFloatRunsLow
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: PaxbankFloatRunsLow
+        exp_alerts:
+          - exp_labels: { severity: warning, float: float@B, instance: b }
+            exp_annotations:
+              summary: float@B covers fewer than five customers at their limit
+              advice: Pay money into the float. While its site is cut off, that must come from an account there.
+      - eval_time: 6m
+        alertname: PaxbankCannotAdvance
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: f }
+            exp_annotations:
+              summary: f has a float that can make no advances
+              advice: paxbank status names the reason.
       - eval_time: 5m
         alertname: PaxbankNodeDown
         exp_alerts:

@@ -66,6 +66,27 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has found an order that two sites paid"
           advice: The log of the node names the reference. paxbank find --reference prints the command for the refund.
+      - alert: PaxbankAdvancesOpen
+        expr: paxbank_float_owed_amount > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.float }} has had open advances for an hour"
+          advice: paxbank debts lists who owes what. The site collects nothing from a frozen or empty account.
+      - alert: PaxbankFloatRunsLow
+        expr: paxbank_float_balance_amount < 5 * paxbank_float_limit_amount
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.float }} covers fewer than five customers at their limit"
+          advice: Pay money into the float. While its site is cut off, that must come from an account there.
+      - alert: PaxbankCannotAdvance
+        expr: count by (instance) (paxbank_reason{reason=~".* advances nothing.*"})
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has a float that can make no advances"
+          advice: paxbank status names the reason.
       - alert: PaxbankDiskFillsUp
         expr: paxbank_disk_free_bytes < 1073741824
         for: 1m

@@ -51,6 +51,7 @@ mod accounts;
 pub(crate) mod audit;
 mod caller;
 mod calls;
+mod floats;
 mod lists;
 mod members;
 mod older_clients;

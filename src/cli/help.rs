@@ -11,7 +11,19 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Accounts", &["open", "freeze", "close", "reopen"]),
     (
         "Reading",
-        &["balance", "accounts", "payments", "statement", "report", "find", "log", "chain", "follow", "status"],
+        &[
+            "balance",
+            "debts",
+            "accounts",
+            "payments",
+            "statement",
+            "report",
+            "find",
+            "log",
+            "chain",
+            "follow",
+            "status",
+        ],
     ),
     ("Checking", &["verify", "doctor", "check", "export", "import", "restore", "check-history"]),
     (

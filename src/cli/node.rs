@@ -191,6 +191,7 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
         others,
         access: access.clone(),
         room: disk.clone().map(watch_free_space),
+        floats: flags.floats,
     };
     let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| cannot_start(&error))?;
     warn_of_missing_peers(&server, without_address);

@@ -5,7 +5,7 @@
 //! - [`Client::transfer`], [`Client::pay`], [`Client::hold`], [`Client::open`], [`Client::cancel`]: requests to homes.
 //! - [`Client::prepare`]: the [`Payment`] for an account and a site.
 //! - [`Client::whole_balance`], [`Client::whole_statement`], [`Client::find`], [`Client::chain`]: reads.
-//! - [`Client::list_accounts`], [`Client::list_payments`]: lists, page by page. [`Client::report`]: sums of a period.
+//! - [`Client::list_accounts`], [`Client::list_payments`], [`Client::debts`]: lists, page by page. [`Client::report`]: sums of a period.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
 //! - [`Outcome`], [`Receipt`], [`FromNode`], [`ClientError`]: the results of these calls.
 //! - [`render`]: the same as JSON and as text. `history`: compares recorded calls with the chain.
@@ -48,6 +48,7 @@ mod clocks;
 mod connection;
 #[cfg(feature = "cli")]
 pub(crate) mod csv;
+mod debts;
 mod deciding;
 mod directory;
 mod draft;
@@ -122,7 +123,7 @@ pub use report::{PeriodReport, PeriodSums, ReportLine, ReportQuery};
 pub use statements::{PastBalance, StatementPages, WholeStatement};
 pub use status::{ClockLead, STATUS_WITHIN, StatusReport};
 
-pub use crate::ledger::{Details, DetailsError, PartBalance, WholeBalance};
+pub use crate::ledger::{Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, WholeBalance};
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, ListedAccount, ListedPayment,
     MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry,

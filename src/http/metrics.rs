@@ -7,7 +7,7 @@ use std::time::Duration;
 use actix_web::http::StatusCode;
 use actix_web::http::header::ContentType;
 use actix_web::{HttpResponse, get, web};
-use futures_util::future::join;
+use futures_util::future::join3;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet, text};
 use prometheus_client::metrics::MetricType;
@@ -20,6 +20,7 @@ use super::Watched;
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
 use crate::actors::counts::{ENDS, LATENCIES_MS};
+use crate::ledger::DebtsPage;
 use crate::node::monitor::{Hindrance, Monitor};
 use crate::store::room::free_bytes;
 use crate::wire::client::{State, Status};
@@ -82,7 +83,7 @@ pub(super) async fn get_metrics(
     let mut numbers = server_state.metrics.read().await.map_err(|error| Problem::busy(error.to_string()))?;
     if !caller.can_read_all() {
         // If a single payment is unsettled, or one more than before, this is its amount.
-        let is_public = |line: &&str| !line.contains(UNSETTLED_AMOUNT) && !line.contains(SUPPLY);
+        let is_public = |line: &&str| ![UNSETTLED_AMOUNT, SUPPLY, FLOATS].iter().any(|name| line.contains(name));
         numbers = numbers.split_inclusive('\n').filter(is_public).collect();
     }
     let kind = ContentType("application/openmetrics-text; version=1.0.0; charset=utf-8".parse().expect("a media type"));
@@ -94,6 +95,9 @@ const UNSETTLED_AMOUNT: &str = "unsettled_amount";
 
 /// The metric that reveals the totals of the bank.
 const SUPPLY: &str = "supply_amount";
+
+/// The beginning of the metrics that reveal the balances of floats.
+const FLOATS: &str = "paxbank_float_";
 
 /// The time for which metrics are cached: any number of monitors cause one request to the node.
 const CACHE_TIME: Duration = Duration::from_secs(1);
@@ -134,6 +138,7 @@ struct Numbers {
     status: Option<Status>,
     hindrance: Option<Hindrance>,
     unsettled: Option<u128>,
+    floats: Vec<DebtsPage>,
     places: Option<(usize, usize)>,
     /// Free bytes, by directory.
     disks: Vec<(String, u64)>,
@@ -144,8 +149,12 @@ struct Numbers {
 impl Numbers {
     async fn read(monitor: &Monitor, disks: &[PathBuf]) -> Self {
         let free = |disk: &PathBuf| Some((disk.display().to_string(), free_bytes(disk)?));
-        let (status, unsettled) =
-            join(timeout(STORE_TIMEOUT, monitor.whole_status()), timeout(STORE_TIMEOUT, monitor.unsettled())).await;
+        let (status, unsettled, floats) = join3(
+            timeout(STORE_TIMEOUT, monitor.whole_status()),
+            timeout(STORE_TIMEOUT, monitor.unsettled()),
+            timeout(STORE_TIMEOUT, monitor.floats()),
+        )
+        .await;
         let status = match status {
             Ok(status) => status,
             Err(_) => monitor.status().await.ok(),
@@ -154,6 +163,7 @@ impl Numbers {
             status,
             hindrance: monitor.hindrance().await,
             unsettled: unsettled.ok().flatten(),
+            floats: floats.ok().flatten().unwrap_or_default(),
             places: monitor.places().await,
             disks: disks.iter().filter_map(free).collect(),
             memory: memory_bytes(),
@@ -198,6 +208,7 @@ impl Collector for Numbers {
         self.payments(&mut encoder)?;
         self.bank(&mut encoder)?;
         self.totals(&mut encoder)?;
+        self.floats(&mut encoder)?;
         self.machine(&mut encoder)
     }
 }
@@ -270,6 +281,36 @@ impl Numbers {
         for (unit, total) in [(levels.unit, levels.total)].into_iter().chain(further) {
             let Some(total) = total else { continue };
             totals.encode_family(&[("unit", unit.name())])?.encode_gauge(&to_f64(total.units()))?;
+        }
+        Ok(())
+    }
+
+    fn floats(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        type Read = fn(&DebtsPage) -> Option<u64>;
+        const GAUGES: [(&str, &str, Read); 4] = [
+            ("float_balance_amount", "Money that a float has left for advances", |float| Some(float.balance.units())),
+            ("float_limit_amount", "The most that one customer may owe a float", |float| Some(float.limit?.units())),
+            ("float_owed_amount", "Sum of the open advances of a float", |float| Some(float.owed.units())),
+            ("float_debtors", "Accounts that owe a float money", |float| Some(float.debtors)),
+        ];
+        const COUNTERS: [(&str, &str, Read); 2] = [
+            ("float_advanced_amount", "Money that this node has advanced", |float| Some(float.advanced.units())),
+            ("float_repaid_amount", "Money that this node has collected", |float| Some(float.repaid.units())),
+        ];
+        let values = |read: Read| {
+            self.floats.iter().filter_map(move |float| Some(([("float", float.float.to_string())], read(float)?)))
+        };
+        for (name, help, read) in GAUGES.into_iter().filter(|_| !self.floats.is_empty()) {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for (labels, value) in values(read) {
+                family.encode_family(&labels)?.encode_gauge(&to_f64(value))?;
+            }
+        }
+        for (name, help, read) in COUNTERS.into_iter().filter(|_| !self.floats.is_empty()) {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
+            for (labels, value) in values(read) {
+                family.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&value, None)?;
+            }
         }
         Ok(())
     }

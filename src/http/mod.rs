@@ -14,6 +14,7 @@ mod body;
 mod cancel;
 mod chain;
 mod clients;
+mod debts;
 mod demo;
 mod events;
 mod feed;
@@ -197,6 +198,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(report::download_report)
                 .service(accounts::set_state)
                 .service(accounts::get_balance)
+                .service(debts::get_debts)
                 .service(accounts::get_whole_statement)
                 .service(accounts::get_statement)
                 .service(events::follow_account)

@@ -125,6 +125,8 @@ pub(super) struct CallerRights {
     /// `most` as text.
     #[schema(required)]
     most_text: Option<Digits>,
+    /// A site may advance money for the payments of the caller.
+    advance: bool,
     /// The caller may start settlements.
     settle: bool,
     /// The caller may change the nodes of the bank, its format level and its unit.
@@ -169,6 +171,7 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
         except: names(grants.except()),
         most,
         most_text: most.map(Digits),
+        advance: grants.may_advance(),
         settle: *settle,
         members: *members,
         supply: *supply,

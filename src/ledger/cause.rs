@@ -87,7 +87,7 @@ causes! {
     NotFrozen = "not_frozen",
     /// The debit or the credit account is closed.
     Closed = "closed",
-    /// The account cannot be closed, because it has money or holds.
+    /// The account cannot be closed, because it has money, holds or debts.
     NotEmpty = "not_empty",
     /// Another payment of the group was refused.
     Together = "together",

@@ -4,7 +4,7 @@
 //! account itself, or one of its shares. A part and the floats that it owes always have the same home.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::ops::Bound::{Excluded, Unbounded};
 
 use serde::{Deserialize, Serialize};
 
@@ -55,8 +55,14 @@ impl Debt {
 pub struct Debts {
     /// The amounts by part and float. None is zero.
     by_part: BTreeMap<(AccountId, AccountId), Amount>,
-    /// The same keys, with the float first.
-    by_float: BTreeSet<(AccountId, AccountId)>,
+    by_float: BTreeMap<AccountId, Debtors>,
+}
+
+/// The parts that owe one float, and the sum of their debts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+struct Debtors {
+    parts: BTreeSet<AccountId>,
+    total: u128,
 }
 
 impl Debts {
@@ -67,12 +73,17 @@ impl Debts {
             DebtMark::Advance => sum([before, amount]),
             DebtMark::Repayment => before.checked_sub(amount).unwrap_or_default(),
         };
+        let debtors = self.by_float.entry(float).or_default();
+        debtors.total = debtors.total + u128::from(after.units()) - u128::from(before.units());
         if after == Amount::ZERO {
             self.by_part.remove(&(account, float));
-            self.by_float.remove(&(float, account));
+            debtors.parts.remove(&account);
         } else {
             self.by_part.insert((account, float), after);
-            self.by_float.insert((float, account));
+            debtors.parts.insert(account);
+        }
+        if debtors.parts.is_empty() {
+            self.by_float.remove(&float);
         }
     }
 
@@ -110,9 +121,20 @@ impl Debts {
 
     /// Returns the debts to one float, from the part after `after` on.
     pub fn to(&self, float: AccountId, after: Option<AccountId>) -> impl Iterator<Item = Debt> {
-        let first = after.map_or(Included((float, AccountId::FIRST)), |part| Excluded((float, part)));
-        let keys = self.by_float.range((first, Unbounded)).take_while(move |(other, _)| *other == float);
-        keys.map(move |(_, part)| Debt::new(*part, float, self.between(*part, float)))
+        let later = (after.map_or(Unbounded, Excluded), Unbounded);
+        let parts = self.by_float.get(&float).into_iter().flat_map(move |debtors| debtors.parts.range(later));
+        parts.map(move |part| Debt::new(*part, float, self.between(*part, float)))
+    }
+
+    /// Returns the sum of the debts to one float, and their number.
+    pub fn total_to(&self, float: AccountId) -> (Amount, usize) {
+        let Some(Debtors { parts, total }) = self.by_float.get(&float) else { return (Amount::ZERO, 0) };
+        (Amount::new(u64::try_from(*total).unwrap_or(u64::MAX)), parts.len())
+    }
+
+    /// Returns the accounts that are owed money.
+    pub fn floats(&self) -> impl Iterator<Item = AccountId> {
+        self.by_float.keys().copied()
     }
 }
 
@@ -129,7 +151,7 @@ mod tests {
             debts.apply(DebtMark::Advance, advance);
         }
         debts.apply(DebtMark::Repayment, debt(ann, float, 3));
-        assert_eq!(debts.owed_by(ann), Amount::new(5));
+        assert_eq!((debts.owed_by(ann), debts.total_to(float)), (Amount::new(5), (Amount::new(7), 2)));
         assert_eq!(debts.to(float, None).collect::<Vec<_>>(), [debt(ann, float, 4), debt(bob, float, 3)]);
         assert_eq!(debts.to(float, Some(ann)).collect::<Vec<_>>(), [debt(bob, float, 3)]);
         for repayment in [debt(ann, float, 4), debt(ann, other, 9), debt(bob, float, 3)] {

@@ -24,6 +24,9 @@ pub struct WholeBalance {
     pub total: Amount,
     /// Sum of all holds on the account.
     pub held: Amount,
+    /// Sum of the advances that the account has not repaid yet (A6). `total` and `held` ignore it.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub owed: Amount,
     /// State of the account.
     pub state: AccountState,
     /// The account itself, and then its shares.
@@ -44,8 +47,11 @@ pub struct PartBalance {
     pub amount: Amount,
     /// Sum of the holds on the part.
     pub held: Amount,
+    /// Amount that the part owes the floats of its site.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub owed: Amount,
     /// Amount that the site has free for payments now, whatever the state of the account. `None` if the site did not
-    /// answer: `amount` and `held` are then those of the chain, and may be outdated.
+    /// answer: `amount`, `held` and `owed` are then those of the chain, and may be outdated.
     pub spendable: Option<Amount>,
     /// Balance of the part in the chain.
     pub settled: Amount,
@@ -53,10 +59,15 @@ pub struct PartBalance {
     pub watermark: Seq,
 }
 
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
+fn is_zero(amount: &Amount) -> bool {
+    *amount == Amount::ZERO
+}
+
 impl PartBalance {
     /// Returns a part as a chain has it.
     pub fn new(account: AccountId, site: NodeId, settled: Amount, held: Amount, watermark: Seq) -> Self {
-        Self { account, site, amount: settled, held, spendable: None, settled, watermark }
+        Self { account, site, amount: settled, held, owed: Amount::ZERO, spendable: None, settled, watermark }
     }
 
     /// Returns the amount that is neither held nor on its way to another site.
@@ -74,13 +85,16 @@ impl WholeBalance {
     /// Adds up the parts of an account.
     pub fn new(account: AccountId, height: Height, state: AccountState, parts: Vec<PartBalance>) -> Self {
         let (total, held) = (sum(parts.iter().map(|part| part.amount)), sum(parts.iter().map(|part| part.held)));
-        Self { account, height, total, held, state, parts, not_heard: BTreeSet::new() }
+        let owed = sum(parts.iter().map(|part| part.owed));
+        Self { account, height, total, held, owed, state, parts, not_heard: BTreeSet::new() }
     }
 
-    /// Returns the amount that the account can spend at the sites that answered: 0 if it is frozen or closed.
+    /// Returns the amount that the account can spend at the sites that answered, less its debts: 0 if it is frozen
+    /// or closed.
     pub fn can_spend(&self) -> Amount {
         let parts = self.current_parts().filter(|_| self.state.is_open());
-        sum(parts.map(|part| part.amount.checked_sub(part.held).unwrap_or_default()))
+        let free = sum(parts.map(|part| part.amount.checked_sub(part.held).unwrap_or_default()));
+        free.checked_sub(self.owed).unwrap_or_default()
     }
 
     /// Returns the balance of all parts in the chain.

@@ -29,7 +29,7 @@ use tracing::info;
 
 use crate::actors::board::{BankSummary, ReadStatus};
 use crate::actors::client_connection::ClientPorts;
-use crate::actors::ledger::{ProposeChange, UseClock, UseSteadyClock};
+use crate::actors::ledger::{ProposeChange, UseClock, UseFloats, UseSteadyClock};
 pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
     AdminCommand, BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent,
@@ -41,7 +41,9 @@ use crate::actors::proposer::ProposerTiming;
 use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
-use crate::ledger::{Answer, Answers, Change, Deadline, Described, Genesis, HomeLimits, Opening, Order, Request};
+use crate::ledger::{
+    Answer, Answers, Change, Deadline, Described, Float, Genesis, HomeLimits, Opening, Order, Request, UpTo,
+};
 use crate::paxos::BlocksRequest;
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
 use crate::types::entropy::Entropy;
@@ -289,6 +291,15 @@ impl Node {
         self.ask(Order::Payments(vec![described]))
     }
 
+    /// Sends one try of a payment up to a price, or of one that this site decides alone.
+    ///
+    /// # Errors
+    /// Like [`Node::transfer`].
+    #[doc(hidden)]
+    pub fn try_up_to(&self, up_to: UpTo) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
+        self.ask(Order::UpTo(Box::new(up_to)))
+    }
+
     /// Cancels an id, unless it is approved, and waits for the answer.
     ///
     /// # Errors
@@ -363,6 +374,12 @@ impl Node {
         self.ledger.do_send(UseClock(wall_ms));
     }
 
+    /// Sets the floats out of which the node advances money (A5), one for each unit. Call it once. The chain needs format
+    /// level 5 for advances; a [`server::Server`] raises it by itself.
+    pub fn use_floats(&self, floats: Vec<Float>) {
+        self.ledger.do_send(UseFloats(floats));
+    }
+
     /// Sets the steady (monotonic) clock for the deadlines of clients. Call it before any client connects. The default
     /// is the clock of the runtime.
     pub fn use_steady_clock(&mut self, clock: SteadyClock) {
@@ -388,6 +405,7 @@ impl Node {
             holds: self.ledger.clone().recipient(),
             listed: self.ledger.clone().recipient(),
             holds_after: self.ledger.clone().recipient(),
+            debts: self.ledger.clone().recipient(),
             stop_waiting: self.ledger.clone().recipient(),
             account: self.ledger.clone().recipient(),
             whole_balance: self.ledger.clone().recipient(),

@@ -10,8 +10,10 @@ use crate::actors::advice::join_reasons;
 use crate::actors::board::ReadStatus;
 use crate::actors::client_connection::Service;
 use crate::actors::counts::Counts;
+use crate::actors::ledger::ReadFloats;
 use crate::actors::listener::ReadPlaces;
 use crate::actors::message::{IsHindered, ReadClock, ReadUnsettled};
+use crate::ledger::DebtsPage;
 use crate::types::{Hash, NodeId};
 use crate::wire::client::{CallBody, ReplyBody, Status};
 
@@ -23,6 +25,7 @@ pub struct Monitor {
     pub(super) status: Recipient<ReadStatus>,
     pub(super) places: Recipient<ReadPlaces>,
     pub(super) unsettled: Recipient<ReadUnsettled>,
+    pub(super) floats: Recipient<ReadFloats>,
     pub(super) clock: Recipient<ReadClock>,
     pub(super) persistence: Recipient<IsHindered>,
     pub(super) ledger: Recipient<IsHindered>,
@@ -92,6 +95,13 @@ impl Monitor {
     /// Returns the number of connected clients, and its limit.
     pub async fn places(&self) -> Option<(usize, usize)> {
         self.places.send(ReadPlaces).await.ok()
+    }
+
+    /// Returns the floats of the node, and its other accounts that are owed money. The pages have no rows.
+    pub async fn floats(&self) -> Option<Vec<DebtsPage>> {
+        let (reply_to, floats) = oneshot::channel();
+        self.floats.send(ReadFloats(reply_to)).await.ok()?;
+        floats.await.ok()
     }
 
     /// Returns the sum of the node's unsettled payments in the bank's own unit.

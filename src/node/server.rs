@@ -21,9 +21,10 @@ use crate::actors::ledger::KeepOrdinary;
 use crate::actors::listener::Drain;
 use crate::actors::network::{AttachTo, NetworkTiming};
 use crate::actors::steady::SteadyClock;
+use crate::actors::task::Task;
 use crate::actors::{Board, ListenerActor, TcpNetwork};
-use crate::ledger::Genesis;
 use crate::ledger::effect::HaltReason;
+use crate::ledger::{Float, Genesis};
 use crate::store::{Store, StoreError, StoreThread};
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
@@ -71,6 +72,8 @@ pub struct MoreListeners {
     pub access: Option<Access>,
     /// The current number of free bytes on the disk of the store.
     pub room: Option<watch::Receiver<Option<u64>>>,
+    /// The floats out of which the node advances money while it is cut off, one for each unit (A5).
+    pub floats: Vec<Float>,
 }
 
 /// A running node with its sockets. It runs on the current `LocalSet`.
@@ -82,6 +85,8 @@ pub struct Server {
     peer_address: SocketAddr,
     client_address: SocketAddr,
     service: Service,
+    /// Raises the format level, if the node has floats.
+    _preparing: Option<Task>,
 }
 
 impl Server {
@@ -136,10 +141,14 @@ impl Server {
         let listener =
             ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
         let listener = listener.with_statements(index.clone().map(Addr::recipient)).with_access(more.access).start();
+        let preparing = (!more.floats.is_empty()).then(|| {
+            node.use_floats(more.floats);
+            Task::spawn(service.clone().prepare_for_advances())
+        });
         board.do_send(Serve(listener.clone().recipient()));
         addresses.log(id);
         let (index, peer_address, client_address) = (index.ok(), addresses.peer, addresses.client);
-        Ok(Self { node, board, listener, index, peer_address, client_address, service })
+        Ok(Self { node, board, listener, index, peer_address, client_address, service, _preparing: preparing })
     }
 
     /// Returns the node.
@@ -177,6 +186,7 @@ impl Server {
             status: self.board.clone().recipient(),
             places: self.listener.clone().recipient(),
             unsettled: self.node.ledger.clone().recipient(),
+            floats: self.node.ledger.clone().recipient(),
             clock: self.node.clock(),
             persistence: self.node.persistence.clone().recipient(),
             ledger: self.node.ledger.clone().recipient(),

@@ -94,6 +94,7 @@ impl CallBody {
             Self::HoldPage { account, .. } => {
                 ("holds", KNOWS_ALL_SITES, Right::Read(*account), About(account), Question)
             }
+            Self::Debts { float, .. } => ("debts", 7, Right::Read(*float), About(float), Lookup),
             Self::Trace { id } => ("outcome", FIRST, Right::Known, About(id), Lookup),
             Self::Recall { .. } => ("recall", RECALLS, Right::Known, Never, Question),
             Self::Balance { account, .. } => ("balance", FIRST, Right::Read(*account), About(account), Lookup),

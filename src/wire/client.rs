@@ -36,7 +36,9 @@ pub use super::version::{
 };
 pub(crate) use super::version::{DECIDES_ALONE, KNOWS_FURTHER_UNITS, READS_EXTENDED, RECALLS, STANDS_IN};
 pub use super::welcome::Welcome;
-use crate::ledger::{AccountState, Block, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance};
+use crate::ledger::{
+    AccountState, Block, DebtsPage, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance,
+};
 use crate::types::codec::{DecodeError, Reader};
 use crate::types::{AccountId, Amount, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
@@ -225,6 +227,17 @@ pub enum CallBody {
         /// [`HoldPage::next`] of the previous page, or `None` for the first one.
         after: Option<(AccountId, TransferId)>,
         /// Maximum number of holds. No reply has more than [`HOLDS_TOLD_MAX`].
+        count: u64,
+        /// Greatest height that the client has seen. A node below it answers `not_ready`.
+        seen: Height,
+    },
+    /// Reads a page of the debts to a float. Answered by [`ReplyBody::Debts`]. Version 7.
+    Debts {
+        /// The account that is owed.
+        float: AccountId,
+        /// [`DebtsPage::next`] of the previous page, or `None` for the first one.
+        after: Option<AccountId>,
+        /// Maximum number of debts. No reply has more than [`LIST_PAGE_MAX`].
         count: u64,
         /// Greatest height that the client has seen. A node below it answers `not_ready`.
         seen: Height,
@@ -530,6 +543,8 @@ pub enum ReplyBody {
         /// Nodes to which this node has a link.
         peers_up: BTreeSet<NodeId>,
     },
+    /// Answer to [`CallBody::Debts`].
+    Debts(DebtsPage),
     /// Answer to [`CallBody::Upgrade`].
     Upgraded {
         /// Format level in force.

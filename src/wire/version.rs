@@ -23,7 +23,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 6: chains of format level 4; the calls of release 0.4.0, which `calls.rs` lists; any site freezes an account;
 ///   balances, holds and statements of an account at all sites; further units.
 /// - 7: chains of format level 5; names of accounts with more than 32 bytes or with a colon; units with more than
-///   two decimals; the call `recall`; named voters, and banks of more than 15 nodes.
+///   two decimals; advances; the calls `debts` and `recall`; named voters, and banks of more than 15 nodes.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 7;
 
 /// Lowest version with which a node refuses payments after their deadline.

@@ -7,6 +7,8 @@ mod disk;
 mod redis;
 
 mod access;
+#[cfg(feature = "http")]
+mod advances;
 mod all_sites;
 #[cfg(feature = "http")]
 mod alone;

@@ -62,6 +62,7 @@ const COMMANDS: &[(&str, Needs, &str)] = &[
     ("outcome", Nothing, "NEW"),
     ("cancel", Debit, "NEW A"),
     ("balance", Read, "A"),
+    ("debts", Read, "A"),
     ("statement", Read, "A"),
     // The lists leave out what the client may not read.
     ("accounts", Nothing, ""),
@@ -129,6 +130,7 @@ const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("post /v1/accounts/{account}/state", Freeze, "/v1/accounts/nobody@A/state", r#"{"state": "frozen"}"#),
     ("post /v1/accounts", Open, "/v1/accounts", r#"{"account": "card-http-CLIENT@A"}"#),
     ("get /v1/accounts/{account}", Read, "/v1/accounts/A", ""),
+    ("get /v1/accounts/{account}/debts", Read, "/v1/accounts/A/debts", ""),
     ("get /v1/accounts/{account}/statement", Read, "/v1/accounts/A/statement", ""),
     ("get /v1/accounts/{account}/entries", Read, "/v1/accounts/A/entries", ""),
     ("get /v1/accounts/{account}/events", Read, "/v1/accounts/A/events", ""),

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use paxos_banking::codec;
 use paxos_banking::ledger::{
-    AccountState, Answer, Approval, Cause, Details, LEVEL_FIRST, Operation, PartBalance, Reason, Trace, Verdict, Wait,
-    WholeBalance,
+    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, LEVEL_FIRST, Operation, PartBalance, Reason,
+    Trace, Verdict, Wait, WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
@@ -93,6 +93,7 @@ fn asks() -> Vec<Example> {
         HoldPage: "call.hold_page" => CallBody::HoldPage {
             account: account("A"), after: Some((account("A"), id('V'))), count: 100, seen: Height(2),
         },
+        Debts: "call.debts" => CallBody::Debts { float: account("B"), after: None, count: 100, seen: Height(2) },
         Log: "call.log" => CallBody::Log { from: Seq(1) },
         Chain: "call.chain" => CallBody::Chain { from: Height(1), to: Height(300) },
         Genesis: "call.genesis" => CallBody::Genesis { after: Some(account("A")) },
@@ -198,6 +199,13 @@ fn whole_balance() -> WholeBalance {
     let mut own = part("alice@A", "A", 30, 0);
     (own.amount, own.spendable) = (Amount::new(25), Some(Amount::new(25)));
     WholeBalance::new(own.account, Height(2), AccountState::Open, vec![own, part("alice..A@B", "B", 10, 4)])
+}
+
+fn debts_page() -> DebtsPage {
+    let mut page = DebtsPage::new(account("B"), Height(2), Amount::new(95));
+    (page.owed, page.debtors) = (Amount::new(5), 1);
+    page.debts.push(Debt::new(account("A..A@B"), account("B"), Amount::new(5)));
+    page
 }
 
 fn hold_page() -> HoldPage {
@@ -318,6 +326,7 @@ fn replies() -> Vec<Example> {
         WholeBalance: "reply.whole_balance" => ReplyBody::WholeBalance {
             balance: whole_balance(), peers_up: [node("B")].into(),
         },
+        Debts: "reply.debts" => ReplyBody::Debts(debts_page()),
         HoldPage: "reply.hold_page" => ReplyBody::HoldPage { page: hold_page(), peers_up: [node("B")].into() },
         Log: "reply.log" => ReplyBody::Log(vec![LogEntry(Seq(1), transfer('V', "A", "B", 60))]),
         Entries: "reply.entries" => ReplyBody::Entries {

@@ -141,7 +141,7 @@ impl Service {
         Ok(if read == ReadLevel::Fresh { self.collect(within).await?.not_heard } else { BTreeSet::new() })
     }
 
-    async fn unknown_account(&self, account: AccountId, height: Height) -> Failure {
+    pub(super) async fn unknown_account(&self, account: AccountId, height: Height) -> Failure {
         // The account may be opened by a block that this node lacks.
         self.check_ready().await.err().unwrap_or_else(|| {
             failure(FailureCode::UnknownAccount, format!("there is no account {account} at height {height}"))
@@ -150,7 +150,7 @@ impl Service {
 }
 
 /// Fails if the client has seen a longer chain.
-fn check_height(height: Height, seen: Height) -> Result<(), Failure> {
+pub(super) fn check_height(height: Height, seen: Height) -> Result<(), Failure> {
     if height >= seen {
         return Ok(());
     }

@@ -220,6 +220,7 @@ impl Service {
             CallBody::HoldPage { account, after, count, seen } => {
                 self.hold_page(account, after, count, seen, &Reads::All).await
             }
+            CallBody::Debts { float, after, count, seen } => self.debts(float, after, count, seen).await,
             CallBody::Settle { within_ms } => {
                 self.check_ready().await?;
                 let Collected { height, not_heard } = self.collect(within(within_ms)).await?;

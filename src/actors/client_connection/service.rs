@@ -6,7 +6,7 @@ use actix::Recipient;
 
 use super::ChainSearches;
 use crate::actors::board::ReadStatus;
-use crate::actors::ledger::{AddUnit, ProposeChange, SubmitChecked, UseLevel};
+use crate::actors::ledger::{AddUnit, ProposeChange, ReadDebts, SubmitChecked, UseLevel};
 use crate::actors::message::{
     ChangeBank, Collect, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
     ReadMembers, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
@@ -24,6 +24,7 @@ pub struct ClientPorts {
     pub holds: Recipient<ReadHolds>,
     pub listed: Recipient<ReadListed>,
     pub holds_after: Recipient<ReadHoldsAfter>,
+    pub(crate) debts: Recipient<ReadDebts>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,
     pub whole_balance: Recipient<ReadWholeBalance>,

@@ -26,7 +26,7 @@ pub(super) struct Gathering {
 /// Returns the order for the first try of a payment.
 pub(super) fn read_up_to(transfer: Transfer, details: Details, until: Deadline, manner: Manner) -> Order {
     let payment = Described { request: transfer.request(Wait::Local), until, details, past: Past::default() };
-    Order::UpTo(Box::new(UpTo { payment, manner, is_last_try: false }))
+    Order::UpTo(Box::new(UpTo { payment, manner, is_last_try: false, may_borrow: false }))
 }
 
 impl ClientConnection {

@@ -22,7 +22,7 @@ use crate::wire::client::{AccountsPage, Condition, ListedAccount};
 const HELD_MAX: usize = 1_024;
 
 /// Number of log entries that add 1 to the size of an answer.
-const ENTRIES: usize = 64;
+pub(super) const ENTRIES: usize = 64;
 
 /// Batch of the tickets that wait for a collection. Batches of transfers begin at 1.
 const BATCH: u64 = 0;
@@ -48,7 +48,7 @@ impl Readers {
 
 impl LedgerActor {
     /// Answers a reader when the state is durable. `size` counts toward [`HELD_MAX`].
-    fn reply_to_reader<T: 'static>(&mut self, reply_to: oneshot::Sender<T>, answer: T, size: usize) {
+    pub(super) fn reply_to_reader<T: 'static>(&mut self, reply_to: oneshot::Sender<T>, answer: T, size: usize) {
         if self.readers.held >= HELD_MAX {
             return;
         }

@@ -58,7 +58,12 @@ async fn u5_an_order_that_was_checked_before_its_unit_arrived_is_left_undecided(
     ledger.do_send(checked(
         &recorder,
         30,
-        Order::UpTo(Box::new(UpTo { payment, manner: crate::ledger::Manner::UP_TO, is_last_try: true })),
+        Order::UpTo(Box::new(UpTo {
+            payment,
+            manner: crate::ledger::Manner::UP_TO,
+            is_last_try: true,
+            may_borrow: false,
+        })),
         0,
     ));
     assert_eq!(answers(&recorder).await, [10, 11, 20, 30].map(|tag| (tag, Answer::Busy)));

@@ -113,6 +113,7 @@ fn sentence(grants: &Grants) -> String {
         }
     }
     let powers = [
+        (&grants.may_advance(), "get advances for these payments"),
         (settle, "settle"),
         (members, "change nodes and format level"),
         (supply, "make more money"),
@@ -138,6 +139,7 @@ fn json_of(grants: &Grants) -> Value {
     let Grants { read, debit, most, settle, members, supply, freeze, tokens, .. } = grants;
     let mut json = json!({
         "read": texts(read), "debit": texts(debit), "open": texts(&grants.may_open()), "settle": settle,
+        "advance": grants.may_advance(),
         "freeze_accounts": texts(&grants.may_freeze()),
         "members": members, "supply": supply, "freeze": freeze, "tokens": tokens.len(), "except": texts(grants.except()),
     });

@@ -14,7 +14,7 @@ use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, Whole
 use crate::types::{AccountId, Amount, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
-  paxbank balance A                   what it can spend now, what is held, and its money at each site
+  paxbank balance A                   what it can spend now, what is held or owed, and its money at each site
   paxbank balance A --read settled    the settled balance first
   paxbank balance A --read fresh      like the default, after asking all nodes for unsettled entries
   paxbank balance A --at 2026-11-30   what was settled at the end of that day";
@@ -141,6 +141,11 @@ fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson)
             format!("{} at {}{as_of}", unit.show(site.amount), site.site)
         });
         text.push_str(&format!(": {}", amounts.collect::<Vec<_>>().join(", ")));
+    }
+    if balance.owed > Amount::ZERO {
+        let debts = sites().filter(|site| site.owed > Amount::ZERO);
+        let debts: Vec<_> = debts.map(|site| format!("{} at {}", unit.show(site.owed), site.site)).collect();
+        text.push_str(&format!("; owed: {}", debts.join(", ")));
     }
     text
 }

@@ -15,6 +15,7 @@ mod chain;
 mod check_history;
 mod clocks;
 mod confirm;
+mod debts;
 mod doctor;
 mod drain;
 mod export;
@@ -76,6 +77,7 @@ pub(super) enum BankCommand {
     Outcome(outcome::ShowOutcome),
     Cancel(cancel::CancelTransfer),
     Balance(balance::ShowBalance),
+    Debts(debts::ShowDebts),
     Accounts(accounts::ListAccounts),
     Payments(payments::ListPayments),
     Statement(statement::ShowStatement),
@@ -136,6 +138,7 @@ impl BankCommand {
                 Self::Outcome(command) => command.run().await,
                 Self::Cancel(command) => command.run().await,
                 Self::Balance(command) => command.run().await,
+                Self::Debts(command) => command.run(output).await,
                 Self::Accounts(command) => command.run(output).await,
                 Self::Payments(command) => command.run(output).await,
                 Self::Statement(command) => command.run(output).await,

@@ -33,8 +33,9 @@ Use this only if a majority of the stores is lost; otherwise, paxbank members re
 new bank starts from the longest chain, plus the later approvals in the newest store of each node. The file lists what
 is missing.
 
-The new bank knows no id and no reference of the old one: a payment that is sent again is made again. It has no holds,
-and all its accounts are open: the file lists the commands that hold money, and freeze and close accounts, as before.
+The new bank knows no id and no reference of the old one: a payment that is sent again is made again. It has no holds
+and no debts, and all its accounts are open: the file lists the commands that hold money, collect debts, and freeze and
+close accounts, as before.
 
 Exit status: 0 written, 2 wrong use, or the sources are of different banks, 5 a source is damaged, or two differ.";
 

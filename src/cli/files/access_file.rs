@@ -29,7 +29,7 @@ const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client"];
 /// The keys outside the sections of clients.
 const GENERAL: &[&str] = &["plain-nodes", "withdrawn"];
 const GRANTS: &[&str] = &["tokens", "read", "debit", "open", "freeze", "most", "may", "except"];
-const POWERS: &[&str] = &["settle", "members", "supply", "freeze"];
+const POWERS: &[&str] = &["settle", "members", "supply", "freeze", "advance"];
 const ACCOUNTS: &str = "a list of accounts, such as [\"shop@A\", \"card*@A\", \"*@B\"]";
 
 /// The reason why an access file is invalid. An invalid file grants no rights, because a part of a file could grant
@@ -209,6 +209,9 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         let has = |power: &str| powers.contains(power);
         (grants.settle, grants.members) = (has("settle"), has("members"));
         (grants.supply, grants.freeze) = (has("supply"), has("freeze"));
+        if has("advance") {
+            grants.grant_advances();
+        }
         if grants.freeze && table.get("freeze").is_some() {
             let what =
                 "\"freeze\" in may covers all accounts; remove it, so that the list freeze limits the right".into();

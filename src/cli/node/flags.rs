@@ -10,9 +10,9 @@ use clap::{ArgAction, Args, ValueEnum};
 use crate::cli::Failure;
 use crate::cli::files::genesis_file;
 use crate::cli::redis_login::RedisLogin;
-use crate::ledger::Genesis;
+use crate::ledger::{Float, Genesis};
 use crate::store::StoreAddress;
-use crate::types::{Amount, NodeId};
+use crate::types::{Amount, NodeId, UnitWord};
 
 pub(in crate::cli) const EXAMPLES: &str = "Examples:
   A node whose flags are in a file (docs/configuration.md has one):
@@ -95,6 +95,12 @@ pub(in crate::cli) struct NodeFlags {
         env = "PAXBANK_NODE_OPENING"
     )]
     pub opening: Amount,
+    /// An account of this node, and a limit for each customer, such as float@C=20.00. If a payment with --alone lacks
+    /// money that its payer has at sites that cannot be reached, the node advances it out of this account, and collects
+    /// it later. Repeat the flag for each unit.
+    #[arg(long = "advance", id = "advance", value_name = "FLOAT=LIMIT", env = "PAXBANK_NODE_ADVANCE",
+          value_delimiter = ',', value_parser = float)]
+    pub floats: Vec<Float>,
     /// For the first start of a bank: do not wait for these nodes, separated by commas, which never started and never
     /// took part in the bank. Without names, it excuses only so few nodes that they and this node alone cannot have
     /// settled anything.
@@ -173,6 +179,14 @@ fn peer(text: &str) -> Result<(NodeId, String), String> {
     Ok((name.parse().map_err(|error| format!("{error}"))?, address(at)?))
 }
 
+fn float(text: &str) -> Result<Float, String> {
+    // Commas separate floats, so the decimals of 20,00 arrive by themselves.
+    if text.trim().starts_with(|c: char| c.is_ascii_digit()) && !text.contains('=') {
+        return Err("a float is ACCOUNT=LIMIT, with a point before the decimals, such as float@C=20.00".to_owned());
+    }
+    text.parse().map_err(|error| format!("{error}"))
+}
+
 impl NodeFlags {
     /// Returns the address of the node's store.
     pub(in crate::cli) fn store(&self) -> Result<StoreAddress, Failure> {
@@ -248,7 +262,30 @@ impl NodeFlags {
         if let Excused::These(names) = &self.force_admission {
             check_excused(names, &genesis, self.id)?;
         }
+        self.check_floats(&genesis)?;
         Ok((genesis, peers))
+    }
+
+    /// Checks the floats as far as the genesis allows. Later blocks may open them, and name their units.
+    fn check_floats(&self, genesis: &Genesis) -> Result<(), Failure> {
+        for (index, float) in self.floats.iter().enumerate() {
+            let (account, units, id) = (float.account(), genesis.units(), self.id);
+            let wrong = |why: String| Err(Failure::usage(format!("--advance {float}: {why}")));
+            if account.home() != id {
+                return wrong(format!("a node advances out of an account of its own, such as float@{id}"));
+            }
+            if let Some(first) =
+                self.floats[..index].iter().find(|one| UnitWord::of(one.account()) == UnitWord::of(account))
+            {
+                return wrong(format!("{first} is the float of the same unit; give one for each unit"));
+            }
+            let has_final_unit =
+                units.further_of(account).is_some() || (UnitWord::of(account).is_none() && !units.own().is_none());
+            if let Some(error) = float.limit(units).err().filter(|_| has_final_unit) {
+                return wrong(error.to_string());
+            }
+        }
+        Ok(())
     }
 
     /// Returns the nodes that are excused by name.

@@ -78,7 +78,13 @@ pub(crate) struct BalanceJson {
     /// `held` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) held_text: Option<Digits>,
-    /// The amount that can be spent at the sites that answered; 0 if the account is frozen or closed.
+    /// The advances that the account has not repaid yet. `total` and `held` ignore them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) owed: Option<Amount>,
+    /// `owed` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) owed_text: Option<Digits>,
+    /// The amount that can be spent at the sites that answered, less `owed`; 0 if the account is frozen or closed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) can_spend: Option<Amount>,
     /// `can_spend` as a text.
@@ -136,7 +142,8 @@ impl BalanceJson {
         node: NodeId,
     ) -> Self {
         let (spendable_text, settled_text) = (spendable.map(Digits), Digits(settled));
-        let (total, total_text, held, held_text, can_spend, can_spend_text, sites) = Default::default();
+        let (total, total_text, held, held_text, owed, owed_text, can_spend, can_spend_text, sites) =
+            Default::default();
         let (state, not_heard, elsewhere, elsewhere_text, at, uncovered, uncovered_text) = Default::default();
         Self {
             account,
@@ -146,6 +153,8 @@ impl BalanceJson {
             total_text,
             held,
             held_text,
+            owed,
+            owed_text,
             can_spend,
             can_spend_text,
             sites,
@@ -169,12 +178,14 @@ impl BalanceJson {
         let own = told.parts.iter().find(|part| part.account == told.account);
         let (spendable, settled) = own.map(|own| (own.spendable, own.settled)).unwrap_or_default();
         let elsewhere = told.elsewhere();
-        let [total, held, can_spend] = [told.total, told.held, told.can_spend()].map(Some);
+        let [total, held, owed, can_spend] = [told.total, told.held, told.owed, told.can_spend()].map(Some);
         Self {
             total,
             total_text: total.map(Digits),
             held,
             held_text: held.map(Digits),
+            owed,
+            owed_text: owed.map(Digits),
             can_spend,
             can_spend_text: can_spend.map(Digits),
             sites: SiteJson::all(told),
@@ -212,6 +223,10 @@ pub(crate) struct SiteJson {
     held: Amount,
     /// `held` as a text.
     held_text: Digits,
+    /// The amount that the account owes the floats of this site.
+    pub(crate) owed: Amount,
+    /// `owed` as a text.
+    owed_text: Digits,
     /// Present if the amounts may be outdated: they are those after the block with this height.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) as_of: Option<Height>,
@@ -224,7 +239,9 @@ impl SiteJson {
             let parts = || balance.parts.iter().filter(|part| part.site == site);
             let (amount, held) = (sum(parts().map(|part| part.amount)), sum(parts().map(|part| part.held)));
             let as_of = parts().any(|part| part.spendable.is_none()).then_some(balance.height);
-            Self { site, amount, amount_text: Digits(amount), held, held_text: Digits(held), as_of }
+            let owed = sum(parts().map(|part| part.owed));
+            let [amount_text, held_text, owed_text] = [amount, held, owed].map(Digits);
+            Self { site, amount, amount_text, held, held_text, owed, owed_text, as_of }
         };
         let mut listed = BTreeSet::new();
         balance.parts.iter().map(|part| part.site).filter(|site| listed.insert(*site)).map(site).collect()

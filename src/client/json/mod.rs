@@ -12,6 +12,8 @@
 mod account;
 mod chain;
 #[cfg(feature = "cli")]
+mod debts;
+#[cfg(feature = "cli")]
 pub(crate) mod export;
 mod fields;
 #[cfg(feature = "cli")]
@@ -33,6 +35,8 @@ use serde::{Serialize, Serializer};
 
 pub(crate) use account::{BalanceJson, HoldJson, PaymentsJson, StatementEntryJson};
 pub(crate) use chain::{BlockJson, EntryJson};
+#[cfg(feature = "cli")]
+pub(crate) use debts::{DebtJson, FloatJson};
 #[cfg(feature = "cli")]
 pub(crate) use lists::{GapsJson, ListedAccountJson, ListedPaymentJson};
 pub(crate) use node::{MemberJson, SettledJson, StatusJson};

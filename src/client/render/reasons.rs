@@ -35,7 +35,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::Frozen => "the payer's account is frozen".to_owned(),
         Cause::NotFrozen => "this site has not frozen the account".to_owned(),
         Cause::Closed => "one of the two accounts is closed".to_owned(),
-        Cause::NotEmpty => "the account has money, or money is held out of it or for it; pay it out, and charge or release the holds first".to_owned(),
+        Cause::NotEmpty => "the account has money, or money is held out of it or for it, or it owes or is owed an advance; pay it out, charge or release the holds, and pay the debts first".to_owned(),
         Cause::Together => "another one that was to be made together with it is refused".to_owned(),
         Cause::NameOfShare => {
             format!("{}, and this name is reserved for its shares; choose a name without two dots", reason_text(reason))

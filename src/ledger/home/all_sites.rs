@@ -25,10 +25,17 @@ impl Home {
         let (site, settled) = (self.bank.home_of(part), self.bank.balance(part).unwrap_or_default());
         let in_chain =
             PartBalance::new(part, site, settled, self.bank.marks().held_of(part), self.bank.watermark(site));
+        let in_chain = PartBalance { owed: self.bank.marks().debts().owed_by(part), ..in_chain };
         // An heir knows what its new accounts can spend only after its restart, when it is ready again (R18).
         let Some(spendable) = self.spendable(part).filter(|_| self.is_ready()) else { return in_chain };
         let held = self.holds.open().held_of(part);
-        PartBalance { amount: sum([spendable, held]), held, spendable: Some(spendable), ..in_chain }
+        PartBalance {
+            amount: sum([spendable, held]),
+            held,
+            owed: self.owed_by(part),
+            spendable: Some(spendable),
+            ..in_chain
+        }
     }
 
     /// Returns the first `count` holds after `after` that an account pays or gets at any site, by payer and id. For a

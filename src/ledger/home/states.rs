@@ -110,7 +110,7 @@ impl Home {
         // A payee who closes the account could no longer charge what is held for it.
         let has_money =
             || self.purse_spendable(account, &BTreeSet::new()) > Amount::ZERO || !self.holds_about(account).is_empty();
-        (state == AccountState::Closed && has_money()).then(|| refused(Cause::NotEmpty))
+        (state == AccountState::Closed && (has_money() || self.has_debts(account))).then(|| refused(Cause::NotEmpty))
     }
 }
 

@@ -42,6 +42,8 @@ pub struct UpTo {
     pub manner: Manner,
     /// True if the sender waits no longer for money from other nodes.
     pub is_last_try: bool,
+    /// True if the client has the right to advances (A5).
+    pub may_borrow: bool,
 }
 
 impl Home {
@@ -117,6 +119,9 @@ impl Home {
             return self.approve(step, (&part, details), accounts, &[(ticket, request.wait)]);
         }
         let is_cut_off = up_to.manner.is_alone && not_heard.map_or(up_to.is_last_try, |silent| !silent.is_empty());
+        if is_cut_off && self.advance(step, incoming, details, up_to) {
+            return;
+        }
         let grounds = match (not_heard, missing_accounts(request, accounts).next()) {
             _ if is_cut_off => self.grounds_alone(request, accounts, not_heard),
             (Some(_), Some(account)) => self.unknown_account(request, account).into(),

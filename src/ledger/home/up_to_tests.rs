@@ -108,7 +108,7 @@ fn up_to(id: u128, from: &str, price: u64) -> UpTo {
     let (from, to, amount) = (account(from), account("shop@A"), Amount::new(price));
     let request = Request { id: id.into(), from, to, amount, wait: Wait::Local };
     let payment = Described { request, until: Deadline::NEVER, details: Details::default(), past: Past::default() };
-    UpTo { payment, manner: Manner::UP_TO, is_last_try: false }
+    UpTo { payment, manner: Manner::UP_TO, is_last_try: false, may_borrow: false }
 }
 
 impl UpTo {

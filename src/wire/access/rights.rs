@@ -61,7 +61,7 @@ impl Grants {
     pub fn all() -> Self {
         let all = || vec!["*@*".parse().expect("all accounts")];
         let (tokens, most) = Default::default();
-        Self {
+        let mut grants = Self {
             tokens,
             read: all(),
             debit: all(),
@@ -71,7 +71,19 @@ impl Grants {
             members: true,
             supply: true,
             freeze: true,
-        }
+        };
+        grants.grant_advances();
+        grants
+    }
+
+    /// Returns true if a site may advance money for the payments of this client.
+    pub fn may_advance(&self) -> bool {
+        self.debit.iter().any(|accounts| accounts.gets_advances)
+    }
+
+    /// Allows advances for payments out of the accounts in [`debit`](Self::debit), which must be set before.
+    pub fn grant_advances(&mut self) {
+        self.debit.iter_mut().for_each(|accounts| accounts.gets_advances = true);
     }
 
     /// Returns the accounts that the client may open.

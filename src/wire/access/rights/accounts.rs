@@ -17,12 +17,14 @@ pub struct Accounts {
     home: Option<NodeId>,
     /// Exceptions: accounts that the pattern does not match.
     except: Arc<[Self]>,
-    // Released programs name all fields of `Grants`, so it can get no more. Its patterns carry the next two.
+    // Released programs name all fields of `Grants`, so it can get no more. Its patterns carry the next three.
     /// The largest transfers from these accounts as people write them, such as `50.00` and `500 PTS`. Their values
     /// depend on the units of the bank, which may be named after the file was read.
     pub(super) most: Arc<[Box<str>]>,
     /// True if the pattern grants freezing these accounts, and not opening them.
     is_for_freezing: bool,
+    /// True if a site may advance what these accounts lack for a payment (A5).
+    pub(super) gets_advances: bool,
 }
 
 impl FromStr for Accounts {
@@ -72,6 +74,7 @@ impl Accounts {
             except: Arc::default(),
             most: Arc::default(),
             is_for_freezing: false,
+            gets_advances: false,
         }
     }
 

@@ -1,0 +1,60 @@
+//! Answers the question who owes a float what, and prepares the chain for advances (A5).
+
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+use tracing::warn;
+
+use super::accounts::check_height;
+use super::questions::{PATIENCE, await_reply};
+use super::{Service, stopped};
+use crate::actors::ledger::ReadDebts;
+use crate::ledger::LEVEL_FIFTH;
+use crate::types::{AccountId, Height};
+use crate::wire::client::{Failure, FailureCode, LIST_PAGE_MAX, ReplyBody};
+
+/// Pause between two tries to raise the format level while the bank starts.
+const RETRY_SOON: Duration = Duration::from_millis(100);
+
+/// Pause after a try has failed for a reason that lasts.
+const RETRY_LATER: Duration = Duration::from_secs(2);
+
+impl Service {
+    /// Returns a page of the debts to an account.
+    pub(super) async fn debts(
+        &self,
+        float: AccountId,
+        after: Option<AccountId>,
+        count: u64,
+        seen: Height,
+    ) -> Result<ReplyBody, Failure> {
+        self.check_ready().await?;
+        let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, LIST_PAGE_MAX);
+        let (reply_to, page) = oneshot::channel();
+        self.ports.debts.send(ReadDebts { float, after, count, reply_to }).await.map_err(|_| stopped())?;
+        let page = await_reply(page, PATIENCE).await?;
+        let height = match &page {
+            Some(page) => page.height,
+            None => self.account(float).await?.height,
+        };
+        check_height(height, seen)?;
+        match page {
+            Some(page) => Ok(ReplyBody::Debts(page)),
+            None => Err(self.unknown_account(float, height).await),
+        }
+    }
+
+    /// Raises the chain to the format level of advances, and tries until it has that level. A site that is cut off could
+    /// not raise it at the first advance.
+    pub(crate) async fn prepare_for_advances(self) {
+        let mut logged = String::new();
+        while let Err(Failure { code, message, .. }) = self.ensure_level(LEVEL_FIFTH, "advances").await {
+            if code == FailureCode::Version && message != logged {
+                warn!("--advance has no effect yet: {message}");
+                logged = message;
+            }
+            sleep(if code == FailureCode::NotReady { RETRY_SOON } else { RETRY_LATER }).await;
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The floats of a node (A5): their settings, their debts, and warnings about those that cannot advance.
+
+use std::time::Duration;
+
+use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage};
+use tokio::sync::oneshot;
+use tracing::{info, warn};
+
+use super::LedgerActor;
+use crate::actors::advice::join_reasons;
+use crate::ledger::{DebtsPage, Float};
+use crate::types::AccountId;
+
+/// Interval at which the Ledger checks that its floats can advance.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+
+/// Gives the Ledger the floats out of which it advances money. Send it once.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct UseFloats(pub(crate) Vec<Float>);
+
+/// Reads a page of the debts to an account. The answer is `None` if the account does not exist.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct ReadDebts {
+    pub(crate) float: AccountId,
+    pub(crate) after: Option<AccountId>,
+    pub(crate) count: usize,
+    pub(crate) reply_to: oneshot::Sender<Option<DebtsPage>>,
+}
+
+/// Reads the sums of all floats of this node.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct ReadFloats(pub(crate) oneshot::Sender<Vec<DebtsPage>>);
+
+impl LedgerActor {
+    /// Returns why floats of this node make no advances, for its status and its log.
+    pub(super) fn float_trouble(&self) -> Option<String> {
+        let faults = self.core.float_faults().map(|(float, fault)| format!("{float} advances nothing: {fault}"));
+        faults.fold(None, |all, next| join_reasons([all, Some(next)]))
+    }
+}
+
+impl Handler<UseFloats> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, UseFloats(floats): UseFloats, ctx: &mut Context<Self>) {
+        self.core.set_floats(floats);
+        let mut logged = None;
+        ctx.run_interval(CHECK_EVERY, move |actor, _| {
+            let trouble = actor.float_trouble();
+            match &trouble {
+                _ if trouble == logged || !actor.core.is_ready() => return,
+                Some(trouble) => warn!("{trouble}"),
+                None => info!("all floats can advance now"),
+            }
+            logged = trouble;
+        });
+    }
+}
+
+impl Handler<ReadDebts> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadDebts { float, after, count, reply_to }: ReadDebts, _: &mut Context<Self>) {
+        let page = self.core.debts_page(float, after, count);
+        let size = 1 + page.as_ref().map_or(0, |page| page.debts.len()) / super::readers::ENTRIES;
+        self.reply_to_reader(reply_to, page, size);
+    }
+}
+
+impl Handler<ReadFloats> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReadFloats(reply_to): ReadFloats, _: &mut Context<Self>) {
+        self.reply_to_reader(reply_to, self.core.floats(), 1);
+    }
+}

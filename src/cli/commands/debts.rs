@@ -1,0 +1,75 @@
+//! `paxbank debts`: lists who owes a float what.
+
+use clap::Args;
+use serde_json::Value;
+
+use super::listing::Listing;
+use super::{DeadlineArgs, NodesArgs};
+use crate::cli::{Failure, Finished, Output};
+use crate::client::json::{self, DebtJson, FloatJson};
+use crate::client::{DebtsPage, FromNode};
+use crate::types::{AccountId, Unit};
+use crate::wire::client::LIST_PAGE_MAX;
+
+const EXAMPLES: &str = "Examples:
+  paxbank debts float@C                      the open advances of site C
+  paxbank transfer loss@C ann..A@C 5.00      writes off what ann@A owes there";
+
+const NOTES: &str = "\
+A site with --advance collects each debt by itself, as soon as it reaches the customer's money. If the site does not
+answer, the list is as of the last block.
+
+Exit status: 0 answered, 1 there is no such account, 2 wrong use, 3 no node could answer.";
+
+/// Lists who owes a float what.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct ShowDebts {
+    /// The account out of which a site advances money.
+    float: AccountId,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl ShowDebts {
+    pub(super) async fn run(self, output: Output) -> Result<Finished, Failure> {
+        let client = self.nodes.client()?;
+        let page_after = |after| client.debts(self.float, after, LIST_PAGE_MAX, self.deadline.deadline);
+        let mut page = page_after(None).await?;
+        let (unit, sums) = (Unit::of(self.float), json::value(&FloatJson::from(&page)));
+        let fields = sums.as_object().into_iter().flatten();
+        let head: Vec<(&str, Value)> = fields.map(|(name, value)| (name.as_str(), value.clone())).collect();
+        let mut listing = Listing::begin(output.into(), &head, "debts");
+        if output == Output::Human {
+            listing.item(|| summary(&page), Value::default);
+        }
+        loop {
+            for debt in &page.told.debts {
+                let line = || format!("{} owes {}", debt.account.purse(), unit.show(debt.amount));
+                listing.item(line, || json::value(&DebtJson::from(debt)));
+            }
+            if page.told.next.is_none() || !listing.is_read() {
+                return Ok(listing.end(""));
+            }
+            page = match page_after(page.told.next).await {
+                Ok(page) => page,
+                Err(error) => return listing.fail(error.into()),
+            };
+        }
+    }
+}
+
+/// Returns the first line: `float@C  is owed 12.00 EUR by 2 accounts; has 488.00 EUR left; limit 20.00 EUR (from node C)`.
+fn summary(FromNode { node, told }: &FromNode<DebtsPage>) -> String {
+    let unit = Unit::of(told.float);
+    let owed = match told.debtors {
+        0 => "nothing".to_owned(),
+        1 => format!("{} by 1 account", unit.show(told.owed)),
+        debtors => format!("{} by {debtors} accounts", unit.show(told.owed)),
+    };
+    let limit = told.limit.map(|limit| format!("; limit {}", unit.show(limit))).unwrap_or_default();
+    let as_of = if told.is_current { String::new() } else { format!("; as of block {}", told.height) };
+    format!("{}  is owed {owed}; has {} left{limit}{as_of} (from node {node})", told.float, unit.show(told.balance))
+}

@@ -1,0 +1,81 @@
+//! Floats, and the debts to them.
+
+use serde::Serialize;
+
+use super::{Digits, UnitJson};
+use crate::client::{Debt, DebtsPage, FromNode};
+use crate::types::{AccountId, Amount, Height, NodeId};
+
+/// An account that makes advances, and the sum of the debts to it.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Float))]
+pub(crate) struct FloatJson {
+    /// The account that is owed.
+    float: AccountId,
+    /// The node that answered.
+    node: NodeId,
+    /// Height of its chain.
+    height: Height,
+    /// Present if the home of the float did not answer: all amounts are those after the block with this height.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    as_of: Option<Height>,
+    /// The money that the float has left for advances.
+    balance: Amount,
+    /// `balance` as a text.
+    balance_text: Digits,
+    /// The most that one customer may owe. Absent unless the node that answered advances out of this float.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limit: Option<Amount>,
+    /// `limit` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limit_text: Option<Digits>,
+    /// The sum of all debts to the float.
+    owed: Amount,
+    /// `owed` as a text.
+    owed_text: Digits,
+    /// The number of these debts.
+    debtors: u64,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
+}
+
+impl From<&FromNode<DebtsPage>> for FloatJson {
+    fn from(FromNode { node, told }: &FromNode<DebtsPage>) -> Self {
+        let DebtsPage { float, height, is_current, balance, limit, owed, debtors, .. } = *told;
+        Self {
+            float,
+            node: *node,
+            height,
+            as_of: (!is_current).then_some(height),
+            balance,
+            balance_text: Digits(balance),
+            limit,
+            limit_text: limit.map(Digits),
+            owed,
+            owed_text: Digits(owed),
+            debtors,
+            unit: UnitJson::further_of(float),
+        }
+    }
+}
+
+/// The money that one account owes a float.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Debt))]
+pub(crate) struct DebtJson {
+    /// The account that owes.
+    account: AccountId,
+    /// Its part at the site of the float. Money that is paid into it repays the debt at once.
+    part: AccountId,
+    /// The advances, less the repayments.
+    amount: Amount,
+    /// `amount` as a text.
+    amount_text: Digits,
+}
+
+impl From<&Debt> for DebtJson {
+    fn from(&Debt { account, amount, .. }: &Debt) -> Self {
+        Self { account: account.purse(), part: account, amount, amount_text: Digits(amount) }
+    }
+}

@@ -1,0 +1,64 @@
+//! The request for the list of who owes a float what.
+
+use actix_web::{get, web};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::answer::{Problem, Problems};
+use super::clients::HttpCaller;
+use super::waiting::Within;
+use crate::client::json::{DebtJson, FloatJson};
+use crate::types::AccountId;
+use crate::wire::client::LIST_PAGE_MAX;
+
+/// Parameters of a list of debts.
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct DebtsParams {
+    /// The part after which the page begins: `next` of the previous page [default: the first page].
+    after: Option<AccountId>,
+    /// Maximum number of debts.
+    #[param(minimum = 1, maximum = 1000, default = 1000)]
+    count: Option<usize>,
+    /// Timeout in milliseconds.
+    #[serde(default)]
+    #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
+    within_ms: Within,
+}
+
+/// A float, and a page of the debts to it.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Debts)]
+pub(super) struct FloatDebts {
+    #[serde(flatten)]
+    float: FloatJson,
+    /// The open debts.
+    debts: Vec<DebtJson>,
+    /// The value of `after` for the next page; `null` on the last.
+    #[schema(required)]
+    next: Option<AccountId>,
+}
+
+/// Lists who owes a float what.
+///
+/// A site that is cut off advances money out of its float, and collects it when it can.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The float."), DebtsParams),
+    responses((status = 200, description = "The open debts.", body = FloatDebts), Problems)
+)]
+#[get("/accounts/{account}/debts")]
+pub(super) async fn get_debts(
+    caller: HttpCaller,
+    account: web::Path<AccountId>,
+    params: web::Query<DebtsParams>,
+) -> Result<web::Json<FloatDebts>, Problem> {
+    let count = params.count.unwrap_or(LIST_PAGE_MAX);
+    if !(1..=LIST_PAGE_MAX).contains(&count) {
+        return Err(Problem::usage(format!("count is 1 to {LIST_PAGE_MAX}")));
+    }
+    let page = caller.client().await?.debts(*account, params.after, count, params.within_ms.0).await?;
+    let debts = page.told.debts.iter().map(DebtJson::from).collect();
+    Ok(web::Json(FloatDebts { float: FloatJson::from(&page), debts, next: page.told.next }))
+}
