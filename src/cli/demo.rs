@@ -17,10 +17,11 @@ use super::signals::Signals;
 use super::{Failure, Finished, Output, Report, conclude, log};
 use crate::cli::shell::Command;
 use crate::client::{Client, ClientOptions};
-use crate::ledger::Genesis;
+use crate::ledger::{Float, Genesis};
 use crate::node::abort_on_panic;
 use crate::node::demo::{Demo, DemoError, DemoOrder, Orders, cut_into};
-use crate::types::{Amount, NodeId, nodes_text};
+use crate::store::StoreError;
+use crate::types::{AccountId, Amount, NodeId, nodes_text};
 
 const EXAMPLES: &str = "Examples:
   paxbank demo
@@ -32,6 +33,12 @@ const NOTES: &str = "\
 The nodes A, B and C listen for clients on ports of this machine; other terminals join in with the line that is printed. The
 commands are those of paxbank shell, and kill C, revive C, partition A | B C and heal. A program with HTTP also serves a page
 where you can watch the nodes and break them. quit, Ctrl-D, SIGTERM and the end of a script stop the nodes.
+
+Each site has a float of 100, such as float@C, and advances up to 20 to a customer whose money it cannot reach. Try it with
+the card card:ann@A, which has 50: type partition C, and in another terminal
+  paxbank transfer card:ann@A C 5 --at C --alone
+  paxbank debts float@C
+After heal, C collects the 5 by itself.
 
 Exit status: 0, or that of the last command of a script that failed.";
 
@@ -54,6 +61,18 @@ pub(super) struct RunDemo {
 
 /// The names of the nodes.
 const NODES: [&str; 3] = ["A", "B", "C"];
+
+/// The account of a customer. Its colon gives the genesis the format level that advances need, so no block raises it.
+const CARD: &str = "card:ann@A";
+
+/// The opening balance of the card.
+const CARD_OPENING: Amount = Amount::new(50);
+
+/// The opening balance of each site's float.
+const FLOAT_OPENING: Amount = Amount::new(100);
+
+/// The most that a customer may owe one float.
+const FLOAT_LIMIT: Amount = Amount::new(20);
 
 /// Time limit of each command.
 const COMMAND_WITHIN: Duration = Duration::from_secs(10);
@@ -102,7 +121,7 @@ impl RunDemo {
         let mut demo = tokio::select! {
             biased;
             _ = signals.next() => return Ok(0),
-            started = Demo::start(genesis, directory) => started.map_err(|error| failure(&error))?,
+            started = start_with_floats(genesis, directory) => started.map_err(|error| failure(&error))?,
         };
         drop(signals);
         let result = self.converse(directory, output, &mut demo).await;
@@ -151,6 +170,23 @@ impl RunDemo {
         }
         status
     }
+}
+
+/// Starts the bank of `plain` with a float at each site, and a card. Kept stores of a demo without these continue as they
+/// are.
+async fn start_with_floats(plain: Genesis, directory: &Path) -> Result<Demo, DemoError> {
+    let floats: Vec<_> = plain.nodes().iter().filter_map(|node| AccountId::new("float", *node).ok()).collect();
+    let mut opening = plain.opening().clone();
+    opening.extend(floats.iter().map(|float| (*float, FLOAT_OPENING)));
+    opening.extend(CARD.parse().map(|card| (card, CARD_OPENING)));
+    if let Ok(genesis) = Genesis::new(plain.nodes().iter().copied(), opening) {
+        let floats = floats.into_iter().map(|float| Float::new(float, FLOAT_LIMIT)).collect();
+        match Demo::start(genesis, floats, directory).await {
+            Err(DemoError::Store(StoreError::OtherBank { .. })) => {}
+            started => return started,
+        }
+    }
+    Demo::start(plain, Vec::new(), directory).await
 }
 
 /// Runs the commands that only a demo has: kill, revive, partition and heal.

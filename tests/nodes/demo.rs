@@ -149,6 +149,25 @@ async fn a_node_that_was_killed_and_one_that_was_cut_off_catch_up() {
     }
 }
 
+#[tokio::test]
+async fn a_stranger_pays_at_a_site_that_is_cut_off() {
+    let temporary = tempfile::tempdir().unwrap();
+    let mut demo = Demo::start(temporary.path(), &[]).await;
+    demo.send("partition C").await;
+    demo.line().await;
+    let help = command(temporary.path(), &["--help"]).output().await.unwrap().stdout;
+    let help = String::from_utf8(help).unwrap();
+    let mut printed = Vec::new();
+    for line in help.lines().skip_while(|line| !line.contains("in another terminal")).skip(1).take(2) {
+        let mut other = Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        let output =
+            other.args(line.split_whitespace().skip(1)).env("PAXBANK_NODES", &demo.nodes).output().await.unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        printed.push(String::from_utf8(output.stdout).unwrap());
+    }
+    assert_eq!(printed[1], "float@C  is owed 5 by 1 account; has 95 left; limit 20 (from node C)\ncard:ann@A owes 5\n");
+}
+
 /// The stores of A and C have different blocks at a height that B, which is between them, does not reach.
 #[tokio::test]
 async fn two_histories_are_found_behind_a_shorter_chain() {

@@ -21,11 +21,11 @@ use tokio::time::{sleep, timeout};
 
 pub(crate) use self::wire::TcpProxy;
 use crate::actors::network::NetworkTiming;
-use crate::ledger::Genesis;
+use crate::ledger::{Float, Genesis};
 use crate::node::NodeConfig;
 use crate::node::cluster::Apart;
 use crate::node::monitor::Monitor;
-use crate::node::server::{Server, ServerConfig};
+use crate::node::server::{MoreListeners, Server, ServerConfig};
 use crate::store::{Disk, STORE_WAIT, StoreAddress, StoreError, patiently};
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
@@ -120,6 +120,7 @@ pub(crate) type Monitored = Arc<Mutex<Option<Monitor>>>;
 /// The nodes and the links between them.
 pub(crate) struct Demo {
     genesis: Genesis,
+    floats: Vec<Float>,
     store: StoreAddress,
     addresses: BTreeMap<NodeId, NodeAddresses>,
     /// Each link has two wires, because either node can connect to the other.
@@ -132,7 +133,7 @@ pub(crate) struct Demo {
 impl Demo {
     /// Starts the nodes with their stores in a directory. Waits until each of them serves clients and is connected to
     /// the others.
-    pub(crate) async fn start(genesis: Genesis, directory: &Path) -> Result<Self, DemoError> {
+    pub(crate) async fn start(genesis: Genesis, floats: Vec<Float>, directory: &Path) -> Result<Self, DemoError> {
         let store = StoreAddress::Redb(directory.to_owned());
         // Check all stores first, so that the stores of another bank stay unchanged.
         for node in genesis.nodes() {
@@ -151,7 +152,7 @@ impl Demo {
             }
         }
         let (running, monitored, orders) = (BTreeMap::new(), Monitored::default(), mpsc::channel(ORDERS_MAX));
-        let mut demo = Self { genesis, store, addresses, wires, running, monitored, orders };
+        let mut demo = Self { genesis, floats, store, addresses, wires, running, monitored, orders };
         for (node, sockets) in sockets {
             demo.run(node, sockets).await?;
         }
@@ -249,7 +250,9 @@ impl Demo {
             peers: wires.map(|((_, to), wire)| (*to, wire.address().to_string())).collect(),
             network: NetworkTiming::default(),
         };
-        let (server, runtime) = Apart::start(Server::start(config, Entropy::from_os())).await?;
+        let floats = self.floats.iter().filter(|float| float.account().home() == node).cloned().collect();
+        let more = MoreListeners { floats, ..MoreListeners::default() };
+        let (server, runtime) = Apart::start(Server::start_at(config, more, Entropy::from_os())).await?;
         self.running.insert(node, Running { monitor: server.monitor(), server, runtime });
         self.update_monitored();
         Ok(())
