@@ -6,6 +6,7 @@ use crate::ledger::{Action, Block, LogOffer, Operation, Run};
 use crate::paxos::{
     Accept, Accepted, Commit, Idle, Nack, NackKind, Prepare, Promise, ReconcileAck, ReconcileRequest, Refused,
 };
+use crate::types::text::ADDRESS_BYTES_MAX;
 use crate::types::{Amount, Ballot, CollectionNumber};
 
 fn node(name: &str) -> NodeId {

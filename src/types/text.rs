@@ -78,7 +78,7 @@ pub(crate) fn deserialize_option<'de, D: Deserializer<'de>>(deserializer: D) -> 
 }
 
 /// The longest accepted address of a node, in bytes: a host name and a port.
-const ADDRESS_BYTES_MAX: usize = 280;
+pub(crate) const ADDRESS_BYTES_MAX: usize = 280;
 
 /// Returns true if the text can be an address. It is sent to clients and printed, so other characters are rejected.
 pub(crate) fn is_address(text: &str) -> bool {
