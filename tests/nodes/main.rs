@@ -52,6 +52,8 @@ mod paid_twice;
 mod partitions;
 mod printed_commands;
 #[cfg(feature = "http")]
+mod readme;
+#[cfg(feature = "http")]
 mod recipes;
 mod redis_archives;
 mod redis_disks;

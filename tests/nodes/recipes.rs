@@ -49,12 +49,12 @@ fn is_time(word: &str) -> bool {
 
 /// Splits a line into the words that are the same in every bank, and its ids. Heights, entries, times and answering
 /// nodes are left out.
-fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
+pub fn words(line: &str) -> (Vec<&str>, Vec<&str>) {
     let words: Vec<_> = line.split_whitespace().map(|word| word.trim_matches([',', ';'])).collect();
     let differs = |at: usize| {
         is_id(words[at])
             || is_time(words[at])
-            || at > 0 && ["block", "height", "entry", "node", "until", "in"].contains(&words[at - 1])
+            || at > 0 && ["block", "height", "tip", "entry", "node", "until", "in"].contains(&words[at - 1])
     };
     let same = (0..words.len()).filter(|at| !differs(*at)).map(|at| words[at]).collect();
     (same, words.into_iter().filter(|word| is_id(word)).collect())
