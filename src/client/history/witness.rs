@@ -12,7 +12,8 @@ use super::evidence::{Evidence, Executed, Exempt, Judged};
 use super::moments::{EntryTimes, TimeIndex};
 use super::violation::{action_content, content_text, executed_text, story_text};
 use super::{BalanceRead, History, Identity, Outcome, Rule, Story, Violation};
-use crate::ledger::{Action, Entry, Reason};
+use crate::ledger::home::is_of_home;
+use crate::ledger::{Action, Entry, Operation, Reason};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
 
 /// Result of one check.
@@ -125,11 +126,14 @@ impl<'a> Witness<'a> {
         }
         let not_asked = |(identity, executions): (&Identity, &Vec<Executed>)| {
             let asked = self.history.stories.get(identity).map_or(&[][..], |story| &story.asked);
-            let is_unrequested = |(_, _, content, _): &&Executed| {
+            let is_unrequested = |(origin, seq, content, _): &&Executed| {
                 let action = Action::of_parts(identity.0, content.0, content.1);
+                let entry = Entry { origin: *origin, seq: *seq, operation: Operation { id: identity.1, action } };
                 !asked.iter().any(|(_, requested_content)| requested_content == content)
                     && !self.evidence.chain.tip().is_within_a_purse(&action)
                     && !is_end_of_hold(&action)
+                    // Advances and repayments.
+                    && !is_of_home(&entry)
             };
             let unexplained = executions.iter().find(is_unrequested)?;
             let what = format!("nobody asked for it; it is {}", executed_text(identity.0, unexplained));

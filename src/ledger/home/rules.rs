@@ -64,6 +64,10 @@ impl Home {
         (request, details): (&Request, Option<&Details>),
         accounts: TransferAccounts,
     ) -> Judgement {
+        // Only homes mark transfers (A6). Connections reject such a call, and this is for callers in the same process.
+        if details.is_some_and(|details| details.debt.is_some()) {
+            return Judgement::NotNow(Answer::Conflict);
+        }
         if !self.bank.units().is_one_unit(request.from, request.to) {
             return Judgement::Refused(self.grounds_for(request, Cause::OtherUnit));
         }
