@@ -42,7 +42,7 @@ use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
-    Answer, Answers, Change, Deadline, Described, Float, Genesis, HomeLimits, Opening, Order, Request, UpTo,
+    Answer, Answers, Change, Deadline, Described, Float, Genesis, HomeLimits, Opening, Order, Request,
 };
 use crate::paxos::BlocksRequest;
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
@@ -291,15 +291,6 @@ impl Node {
         self.ask(Order::Payments(vec![described]))
     }
 
-    /// Sends one try of a payment up to a price, or of one that this site decides alone.
-    ///
-    /// # Errors
-    /// Like [`Node::transfer`].
-    #[doc(hidden)]
-    pub fn try_up_to(&self, up_to: UpTo) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(Order::UpTo(Box::new(up_to)))
-    }
-
     /// Cancels an id, unless it is approved, and waits for the answer.
     ///
     /// # Errors
@@ -321,7 +312,11 @@ impl Node {
     }
 
     /// Sends an order with one request to the ledger, and waits for the answer.
-    fn ask(&self, order: Order) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
+    ///
+    /// # Errors
+    /// Like [`Node::transfer`].
+    #[doc(hidden)]
+    pub fn ask(&self, order: Order) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
         let (id, ledger) = (self.id, self.ledger.clone());
         async move {
             let (reply_to, answer) = oneshot::channel();
@@ -422,6 +417,7 @@ impl Node {
             members: self.ledger.clone().recipient(),
             store: self.incarnation,
             rises_to: self.rises_to,
+            floats: Vec::new(),
             blocks: self.persistence.clone().recipient(),
             head: self.persistence.clone().recipient(),
             status,

@@ -132,6 +132,7 @@ impl Server {
         if let Some(ports) = Arc::get_mut(&mut ports) {
             ports.newcomers = Some(network.clone().recipient());
             (ports.network, ports.ordinary) = (Some(network.recipient()), ordinary);
+            ports.floats = more.floats.iter().map(Float::account).collect();
         }
         if let Ok(index) = &index {
             let added = node.summary().added.clone();

@@ -146,6 +146,9 @@ pub struct Levels {
     /// The further units, each with the sum of its balances if the client may know that. Version 6.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub further_units: Vec<(FurtherUnit, Option<Amount>)>,
+    /// The accounts out of which the node advances money, as far as the client may read them. Version 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub floats: Vec<AccountId>,
     /// The voters. Empty unless a block has named them. Version 7.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub voters: BTreeSet<NodeId>,
@@ -159,8 +162,8 @@ fn is_zero(level: &u8) -> bool {
 impl Levels {
     /// Returns the levels of a chain with this format level.
     pub fn new(chain: u8, read: BTreeMap<NodeId, u8>) -> Self {
-        let (further_units, voters) = Default::default();
-        Self { chain, read, rises_to: 0, unit: Unit::NONE, total: None, further_units, voters }
+        let (further_units, floats, voters) = Default::default();
+        Self { chain, read, rises_to: 0, unit: Unit::NONE, total: None, further_units, floats, voters }
     }
 
     /// Sets the units and their totals.

@@ -127,11 +127,12 @@ impl Reads {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());
             }
-            ReplyBody::Status(Status { levels: Some(levels), .. })
-                if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) =>
-            {
-                levels.total = None;
-                levels.further_units.iter_mut().for_each(|(_, total)| *total = None);
+            ReplyBody::Status(Status { levels: Some(levels), .. }) => {
+                levels.floats.retain(|float| self.may_read(*float));
+                if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
+                    levels.total = None;
+                    levels.further_units.iter_mut().for_each(|(_, total)| *total = None);
+                }
             }
             ReplyBody::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
             ReplyBody::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),

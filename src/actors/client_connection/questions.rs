@@ -287,7 +287,12 @@ impl Service {
             behind,
             reason: trouble.or(status.reason),
             writes: Some(head.write),
-            levels: status.levels.map(|levels| Levels { chain: head.level, rises_to: self.ports.rises_to, ..levels }),
+            levels: status.levels.map(|levels| Levels {
+                chain: head.level,
+                rises_to: self.ports.rises_to,
+                floats: self.ports.floats.clone(),
+                ..levels
+            }),
             ..status
         })
     }

@@ -14,7 +14,7 @@ use crate::actors::message::{
 use crate::actors::network::{ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
 use crate::ledger::Genesis;
-use crate::types::{Incarnation, NodeId};
+use crate::types::{AccountId, Incarnation, NodeId};
 use crate::wire::access::OrdinaryAccounts;
 
 /// Addresses of the roles (actors) of a node, and its constants.
@@ -46,6 +46,8 @@ pub struct ClientPorts {
     pub store: Incarnation,
     /// Format level up to which the node raises the chain by itself; 0 if only an operator raises it.
     pub rises_to: u8,
+    /// The accounts out of which the node advances money.
+    pub(crate) floats: Vec<AccountId>,
     pub blocks: Recipient<ReadBlocks>,
     pub head: Recipient<ReadHead>,
     pub status: Recipient<ReadStatus>,

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::{FurtherUnitJson, UnitJson};
 use crate::client::{self, MemberStatus};
-use crate::types::{Hash, Height, NodeId};
+use crate::types::{AccountId, Hash, Height, NodeId};
 use crate::wire::client::AccessStatus;
 
 /// The state of a node. All values about its chain and its log are durable there. A value is `null` if the node did not
@@ -60,6 +60,10 @@ pub(crate) struct StatusJson {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     further_units: Vec<FurtherUnitJson>,
+    /// The accounts out of which the node advances money, as far as the caller may read them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    floats: Vec<NodeFloatJson>,
     /// The reason why the node cannot do everything that its state promises.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -69,12 +73,22 @@ pub(crate) struct StatusJson {
     access: Option<AccessStatus>,
 }
 
+/// A float of a node.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = NodeFloat))]
+struct NodeFloatJson {
+    /// The account. Its list of debts has its balance and its limit.
+    float: AccountId,
+}
+
 impl StatusJson {
     /// Returns the state of a node. Without a status, the node is unreachable.
     pub(crate) fn new(status: Option<&client::Status>) -> Self {
         let known = status.cloned();
         let further_units = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.further_units);
+        let floats = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.floats);
         Self {
+            floats: floats.map(|float| NodeFloatJson { float: *float }).collect(),
             state: status.map_or("unreachable", |status| status.state.name()),
             height: status.map(|status| status.height),
             tip: status.map(|status| status.tip),
