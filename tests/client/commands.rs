@@ -498,8 +498,8 @@ async fn balances_settlements_and_the_state_of_nodes_are_shown_as_text_and_json(
     let expected = json!({
         "account": "A", "spendable": 70, "spendable_text": "70", "settled": 80, "settled_text": "80", "height": 2,
         "node": "A", "not_heard": ["C"], "total": 70, "total_text": "70", "held": 0, "held_text": "0",
-        "can_spend": 70, "can_spend_text": "70",
-        "sites": [{ "site": "A", "amount": 70, "amount_text": "70", "held": 0, "held_text": "0" }],
+        "can_spend": 70, "can_spend_text": "70", "owed": 0, "owed_text": "0",
+        "sites": [{ "site": "A", "amount": 70, "amount_text": "70", "held": 0, "held_text": "0", "owed": 0, "owed_text": "0" }],
     });
     assert_eq!((status, value), (0, expected));
     let (status, text) = text_of(&[&["balance", "A"][..], &nodes].concat()).await;
