@@ -194,7 +194,7 @@ impl ClientConnection {
     /// Returns the connection of a client over `stream`. When it ends, `listener` is notified with its `number`.
     pub fn new(service: Service, stream: TcpStream, number: u64, listener: Recipient<Gone>) -> Self {
         Self {
-            encoder: units::ReplyEncoder::new(service.ports.ordinary.clone()),
+            encoder: units::ReplyEncoder::new(&service.ports),
             service,
             counts: None,
             clock: None,

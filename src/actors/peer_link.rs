@@ -163,7 +163,7 @@ impl PeerLinkActor {
             Some(Change::Level(level)) => self.core.set_level(*level),
             Some(Change::Replace(replacement)) => self.core.on_replaced(replacement, block.height()),
             // All nodes restart after such a change.
-            Some(Change::Add(_) | Change::Remove(_) | Change::Voters(_)) => Vec::new(),
+            Some(Change::Add(_) | Change::Remove(_) | Change::Voters(_) | Change::Restore(_)) => Vec::new(),
             Some(Change::Unit(_) | Change::FurtherUnit(_) | Change::Supply(_)) | None => Vec::new(),
         }
     }

@@ -188,7 +188,10 @@ impl ReconcileActor {
         };
         let handle = ctx.run_later(delay, move |actor, ctx| {
             if timer == ReconcileTimer::GiveUp && actor.core.waits_for_block() {
-                warn!("the store is new, and with --no-new-bank only paxbank members replace lets it in");
+                warn!(
+                    "the store is new, and with --no-new-bank only paxbank members replace lets it in; for the first \
+                     start of a new or restored bank, leave the flag out"
+                );
             } else if timer == ReconcileTimer::GiveUp && !actor.core.not_cleared().is_empty() {
                 let peers = actor.core.not_cleared();
                 match actor.core.standing() {

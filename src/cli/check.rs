@@ -15,6 +15,7 @@ use crate::ledger::Genesis;
 use crate::store::{
     ArchivedRedis, Audit, RedbStore, RedisAddress, RedisStore, Store as _, StoreAddress, StoreError, audit,
 };
+use crate::types::NodeId;
 
 /// Verifies all checksums, hashes and entries of stores while their nodes are stopped, and compares their chains.
 #[derive(Args)]
@@ -61,12 +62,12 @@ pub(super) fn audits(store: StoreAddress) -> Result<Vec<Audit>, Failure> {
         StoreAddress::Redb(directory) => files(&directory)?.iter().map(|file| read(file)).collect(),
         // Nothing is written, so it does not matter whether this Redis can lose writes.
         StoreAddress::Redis(address) => redis(&RedisAddress { accept_unsafe: true, ..address }),
-        StoreAddress::Memory => {
-            let message = "a store in memory is gone with its process; give redb:DIR, redis://... or unix:...";
-            Err(Failure::usage(message))
-        }
+        StoreAddress::Memory => Err(Failure::usage(NO_MEMORY_STORE)),
     }
 }
+
+pub(super) const NO_MEMORY_STORE: &str =
+    "a store in memory is gone with its process; give redb:DIR, redis://... or unix:...";
 
 /// Returns the store files in a directory.
 pub(super) fn files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
@@ -132,7 +133,8 @@ fn is_read_only(refused: ErrorKind) -> bool {
     matches!(refused, ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)
 }
 
-fn redis(address: &RedisAddress) -> Result<Vec<Audit>, Failure> {
+/// Returns the nodes whose stores are in a Redis, at least one.
+pub(super) fn redis_nodes(address: &RedisAddress) -> Result<Vec<NodeId>, Failure> {
     let shown = address.to_string();
     let nodes = RedisStore::nodes(address).map_err(|error| failure(&shown, &error, store_error_text(&error)))?;
     if nodes.is_empty() {
@@ -141,14 +143,18 @@ fn redis(address: &RedisAddress) -> Result<Vec<Audit>, Failure> {
             "there is no store in {shown}; one is in keys SERVER-PAXOS-NODE and others"
         )));
     }
-    let audited = |node| {
-        let audited = ArchivedRedis::look(address, node).and_then(|mut store| audit(&mut store));
-        audited.map_err(|error| failure(&format!("{shown}, node {node}"), &error, store_error_text(&error)))
-    };
-    nodes.into_iter().map(audited).collect()
+    Ok(nodes)
 }
 
-fn failure(place: &str, error: &StoreError, text: String) -> Failure {
+fn redis(address: &RedisAddress) -> Result<Vec<Audit>, Failure> {
+    let audited = |node| {
+        let audited = ArchivedRedis::look(address, node).and_then(|mut store| audit(&mut store));
+        audited.map_err(|error| failure(&format!("{address}, node {node}"), &error, store_error_text(&error)))
+    };
+    redis_nodes(address)?.into_iter().map(audited).collect()
+}
+
+pub(super) fn failure(place: &str, error: &StoreError, text: String) -> Failure {
     let message = if text.contains(place) { text } else { format!("{place}: {text}") };
     // A missing block counts as damage here. It may be in an archive that was not named.
     let damage = error.is_damage() || matches!(error, StoreError::Gap { .. });
@@ -156,7 +162,7 @@ fn failure(place: &str, error: &StoreError, text: String) -> Failure {
 }
 
 fn check_same_bank(genesis: &Genesis, file: &Path, audits: &[Audit]) -> Result<(), Failure> {
-    let Some(other) = audits.iter().find(|audit| audit.genesis != *genesis) else { return Ok(()) };
+    let Some(other) = audits.iter().find(|audit| audit.genesis.id() != genesis.id()) else { return Ok(()) };
     Err(Failure::usage(format!(
         "{} belongs to bank {}, and {} describes bank {}; give the file that its node was started with",
         other.node,

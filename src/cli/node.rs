@@ -3,6 +3,7 @@
 mod access;
 pub(super) mod flags;
 pub(super) mod http;
+mod origin;
 mod room;
 mod sockets;
 mod supervisor;
@@ -143,7 +144,7 @@ async fn serve(
 
 async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Option<Served>), Failure> {
     flags.check_addresses()?;
-    let ((genesis, peers), store) = (flags.bank()?, flags.store()?);
+    let (peers, origin, store) = (flags.peers()?, flags.origin()?, flags.store()?);
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
     let mut peer_listeners = listen(&flags.peer_listen, "--peer-listen").await?;
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
@@ -156,13 +157,13 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     let (peer_listener, client_listener) = (peer_listeners.remove(0), client_listeners.remove(0));
     let client_address = flags.advertised(&client_listener)?;
     let address = flags.redis.log_in(store).map_err(Failure::usage)?;
-    let (id, cluster) = (flags.id, genesis.id());
-    let configured_bank =
-        format!("nodes {}, {} in all in the beginning", nodes_text(genesis.nodes()), genesis.totals());
+    let (id, cluster, configured_bank) = (flags.id, origin.cluster(), origin.describe());
     let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let disk = address.directory().cloned();
-    let store =
+    let mut store =
         open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| cannot_start(&error))?;
+    let genesis = origin.prepare(&mut *store, id, cannot_start).await?;
+    flags.check_floats(&genesis)?;
     let has_no_address = |node: &&NodeId| **node != id && !peers.contains_key(node);
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
     let strangers = peers.keys().copied().filter(|peer| !genesis.nodes().contains(peer));

@@ -15,14 +15,14 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::calls::{BatchResult, Calls, FinishedBatch};
 use super::error::NodeError;
-use super::greeting::{Greeter, greeting};
+use super::greeting::{Greeter, Greeting, greeting};
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
 use super::units::KnownUnits;
 use crate::ledger::block::SITES_MAX;
-use crate::types::{FurtherUnit, NodeId};
+use crate::types::NodeId;
 use crate::wire::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
-    Welcome, common_version,
+    common_version,
 };
 use crate::wire::connect::connect_any;
 use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_value};
@@ -71,7 +71,7 @@ impl NodeConnection {
         found: &[SocketAddr],
         within: Duration,
         (greeter, units): (&Greeter, &Arc<KnownUnits>),
-    ) -> Result<(Self, Welcome, Vec<FurtherUnit>), NodeError> {
+    ) -> Result<(Self, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let began = Instant::now();
         let stream = connect_any(found, within).await.map_err(|error| unreachable(error.to_string()))?;
@@ -79,8 +79,9 @@ impl NodeConnection {
         let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
         let greeted_at = Instant::now();
         let greeted = timeout(within, greeter.greet(address, stream)).await;
-        let (reader, writer, welcome, further) =
+        let (reader, writer, greeting) =
             greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
+        let welcome = &greeting.welcome;
         // A node that is not in the bank also lists itself.
         if !welcome.homes.contains_key(&welcome.node) || welcome.homes.len() > SITES_MAX + 1 {
             return Err(unreachable(format!(
@@ -97,11 +98,7 @@ impl NodeConnection {
         let (steady, clock_refresh) =
             (Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at)), Default::default());
         let (address, units, tasks) = (address.to_owned(), units.clone(), [read, write]);
-        Ok((
-            Self { address, protocol_version, steady, clock_refresh, calls, units, queue, permits, tasks },
-            welcome,
-            further,
-        ))
+        Ok((Self { address, protocol_version, steady, clock_refresh, calls, units, queue, permits, tasks }, greeting))
     }
 
     /// Returns the node at the other end.
@@ -282,7 +279,7 @@ async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, units: Arc<Known
     let node = calls.node();
     let why = loop {
         match read_value::<ReplyFrame>(&mut from, &REPLY_LIMITS).await {
-            Ok(ReplyFrame { tag, told, further_units }) => {
+            Ok(ReplyFrame { tag, told, further_units, .. }) => {
                 units.learn_further(further_units);
                 if let Err(why) = calls.deliver(Reply { tag, told }) {
                     break NodeError::Garbled { node, why };

@@ -16,8 +16,9 @@ use tokio::time::{Instant, timeout_at};
 use super::clocks::Clocks;
 use super::connection::{NodeConnection, locked};
 use super::error::NodeError;
-use super::greeting::Greeter;
+use super::greeting::{Greeter, Greeting};
 use super::units::KnownUnits;
+use crate::ledger::{Fork, Lineage};
 use crate::types::{Hash, NodeId};
 use crate::wire::client::Welcome;
 use crate::wire::connect::look_up;
@@ -30,7 +31,7 @@ pub(super) struct Directory {
     /// The addresses that the client was configured with.
     given: Vec<String>,
     connect_within: Duration,
-    greeter: Greeter,
+    pub(super) greeter: Greeter,
     pub(super) clocks: Clocks,
     known: Mutex<KnownNodes>,
     pub(super) units: Arc<KnownUnits>,
@@ -48,6 +49,8 @@ type Lookup = Shared<BoxFuture<'static, Result<Vec<SocketAddr>, String>>>;
 struct KnownNodes {
     /// The bank of this client: the configured one, or that of the first node that answered.
     cluster: Option<Hash>,
+    /// The earlier ids of that bank.
+    earlier: Vec<Fork>,
     /// All nodes of the bank, with their last known addresses.
     homes: BTreeMap<NodeId, Option<String>>,
     /// Nodes that answered at the given addresses, by address.
@@ -95,6 +98,11 @@ impl Directory {
 
     pub(super) fn cluster(&self) -> Option<Hash> {
         locked(&self.known).cluster
+    }
+
+    pub(super) fn lineage(&self) -> Option<Lineage> {
+        let known = locked(&self.known);
+        Some(Lineage::new(known.cluster?, known.earlier.clone()))
     }
 
     /// Returns all nodes of the bank with their last known addresses. Empty until a node was reached.
@@ -238,11 +246,11 @@ impl Directory {
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened =
             timeout_at(until, NodeConnection::open(address, found, within, (&self.greeter, &self.units))).await;
-        let (connection, Welcome { node, cluster: found, homes, heirs, unit, .. }, further) =
-            opened.unwrap_or_else(|_| {
-                let why = format!("no answer within {within:.1?}");
-                Err(NodeError::Unreachable { address: address.to_owned(), why })
-            })?;
+        let (connection, Greeting { welcome, further, earlier }) = opened.unwrap_or_else(|_| {
+            let why = format!("no answer within {within:.1?}");
+            Err(NodeError::Unreachable { address: address.to_owned(), why })
+        })?;
+        let Welcome { node, cluster: found, homes, heirs, unit, .. } = welcome;
         if let Some(expected) = expected.filter(|expected| *expected != node) {
             return Err(NodeError::WrongNode { address: address.to_owned(), expected, found: node });
         }
@@ -253,6 +261,10 @@ impl Directory {
                 return Err(NodeError::WrongCluster { address: address.to_owned(), expected, found });
             }
             self.units.learn_further(further);
+            // A node that is catching up does not know them yet.
+            if !earlier.is_empty() {
+                known.earlier = earlier;
+            }
             if self.given.iter().any(|given| given == address) {
                 known.at_given.insert(address.to_owned(), node);
             }

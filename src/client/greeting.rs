@@ -8,6 +8,7 @@ use tokio::net::TcpStream;
 
 use super::connection::{REPLY_LIMITS, locked};
 use super::error::NodeError;
+use crate::ledger::Fork;
 use crate::types::FurtherUnit;
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Identity, Party};
@@ -22,6 +23,13 @@ use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 pub(super) fn greeting(token: Option<&str>) -> CallBody {
     let token = token.map(str::to_owned);
     CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token }
+}
+
+/// The first answer of a node, with the further units and the earlier cluster ids of its bank.
+pub(super) struct Greeting {
+    pub(super) welcome: Welcome,
+    pub(super) further: Vec<FurtherUnit>,
+    pub(super) earlier: Vec<Fork>,
 }
 
 /// Opens connections. A client with an identity uses TLS only.
@@ -40,6 +48,11 @@ impl Greeter {
         Self(identity.map(|identity| Mutex::new(with_tls_config(identity))))
     }
 
+    /// Returns the identity that this greeter shows.
+    pub(super) fn identity(&self) -> Option<Identity> {
+        self.current_identity().map(|(identity, _)| identity)
+    }
+
     /// Returns the current identity of the client. Its file may be renewed while the client runs.
     fn current_identity(&self) -> Option<TlsIdentity> {
         let mut current = locked(self.0.as_ref()?);
@@ -49,12 +62,12 @@ impl Greeter {
         Some(current.clone())
     }
 
-    /// Sends the `hello` over a new connection, and reads the answer with the further units of the bank.
+    /// Sends the `hello` over a new connection, and reads the answer.
     pub(super) async fn greet(
         &self,
         address: &str,
         stream: TcpStream,
-    ) -> Result<(BufReader<ReadHalf>, WriteHalf, Welcome, Vec<FurtherUnit>), NodeError> {
+    ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let version = |why| NodeError::Version { address: address.to_owned(), why };
         stream.set_nodelay(true).map_err(|error| unreachable(error.to_string()))?;
@@ -99,7 +112,7 @@ impl Greeter {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
                 Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
             }
-            _ => Ok((reader, writer, welcome, reply.further_units)),
+            _ => Ok((reader, writer, Greeting { welcome, further: reply.further_units, earlier: reply.earlier })),
         }
     }
 }

@@ -262,6 +262,18 @@ impl Client {
         self.directory.cluster()
     }
 
+    /// Returns the id of the bank with those that it had before it was restored, or `None` until a node was reached.
+    pub fn lineage(&self) -> Option<crate::ledger::Lineage> {
+        self.directory.lineage()
+    }
+
+    /// Returns a client with the same settings for the bank `cluster`, of which a node answers at `address`.
+    pub(crate) fn for_bank(&self, cluster: Hash, address: &str) -> Result<Self, ClientError> {
+        let addresses = [address].into_iter().chain(self.directory.given().iter().map(String::as_str));
+        let options = ClientOptions { cluster: Some(cluster), ..ClientOptions::clone(&self.options) };
+        Self::with_optional_identity(addresses, options, self.directory.greeter.identity())
+    }
+
     /// Returns all nodes of the bank with their known client addresses. Connects with a node if there is no connection
     /// yet.
     ///

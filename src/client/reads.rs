@@ -122,7 +122,8 @@ impl Client {
             Genesis::with_units(pages.nodes.clone(), pages.opening.clone(), &units).ok()
         };
         let mut candidates = (0..=known.further().len()).filter_map(with_first);
-        let genesis = candidates.find(|genesis| Some(genesis.id()) == self.cluster());
+        let id = self.lineage().map(|lineage| lineage.genesis());
+        let genesis = candidates.find(|genesis| Some(genesis.id()) == id);
         genesis.ok_or_else(|| no_answer().into())
     }
 

@@ -55,6 +55,11 @@ pub fn block_text(block: &Block) -> String {
             shown.push(format!("{node} has left, and {heir} serves its customers from here on"));
         }
         Some(Change::Voters(new)) => shown.push(format!("the voters are {} from here on", nodes_text(&new.voters))),
+        Some(Change::Restore(restoration)) => {
+            let (earlier, fork, voters) =
+                (restoration.earlier.short(), restoration.fork, nodes_text(&restoration.voters));
+            shown.push(format!("restored from the bank {earlier} after its block {fork}; {voters} vote from here on"));
+        }
         Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
         Some(Change::FurtherUnit(further)) => shown.push(format!("the unit is {further} from here on")),
         Some(Change::Supply(more)) => {

@@ -6,6 +6,8 @@
 //! The id of a `position` event also contains a *mark* of the bank, so that a restored bank, whose events have new
 //! numbers, recognises a position of the old one.
 
+mod forks;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,22 +100,21 @@ struct LastEvent {
     last: Option<u64>,
 }
 
-/// Returns the number of the event after which the stream begins, or `None` if the client names none.
-fn last_event(request: &HttpRequest, after: &After, mark: Mark) -> Result<Option<u64>, Problem> {
-    let position = match request.headers().get(&LAST) {
+/// Returns the position after which the stream begins, or `None` if the client names none.
+fn last_event(request: &HttpRequest, after: &After) -> Result<Option<u64>, Problem> {
+    Ok(match request.headers().get(&LAST) {
         None => after.after.map(|after| after.0),
         Some(last) => {
             let number = last.to_str().ok().and_then(|text| text.parse().ok());
             let number = number.filter(|number| i64::try_from(*number).is_ok());
             Some(number.ok_or_else(|| Problem::usage("Last-Event-ID is the number of an event"))?)
         }
-    };
-    position.map(|position| mark.number(position).ok_or_else(|| of_another_bank(position))).transpose()
+    })
 }
 
 fn of_another_bank(last: u64) -> Problem {
     let message = format!(
-        "this bank has no event {last}. If it was restored, its events have new numbers: use ?after=0 to get all of them"
+        "this bank has no event {last}. If it was restored without --continue, its events have new numbers: use ?after=0 to get all of them"
     );
     Problem::new(StatusCode::GONE, "other_bank", message)
 }
@@ -139,8 +140,8 @@ pub(super) async fn follow_blocks(
     after: web::Query<After>,
 ) -> Result<HttpResponse, Problem> {
     let source = Source::new(server_state, caller).await?;
-    let last = match last_event(&request, &after, source.server_state.streams.mark)? {
-        Some(last) => last,
+    let last = match last_event(&request, &after)? {
+        Some(position) => source.number_at(position, Subject::Blocks).await?,
         None => source.server_state.streams.feed.height().await?,
     };
     // A caller without the right to read the chain gets an error instead of a stream.
@@ -175,7 +176,10 @@ pub(super) async fn follow_account(
 ) -> Result<HttpResponse, Problem> {
     let source = Source::new(server_state, caller).await?;
     let (newest, _) = source.newest_entry(*account).await?;
-    let last = last_event(&request, &after, source.server_state.streams.mark)?.unwrap_or(newest);
+    let last = match last_event(&request, &after)? {
+        Some(position) => source.number_at(position, Subject::Account(*account)).await?,
+        None => newest,
+    };
     source.stream(last, Subject::Account(*account)).await
 }
 

@@ -182,7 +182,7 @@ async fn query_node(
 /// Adds new blocks, and removes the oldest ones above the limit.
 async fn read_blocks(client: &Client, tip: Height, blocks: &mut Vec<Arc<ShownBlock>>) -> Option<()> {
     if blocks.is_empty() && tip.0 < BLOCKS.0 as u64 {
-        blocks.push(Arc::new(ShownBlock { block: BlockJson::first(client.cluster()?), more: 0 }));
+        blocks.push(Arc::new(ShownBlock { block: BlockJson::first(client.lineage()?.genesis()), more: 0 }));
     }
     let known = blocks.last().map_or(0, |last| last.block.height.0);
     let first = (tip.0 + 1).saturating_sub(BLOCKS.0 as u64).max(known + 1);

@@ -1,15 +1,13 @@
 //! Positions in event streams, which clients keep to continue after a break.
 //!
-//! Each bank numbers its events from 1, and a restored bank is a new one. So the position that a browser keeps also
-//! identifies the bank. It is still a number, as programs expect.
+//! Each bank numbers its events from 1, and a restored bank has other events above its fork. So the position that a
+//! browser keeps also identifies the bank. It is still a number, as programs expect.
 
+use crate::ledger::lineage::stream_mark;
 use crate::types::Hash;
 
 /// Upper limit for the number of an event. So many events would take 150 TB of disk.
 const NUMBERS: u64 = 1_000_000_000_000;
-
-/// Number of different marks. With more, JavaScript would round the positions.
-const MARKS: u64 = 9_000;
 
 /// The part of a position that identifies the bank.
 #[derive(Clone, Copy)]
@@ -18,9 +16,7 @@ pub(super) struct Mark(u64);
 impl Mark {
     /// Returns the mark of the bank with this id.
     pub(super) fn of(cluster: Hash) -> Self {
-        let remainder =
-            cluster.as_bytes().iter().fold(0, |remainder, byte| (remainder << 8 | u64::from(*byte)) % MARKS);
-        Self(remainder + 1)
+        Self(stream_mark(cluster))
     }
 
     /// Returns the position of the event with this number.
@@ -39,6 +35,7 @@ impl Mark {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ledger::lineage::STREAM_MARKS;
 
     #[test]
     fn a_position_is_valid_only_in_its_own_bank_and_fits_in_53_bits() {
@@ -50,7 +47,7 @@ mod tests {
                 [Some(number), None, Some(number)]
             );
         }
-        assert!(Mark(MARKS).position(NUMBERS - 1) < 1 << 53);
+        assert!(Mark(STREAM_MARKS).position(NUMBERS - 1) < 1 << 53);
         assert_eq!(one.number(i64::MAX.unsigned_abs()), None);
     }
 }

@@ -9,7 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::members::{Addition, Election, Removal, Replacement};
+use super::members::{Addition, Election, Removal, Replacement, Restoration};
 use crate::types::{AccountId, Amount, FurtherUnit, Hasher, NodeId, TransferId, Unit};
 
 /// The lowest level, which release 0.1.0 reads.
@@ -97,6 +97,8 @@ pub enum Change {
     FurtherUnit(FurtherUnit),
     /// Names the voters (V1).
     Voters(Election),
+    /// Ends all stores of a lost bank, which continues under a new cluster id (B1). No node proposes it.
+    Restore(Restoration),
 }
 
 /// New money for an account. It names the new total, so that a repeated request creates nothing.
@@ -139,6 +141,7 @@ impl Change {
             }
             Self::Replace(replacement) => replacement.hash_into(hasher),
             Self::Add(addition) => addition.hash_into(hasher),
+            Self::Restore(restoration) => restoration.hash_into(hasher),
             Self::Remove(removal) => removal.hash_into(hasher),
             Self::Voters(election) => election.hash_into(hasher),
             Self::Unit(unit) => unit.hash_into(hasher.text("unit")),
@@ -150,7 +153,7 @@ impl Change {
     /// Returns true if this change adds or removes a node, or names the voters. Every process restarts after such a
     /// change (R17, V2).
     pub fn has_other_nodes(&self) -> bool {
-        matches!(self, Self::Add(_) | Self::Remove(_) | Self::Voters(_))
+        matches!(self, Self::Add(_) | Self::Remove(_) | Self::Voters(_) | Self::Restore(_))
     }
 
     /// Returns true if this change adds a site without a vote, which leaves all majorities as they are (V6).
@@ -163,7 +166,17 @@ impl Change {
         match self {
             Self::Add(addition) => addition.is_well_formed(),
             Self::Voters(election) => Election::is_valid_count(election.voters.len()),
+            Self::Restore(restoration) => Election::is_valid_count(restoration.voters.len()),
             _ => true,
+        }
+    }
+
+    /// Returns true if the node continues with a new store, and skips seqs (R16).
+    pub(crate) fn ends_store_of(&self, node: NodeId) -> bool {
+        match self {
+            Self::Replace(replacement) => replacement.node == node,
+            Self::Restore(restoration) => restoration.nodes.contains(&node),
+            _ => false,
         }
     }
 
@@ -176,7 +189,7 @@ impl Change {
     pub(super) fn level(&self) -> u8 {
         match self {
             Self::Level(_) => LEVEL_FIRST,
-            Self::Voters(_) | Self::Add(Addition { address: Some(_), .. }) => LEVEL_FIFTH,
+            Self::Voters(_) | Self::Restore(_) | Self::Add(Addition { address: Some(_), .. }) => LEVEL_FIFTH,
             Self::Replace(_) | Self::Add(_) | Self::Remove(_) => LEVEL_WITH_EXTRAS,
             Self::Supply(supply) if supply.to.is_extended() => LEVEL_FIFTH,
             Self::Unit(unit) | Self::FurtherUnit(FurtherUnit { unit, .. }) if unit.is_extended() => LEVEL_FIFTH,
@@ -197,6 +210,7 @@ impl Change {
             Self::Level(_) => 32,
             Self::Replace(replacement) => replacement.bytes_bound(),
             Self::Add(addition) => addition.bytes_bound(),
+            Self::Restore(restoration) => restoration.bytes_bound(),
             Self::Remove(removal) => removal.bytes_bound(),
             Self::Voters(election) => election.bytes_bound(),
             Self::Unit(_) => 32,

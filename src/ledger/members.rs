@@ -15,10 +15,13 @@ use crate::types::text::is_address;
 use crate::types::{Hasher, Height, Incarnation, NodeId, Seq, TransferId};
 
 mod election;
+mod restoration;
 #[cfg(feature = "node")]
 mod view;
 
 pub use election::Election;
+use restoration::LastRestore;
+pub use restoration::Restoration;
 #[cfg(feature = "node")]
 pub(crate) use view::{Objection, View};
 
@@ -198,7 +201,7 @@ impl Member {
 /// The nodes and their stores, as the chain records them. Empty until the first change of members, which records all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Members {
-    /// Height of the last change, or 0 if there was none.
+    /// Height of the last change, or 0 if there was none since the genesis or the last restore.
     changed: Height,
     nodes: BTreeMap<NodeId, Member>,
     /// The node that was added last, if the bank has had an even number of nodes since.
@@ -210,6 +213,8 @@ pub struct Members {
     /// The voters. Empty until a block names them (V1).
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     voters: BTreeSet<NodeId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restored: Option<LastRestore>,
 }
 
 /// The new home of the accounts of a node that has left (R18).
@@ -223,7 +228,7 @@ pub struct Heir {
 }
 
 impl Members {
-    /// Returns the height of the last change, or 0 if there was none.
+    /// Returns the height of the last change, or 0 if there was none since the genesis or the last restore.
     pub fn changed(&self) -> Height {
         self.changed
     }
@@ -235,7 +240,7 @@ impl Members {
 
     /// Returns the store of a node, if the chain names it.
     pub fn store_of(&self, node: NodeId) -> Option<Incarnation> {
-        self.nodes.get(&node).map(|member| member.incarnation)
+        self.nodes.get(&node).filter(|_| !self.has_unnamed_store(node)).map(|member| member.incarnation)
     }
 
     /// Returns the [`Member::horizon`] of a node.
@@ -283,20 +288,24 @@ impl Members {
 
     /// Returns true if the bank still has the nodes and stores with which it began.
     pub(super) fn is_first(&self) -> bool {
-        self.changed == Height(0)
+        self.changed == Height(0) && self.restored.is_none()
     }
 
     /// Returns the number of skipped seqs of all nodes together.
     pub(super) fn skipped_seqs(&self) -> u64 {
         let replaced = self.nodes.values().map(|member| member.before.len() as u64);
-        replaced.fold(0, |sum, replaced| sum.saturating_add(replaced.saturating_mul(SEQS_LEFT_OUT)))
+        let restored = self.restored.as_ref().map_or(0, |restored| restored.skipped_seqs);
+        replaced.fold(restored, |sum, replaced| sum.saturating_add(replaced.saturating_mul(SEQS_LEFT_OUT)))
     }
 
     /// Returns a copy for a change at `height`. Nodes without a recorded store get theirs from `known`.
     fn with_known_stores(&self, known: &BTreeMap<NodeId, Incarnation>, height: Height) -> Self {
         let mut next = Self { changed: height, ..self.clone() };
         for (node, incarnation) in known {
-            next.nodes.entry(*node).or_insert_with(|| Member::new(*incarnation));
+            let member = next.nodes.entry(*node).or_insert_with(|| Member::new(*incarnation));
+            if self.has_unnamed_store(*node) {
+                member.incarnation = *incarnation;
+            }
         }
         next
     }
@@ -361,6 +370,9 @@ impl Members {
             if let Some(address) = address {
                 hasher.text("at").text(address);
             }
+        }
+        if let Some(lineage) = self.lineage() {
+            hasher.text("restored").hash(&lineage.cluster());
         }
         if !self.heirs.is_empty() {
             hasher.number(self.heirs.len() as u64);

@@ -1,5 +1,7 @@
 //! The balances of a bank that has lost a majority of its stores: its longest chain, and the logs that survive.
 
+pub(crate) mod continuation;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::encumbrances::{AccountEvent, Encumbrances};
@@ -10,6 +12,7 @@ use crate::types::{AccountId, Amount, Height, NodeId, Seq};
 const NAMES_MAX: usize = 1_000;
 
 /// The local log in one copy of a store.
+#[derive(Clone)]
 pub(crate) struct SurvivingLog {
     pub(crate) node: NodeId,
     /// Height of the chain in that store.

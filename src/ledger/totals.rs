@@ -65,7 +65,12 @@ impl Totals {
                 self.amounts.push(Amount::ZERO);
             }
             Change::Supply(supply) => self.amounts[self.units.position_of(supply.to)] = supply.after,
-            Change::Level(_) | Change::Replace(_) | Change::Add(_) | Change::Remove(_) | Change::Voters(_) => {}
+            Change::Level(_)
+            | Change::Replace(_)
+            | Change::Add(_)
+            | Change::Remove(_)
+            | Change::Voters(_)
+            | Change::Restore(_) => {}
         }
         Ok(())
     }

@@ -42,7 +42,7 @@ use crate::actors::reconcile::ReconcileTiming;
 use crate::actors::steady::SteadyClock;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
-    Answer, Answers, Change, Deadline, Described, Float, Genesis, HomeLimits, Opening, Order, Request,
+    Answer, Answers, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening, Order, Request,
 };
 use crate::paxos::BlocksRequest;
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
@@ -187,6 +187,8 @@ pub struct Node {
     /// it.
     rises_to: u8,
     epoch: Epoch,
+    /// The earlier cluster ids of the bank. `None` until the node has the block that restored it.
+    earlier: Option<Arc<[Fork]>>,
     ledger: Addr<LedgerActor>,
     persistence: Addr<PersistenceActor>,
     links: BTreeMap<NodeId, LinkPort>,
@@ -418,6 +420,7 @@ impl Node {
             store: self.incarnation,
             rises_to: self.rises_to,
             floats: Vec::new(),
+            earlier: self.earlier.clone(),
             blocks: self.persistence.clone().recipient(),
             head: self.persistence.clone().recipient(),
             status,

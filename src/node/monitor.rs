@@ -13,7 +13,7 @@ use crate::actors::counts::Counts;
 use crate::actors::ledger::ReadFloats;
 use crate::actors::listener::ReadPlaces;
 use crate::actors::message::{IsHindered, ReadClock, ReadUnsettled};
-use crate::ledger::DebtsPage;
+use crate::ledger::{DebtsPage, Fork};
 use crate::types::{Hash, NodeId};
 use crate::wire::client::{CallBody, ReplyBody, Status};
 
@@ -61,7 +61,12 @@ impl Monitor {
 
     /// Returns the id of the node's bank.
     pub fn cluster(&self) -> Hash {
-        self.service.genesis.id()
+        self.service.genesis.cluster()
+    }
+
+    /// Returns the earlier ids of the node's bank, or `None` until the node has the block that restored it.
+    pub fn earlier(&self) -> Option<&[Fork]> {
+        self.service.ports.earlier.as_deref()
     }
 
     /// Returns what the node has done since its monitor was created.

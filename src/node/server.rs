@@ -349,7 +349,7 @@ fn attachment(node: &Node, genesis: &Genesis, peers_at: String) -> AttachTo {
         dials: node.summary().dials.clone(),
         addresses: node.summary().addresses.clone(),
         joins_at: (!node.summary().has_joined).then_some(peers_at),
-        cluster: genesis.id(),
+        cluster: genesis.cluster(),
         incarnation: node.incarnation(),
         changed: node.summary().changed,
         node: node.acquainted(),

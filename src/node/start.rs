@@ -14,7 +14,7 @@ use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
 use crate::ledger::effect::{Effect, Slot};
-use crate::ledger::{Bank, Home, HomeAction, LEVEL_NEWEST};
+use crate::ledger::{Bank, Fork, Home, HomeAction, LEVEL_NEWEST};
 use crate::paxos::handshake::{Identity, Link};
 use crate::paxos::message::level_read_by;
 use crate::paxos::reconcile::Reconcile;
@@ -103,6 +103,20 @@ impl Start {
         Ok((start, (home, effects), journal))
     }
 
+    /// Returns true if the bank was restored, and the stored chain ends before its restore block.
+    fn lacks_restore(&self) -> bool {
+        self.earlier().is_none()
+    }
+
+    /// Returns the earlier cluster ids of the bank, or `None` if the stored chain does not have them all.
+    pub(super) fn earlier(&self) -> Option<&[Fork]> {
+        let genesis = &self.config.genesis;
+        match self.bank.members().lineage() {
+            Some(lineage) => (lineage.cluster() == genesis.cluster()).then(|| lineage.earlier()),
+            None => (genesis.id() == genesis.cluster()).then_some(&[]),
+        }
+    }
+
     /// Returns the other nodes of the bank.
     fn peers(&self) -> impl Iterator<Item = NodeId> {
         self.bank.nodes().filter(|node| *node != self.me)
@@ -169,9 +183,11 @@ impl Start {
         let core = Reconcile::new(self.incarnation, asked, self.bank.voters(), self.admitted, force, end);
         let core = core.of_bank(self.me, &self.bank).excusing(self.others.never_came.clone());
         let core = core.only_by_block(self.others.no_new_bank);
+        let core = core.after_restore(self.me, &self.bank, self.lacks_restore());
         let own = context.address().recipient();
         let actor = ReconcileActor::new(core, neighbours, own, self.config.timing.reconcile);
-        let is_new_and_alone = self.summary.nodes.len() == 1 && !self.admitted;
+        let founders = self.bank.members().founders_after_restore().unwrap_or(&self.summary.nodes);
+        let is_new_and_alone = founders.len() == 1 && !self.admitted;
         let listen_first = if is_new_and_alone { self.others.listen_first } else { Duration::ZERO };
         context.run(actor.mending(damaged).listening_first(listen_first))
     }
@@ -185,7 +201,7 @@ impl Start {
     ) -> Addr<PeerLinkActor> {
         let identity = Identity {
             node: self.me,
-            cluster: self.config.genesis.id(),
+            cluster: self.config.genesis.cluster(),
             // Peers that are behind also report promises to nodes that have left the bank.
             nodes: self.bank.watermarks().keys().copied().chain([self.me]).collect(),
             incarnation: self.incarnation,
@@ -195,7 +211,7 @@ impl Start {
         let known = self.known_peers.get(&peer);
         let known_incarnation = known.map(|known| known.incarnation);
         let core = Link::new(identity, peer, self.admitted, self.bank.height(), known_incarnation);
-        let mut core = core.with_newest(known.map_or(0, |known| known.newest));
+        let mut core = core.with_newest(known.map_or(0, |known| known.newest)).lacking_restore(self.lacks_restore());
         // The link is not connected yet, so these calls have no effects besides their new state.
         drop((core.set_level(self.bank.level()), core.set_members(self.bank.members().clone())));
         let (own, heartbeat) = (context.address().recipient(), self.config.timing.heartbeat);

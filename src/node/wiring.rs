@@ -80,6 +80,7 @@ pub(super) fn wire(
         incarnation: start.incarnation,
         rises_to: start.rises_to,
         epoch: start.epoch,
+        earlier: start.earlier().map(Arc::from),
         links: at.link_ports(),
         summary: start.summary,
         ledger: at.ledger,

@@ -83,6 +83,8 @@ pub struct Link {
     level: u8,
     /// The stores of the nodes, according to this node's chain.
     members: Members,
+    /// True while that chain lacks the restore block of the bank. The stores that it names have ended (B3).
+    lacks_restore: bool,
     /// The height of the last change of the nodes that the peer knew of when it was let in.
     peer_members_height: Height,
     peer: NodeId,
@@ -125,6 +127,7 @@ impl Link {
             height,
             level,
             members,
+            lacks_restore: false,
             peer_members_height: Height(0),
             peer,
             connected,
@@ -142,6 +145,12 @@ impl Link {
     #[must_use]
     pub fn with_newest(self, newest: u32) -> Self {
         Self { newest, ..self }
+    }
+
+    /// Sets whether this node's chain lacks the block that has restored the bank.
+    #[must_use]
+    pub fn lacking_restore(self, lacks_restore: bool) -> Self {
+        Self { lacks_restore, ..self }
     }
 
     /// Marks this node as a voter, and sends a HELLO that announces it.
@@ -178,6 +187,9 @@ impl Link {
     /// Sets the stores of the nodes according to this node's durable chain. The peer must have the store that is named
     /// there (R16).
     pub fn set_members(&mut self, members: Members) -> Effects {
+        if self.lacks_restore {
+            return Vec::new();
+        }
         let store = members.store_of(self.peer).filter(|store| self.known.incarnation != Some(*store));
         // A peer that knows of a later change is right about itself, and this node catches up.
         let store = store.filter(|_| self.peer_members_height <= members.changed());

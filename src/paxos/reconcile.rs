@@ -122,6 +122,11 @@ pub struct Reconcile {
     may_begin_bank: bool,
     /// Height of the last change of the bank's nodes that a peer has reported.
     reported_change: Height,
+    /// True if the bank was restored, and this node is none of its founders or lacks the restore block. Then only a
+    /// block can admit it (B3, B4).
+    returns: bool,
+    /// Peers whose stores a restore has ended. Its founders do not wait for them.
+    ended: BTreeSet<NodeId>,
 }
 
 type Effects = Vec<Effect<ReconcileAction>>;
@@ -159,6 +164,8 @@ impl Reconcile {
             joins: false,
             may_begin_bank: true,
             reported_change: Height(0),
+            returns: false,
+            ended: BTreeSet::new(),
         }
     }
 
@@ -178,6 +185,15 @@ impl Reconcile {
             _ => Voters::new(self.voters.majority(), bank.voteless()),
         };
         self.has_vote = !self.joins && self.voters.include(me);
+        self
+    }
+
+    /// Sets what the chain says about the start of a restored bank. `lacks_restore` is true if it ends before that.
+    #[must_use]
+    pub(crate) fn after_restore(mut self, me: NodeId, bank: &Bank, lacks_restore: bool) -> Self {
+        let founders = bank.members().founders_after_restore();
+        self.returns = lacks_restore || founders.is_some_and(|founders| !founders.contains(&me));
+        self.ended = bank.nodes().filter(|node| founders.is_some_and(|founders| !founders.contains(node))).collect();
         self
     }
 
@@ -492,7 +508,8 @@ impl Reconcile {
     }
 
     fn admit_if_cleared(&mut self) -> Effects {
-        if self.standing != Standing::Baby || self.joins || !self.may_begin_bank || !self.is_cleared() {
+        let needs_block = self.joins || self.returns || !self.may_begin_bank;
+        if self.standing != Standing::Baby || needs_block || !self.is_cleared() {
             return Vec::new();
         }
         let mut effects = self.admit();
@@ -502,7 +519,8 @@ impl Reconcile {
 
     /// Returns true if all peers that could know another store of this node have confirmed this one, or can be excused.
     fn is_cleared(&self) -> bool {
-        let silent = self.not_cleared();
+        let mut silent = self.not_cleared();
+        silent.retain(|peer| self.named.is_some() || !self.ended.contains(peer));
         // A lost store of this node could have settled blocks with the silent peers, if together they are a majority.
         let are_few = self.force && silent.len() + 1 < self.voters.majority();
         silent.is_empty() || self.waited && self.named.is_none() && (are_few || silent.is_subset(&self.never_came))

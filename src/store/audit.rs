@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use super::record::{self, Identity, Kind};
 use super::recover::{CHUNK_BYTES, RecoverOptions, StoredFields, is_new, load_log, load_refused, read_blocks};
 use super::replay::{ChainReplay, Replayed};
-use super::{Store, StoreError, Stream};
-use crate::ledger::{Extras, Genesis, HomeStart, Memory};
+use super::{Head, Store, StoreError, Stream};
+use crate::ledger::lineage::may_descend_from;
+use crate::ledger::{Extras, Genesis, HomeStart, LEVEL_FIFTH, Memory};
 use crate::types::{Hash, Height, Incarnation, NodeId};
 
 /// Content of a store that was read completely and found intact.
@@ -36,13 +37,8 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
         return Err(StoreError::Unused);
     }
     let StoredFields { identity, head, horizons, .. } = StoredFields::load(&stored)?;
-    let (key, first) = (Stream::Chain.key(0), store.read(Stream::Chain, 0, 0, 0)?);
-    let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
-    let genesis: Genesis = record::decode(&key, Kind::Genesis, bytes)?;
-    let Identity { node, bank: cluster, incarnation, .. } = identity;
-    if genesis.id() != cluster {
-        return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));
-    }
+    let genesis = stored_genesis(store, &identity, &head)?;
+    let Identity { node, incarnation, .. } = identity;
     let options = RecoverOptions { me: node, genesis, token: 0, incarnation, ids_remembered_max: usize::MAX };
     let mut memory = Memory::new(usize::MAX);
     horizons.iter().for_each(|(owner, id)| memory.raise_horizon(*owner, *id));
@@ -50,7 +46,7 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
     let Replayed { bank, settled_at, saved, read_from } = chain.run(store, &head, &mut BTreeMap::new())?;
     load_refused(store, &head, &bank, &mut memory)?;
     let (log, extras) = load_log(store, &head)?;
-    let mut hashes = vec![cluster];
+    let mut hashes = vec![options.genesis.id()];
     while (hashes.len() as u64) <= head.height.0 {
         let next = Height(hashes.len() as u64);
         hashes.extend(read_blocks(store, next, head.height, CHUNK_BYTES)?.iter().map(|block| block.hash()));
@@ -63,4 +59,17 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
         hashes,
         incarnation,
     })
+}
+
+/// Returns the genesis of a store, with the cluster id of its identity.
+pub(super) fn stored_genesis(store: &mut dyn Store, identity: &Identity, head: &Head) -> Result<Genesis, StoreError> {
+    let (key, first) = (Stream::Chain.key(0), store.read(Stream::Chain, 0, 0, 0)?);
+    let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
+    let genesis: Genesis = record::decode(&key, Kind::Genesis, bytes)?;
+    // A store of a restored bank holds the restore block, or is still catching up (B3).
+    let may_be_restored = identity.made_for >= LEVEL_FIFTH && (head.level >= LEVEL_FIFTH || !head.admitted);
+    if genesis.id() != identity.bank && !(may_be_restored && may_descend_from(identity.bank, genesis.id())) {
+        return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));
+    }
+    Ok(genesis.restored_as(identity.bank))
 }

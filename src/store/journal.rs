@@ -306,7 +306,7 @@ impl Journal {
         match block.change() {
             Some(Change::Level(level)) => self.head.level = self.head.level.max(*level),
             // The log of the lost store ends here, and the log of this store begins.
-            Some(Change::Replace(replacement)) if replacement.node == self.me => {
+            Some(change) if change.ends_store_of(self.me) => {
                 self.head.log_last = watermark_after(Seq(self.head.log_first.0 - 1));
                 self.head.log_first = self.head.log_last.next();
             }

@@ -13,6 +13,7 @@
 //! - [`journal`]: turns the records of the core into one atomic write
 //! - [`plan`]: a write whose records are not encoded yet
 //! - [`mod@recover`] and `replay`: load a node and its chain from a store
+//! - `survivor` reads the store of a lost bank, and `loader` fills one of the restored bank
 //! - [`memory`], [`redb`] and [`redis`]: the stores
 //! - [`address`]: selects a store
 //! - `index`: the file from which statements and lists are read; `durable`: files that survive a power failure
@@ -33,6 +34,8 @@ pub mod host;
 pub(crate) mod index;
 #[doc(hidden)]
 pub mod journal;
+#[cfg(feature = "cli")]
+pub(crate) mod loader;
 pub mod memory;
 #[doc(hidden)]
 pub mod plan;
@@ -43,6 +46,8 @@ pub mod redb;
 pub mod redis;
 mod replay;
 pub(crate) mod room;
+#[cfg(feature = "cli")]
+pub(crate) mod survivor;
 
 pub use address::{NoArchive, STORE_WAIT, StoreAddress, StoreAddressError, patiently};
 pub use audit::{Audit, audit};

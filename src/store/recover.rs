@@ -68,12 +68,12 @@ pub struct Recovered {
 /// All of [`StoreError`]. If the error may be retried, the whole call can be repeated.
 pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovered, StoreError> {
     // A process with a wrong address must not take the store from its owner, so this check comes before the epoch.
-    check_owner(store, start.me, start.genesis.id())?;
+    check_owner(store, start.me, start.genesis.cluster())?;
     let epoch = store.take_epoch(start.token)?;
     let mut stored = store.fields()?;
     let fresh = is_new(store, &stored)?;
     if fresh {
-        let (bank, node, incarnation) = (start.genesis.id(), start.me, start.incarnation);
+        let (bank, node, incarnation) = (start.genesis.cluster(), start.me, start.incarnation);
         let identity = Identity { bank, node, incarnation, made_for: LEVEL_NEWEST };
         store.write(&creation_write(&identity, &start.genesis, epoch))?;
         stored = store.fields()?;
@@ -125,21 +125,22 @@ pub fn check_owner(store: &mut dyn Store, me: NodeId, bank: Hash) -> Result<(), 
     Err(StoreError::OtherBank {
         found_node: found.node,
         found_bank: found.bank,
-        found_genesis: describe_genesis(store),
+        found_genesis: describe_genesis(store, found.bank),
         expected_node: me,
         expected_bank: bank,
     })
 }
 
 /// Describes the store's bank for an error message, because two hashes tell people little.
-fn describe_genesis(store: &mut dyn Store) -> String {
+fn describe_genesis(store: &mut dyn Store, cluster: Hash) -> String {
     let first = store.read(Stream::Chain, 0, 0, 0).unwrap_or_default();
     let genesis = first
         .first()
         .and_then(|(id, bytes)| record::decode::<Genesis>(&Stream::Chain.key(*id), Kind::Genesis, bytes).ok());
     genesis.map_or_else(String::new, |genesis| {
         let nodes: Vec<_> = genesis.nodes().iter().map(NodeId::as_str).collect();
-        format!(" (nodes {}, {} in all in the beginning)", nodes.join(", "), genesis.totals())
+        let restored = if genesis.id() == cluster { "" } else { "; restored, so its nodes need --restored or --bank" };
+        format!(" (nodes {}, {} in all in the beginning{restored})", nodes.join(", "), genesis.totals())
     })
 }
 
@@ -239,7 +240,7 @@ pub(super) fn is_new(store: &mut dyn Store, stored: &BTreeMap<String, Vec<u8>>) 
 pub(super) struct StoredFields {
     pub(super) identity: Identity,
     pub(super) head: Head,
-    slot: Option<Slot>,
+    pub(super) slot: Option<Slot>,
     peers: BTreeMap<NodeId, Peer>,
     pub(super) horizons: BTreeMap<Option<AccountId>, TransferId>,
 }

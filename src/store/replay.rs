@@ -89,7 +89,7 @@ impl<'a> ChainReplay<'a> {
         let key = Stream::Chain.key(0);
         let first = store.read(Stream::Chain, 0, 0, 0)?;
         let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
-        if record::decode::<Genesis>(&key, Kind::Genesis, bytes)? != start.genesis {
+        if record::decode::<Genesis>(&key, Kind::Genesis, bytes)?.id() != start.genesis.id() {
             return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));
         }
         let bank = Bank::new(&start.genesis);

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::client::{CallBody, ReplyBody};
+use crate::ledger::Fork;
 use crate::types::FurtherUnit;
 use crate::types::codec::{self, DecodeError, Reader};
 
@@ -32,6 +33,9 @@ pub struct ReplyFrame {
     /// All further units of the bank, in the order in which it got them. Empty if the connection has carried them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub further_units: Vec<FurtherUnit>,
+    /// With the welcome of a restored bank: its earlier cluster ids, the oldest first (B5).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<Fork>,
 }
 
 impl CallFrame {
@@ -67,6 +71,6 @@ impl CallFrame {
 impl ReplyFrame {
     /// Creates a reply.
     pub fn new(tag: u64, told: ReplyBody, further_units: Vec<FurtherUnit>) -> Self {
-        Self { tag, told, further_units }
+        Self { tag, told, further_units, earlier: Vec::new() }
     }
 }

@@ -101,6 +101,18 @@ async fn a5_strangers_pay_at_a_site_that_is_cut_off_and_it_collects_by_itself() 
     ends(&bank, 0, &format!("restore {export} --out {restored}")).await;
     assert!(std::fs::read_to_string(restored).unwrap().contains("run: paxbank transfer bob@B float@C 7"));
 
+    // The debt goes on in a bank that is restored with its history (B5).
+    ends(&bank, 0, &format!("restore {export} --continue --voters A,B,C --out {export}.restored")).await;
+    for name in NAMES {
+        bank.kill(name).await;
+        std::fs::remove_dir_all(bank.store_directory(name)).unwrap();
+    }
+    for name in NAMES {
+        bank.run_with(name, &[bank.arguments(name), vec![format!("--restored={export}.restored")]].concat()).await;
+    }
+    bank.all_ready().await;
+    until_owed(&bank, 7).await;
+
     ends(&bank, 0, "transfer A bob..B@C 7").await;
     until_owed(&bank, 0).await;
     ends(&bank, 0, "verify").await;

@@ -22,6 +22,8 @@ mod proxy;
 
 mod causes;
 mod configuration;
+#[cfg(feature = "http")]
+mod continued;
 mod crashes;
 mod deadlines;
 mod decimals;

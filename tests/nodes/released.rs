@@ -11,6 +11,8 @@
 //! paxbank transfer dora@A A 5000 --id 01ARZ3NDEKTSV4RRFFQ69G5FA8                      # refused
 //! paxbank transfer A dora@A 20 --id 01ARZ3NDEKTSV4RRFFQ69G5FA9                        # not settled
 //! ```
+//!
+//! From 0.2.0 on, `paxbank upgrade` came first. `paxbank export chain.jsonl` came before the last payment.
 
 use std::path::Path;
 use std::process::Command;
@@ -84,7 +86,42 @@ async fn an_embedded_store_of_0_1_0_opens_whole() {
     let directory = tempfile::tempdir().unwrap();
     unpack("0.1.0-embedded", directory.path());
     let store = format!("redb:{}", directory.path().display());
+    assert_continued(directory.path(), &[&store]).await;
     assert_intact(&["--store", &store]).await;
+}
+
+/// Writes `restored.jsonl`.
+async fn restore(directory: &Path, source: &[&str]) {
+    let mut restore = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+    restore.args(["restore", "--continue", "--voters", "A", "--out", "restored.jsonl"]).args(source);
+    let output = restore.current_dir(directory).output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
+}
+
+/// Checks that `paxbank restore --continue` keeps the settled and unsettled payments of a store, and their ids.
+async fn assert_continued(directory: &Path, source: &[&str]) {
+    restore(directory, source).await;
+    let file = directory.join("restored.jsonl").display().to_string();
+    let store = format!("redb:{}", directory.join("restored").display());
+    let (_node, client) = start(&["--restored", &file, "--store", &store]).await;
+    let again =
+        Transfer("01ARZ3NDEKTSV4RRFFQ69G5FA9".parse().unwrap(), account("A"), account("dora@A"), Amount::new(20));
+    let outcome = client.transfers(&[again], Wait::Settled, PATIENCE).await.remove(0).unwrap();
+    assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+    assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
+}
+
+#[tokio::test]
+async fn b1_the_export_and_the_store_of_each_release_are_continued() {
+    let continued = async |release: &str| {
+        let directory = tempfile::tempdir().unwrap();
+        unpack(&format!("{release}-embedded"), directory.path());
+        assert_continued(directory.path(), &["chain.jsonl", "redb:."]).await;
+    };
+    futures_util::future::join_all(["0.2.0", "0.3.0", "0.4.0"].map(continued)).await;
+    // The stores of 0.1.0 are of other runs, and are continued where they are opened.
+    let export = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/released/0.1.0.jsonl");
+    restore(tempfile::tempdir().unwrap().path(), &[export]).await;
 }
 
 #[tokio::test]
@@ -115,5 +152,6 @@ async fn a_redis_with_an_archive_of_0_1_0_opens_whole() {
     assert!(copied.success());
     server.restart();
     let archive = directory.path().join("archive");
+    assert_continued(directory.path(), &[&server.address_tcp(), "--archive", archive.to_str().unwrap()]).await;
     assert_intact(&["--store", &server.address_tcp(), "--archive", archive.to_str().unwrap()]).await;
 }

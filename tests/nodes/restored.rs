@@ -16,7 +16,7 @@ use crate::process::PATIENCE;
 const STREAMS: [&str; 2] = ["/v1/events", "/v1/accounts/B/events"];
 
 /// Returns all ids of a stream, until a position follows this number of blocks or entries. Browsers keep that id.
-async fn ids(http: &Http, path: &str, events: usize) -> Vec<String> {
+pub async fn ids(http: &Http, path: &str, events: usize) -> Vec<String> {
     let mut curl = http.curl(path, &["--no-buffer"]).stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(curl.stdout.take().unwrap()).lines();
     let (mut ids, mut received) = (Vec::new(), 0);
@@ -33,7 +33,7 @@ async fn ids(http: &Http, path: &str, events: usize) -> Vec<String> {
 }
 
 /// Connects to a stream after this event. Returns the status, and the first line of the body.
-async fn resume(http: &Http, path: &str, last: &str) -> (u16, String) {
+pub async fn resume(http: &Http, path: &str, last: &str) -> (u16, String) {
     let mut curl = http.curl(path, &["--no-buffer", "--include", "--header", &format!("Last-Event-ID: {last}")]);
     let mut curl = curl.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(curl.stdout.take().unwrap()).lines();

@@ -13,6 +13,7 @@ mod limits;
 mod messages;
 mod minimal;
 mod records;
+mod restored;
 mod values;
 
 use std::collections::BTreeMap;

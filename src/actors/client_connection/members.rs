@@ -253,7 +253,7 @@ fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: 
         Objection::HeirAway(heir) => format!("{heir} is not reachable from {me}: start it, or name another heir"),
         Objection::MajorityLost(lost) => format!(
             "the stores of a majority are gone ({}), so nothing can be settled any more: stop all nodes, and give \
-             paxbank restore an export and all stores that are left; a new bank takes over the balances",
+             paxbank restore --continue an export and all stores that are left",
             nodes_text(&lost)
         ),
         Objection::NoPeer => format!("{me} cannot replace the store of {node}; ask another node that has it as a peer"),

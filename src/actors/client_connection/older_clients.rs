@@ -47,6 +47,11 @@ impl Service {
                 remove_extended_units(levels, client_version);
                 true
             }
+            ReplyBody::Genesis(_) if self.genesis.cluster() != self.genesis.id() => {
+                let message =
+                    format!("the bank was restored; use paxbank {} or later for its chain", program_for(LEVEL_FIFTH));
+                return Err(failure(FailureCode::Version, message));
+            }
             ReplyBody::Genesis(_) => self.ports.ordinary.level() < LEVEL_FIFTH || self.genesis.level() < LEVEL_FIFTH,
             // Release 0.3.0 adds up an account from the balances of its shares, and would miss some.
             ReplyBody::Balance(balance) if client_version == client_protocol_for(LEVEL_WITH_UNIT) => {

@@ -82,7 +82,7 @@ pub(super) struct Answerer {
 
 impl Answerer {
     pub(super) async fn run(mut self) {
-        let mut encoder = ReplyEncoder::new(self.service.ports.ordinary.clone());
+        let mut encoder = ReplyEncoder::new(&self.service.ports);
         while let Some(ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, _room }) =
             self.asked.recv().await
         {
@@ -205,6 +205,9 @@ impl Service {
         match ask {
             CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
             CallBody::Status => self.status().await.map(ReplyBody::Status),
+            CallBody::Genesis { .. } | CallBody::Chain { .. } if self.ports.earlier.is_none() => {
+                Err(failure(FailureCode::NotReady, "this node does not have the block that restored the bank yet"))
+            }
             CallBody::Genesis { after } => Ok(ReplyBody::Genesis(GenesisPage::of(&self.genesis, after))),
             CallBody::Log { from } => self.log(from).await,
             CallBody::Chain { from, to } => self.chain(from, to).await,
@@ -262,7 +265,7 @@ impl Service {
     async fn welcome(&self) -> Result<ReplyBody, Failure> {
         let Status { state, homes, heirs, levels, .. } = self.board_status().await?;
         let unit = levels.map(|levels| levels.unit).filter(|unit| state == State::Ready || !unit.is_none());
-        let (node, cluster) = (self.node, self.genesis.id());
+        let (node, cluster) = (self.node, self.genesis.cluster());
         let (version, newest) = (CLIENT_PROTOCOL_VERSION, CLIENT_PROTOCOL_NEWEST);
         let steady_ms = self.ports.steady.now().0;
         Ok(ReplyBody::Welcome(Welcome { version, newest, steady_ms, node, cluster, homes, heirs, unit }))

@@ -13,7 +13,7 @@ use crate::actors::message::{
 };
 use crate::actors::network::{ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
-use crate::ledger::Genesis;
+use crate::ledger::{Fork, Genesis};
 use crate::types::{AccountId, Incarnation, NodeId};
 use crate::wire::access::OrdinaryAccounts;
 
@@ -48,6 +48,8 @@ pub struct ClientPorts {
     pub rises_to: u8,
     /// The accounts out of which the node advances money.
     pub(crate) floats: Vec<AccountId>,
+    /// The earlier cluster ids of the bank (B5). `None` until the node has the block that restored it.
+    pub(crate) earlier: Option<Arc<[Fork]>>,
     pub blocks: Recipient<ReadBlocks>,
     pub head: Recipient<ReadHead>,
     pub status: Recipient<ReadStatus>,

@@ -1,6 +1,10 @@
 //! Keeps a client from reading or writing amounts in a unit that it does not know (U5, U7, U8).
 
+use std::sync::Arc;
+
+use super::ClientPorts;
 use super::failure;
+use crate::ledger::Fork;
 use crate::ledger::level::program_for;
 use crate::ledger::{LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_WITH_UNIT};
 use crate::types::{AccountId, FurtherUnit, Unit, UnitTable};
@@ -85,15 +89,17 @@ impl KnownUnits {
     }
 }
 
-/// Encodes the replies of one sender, and adds the further units to the first reply after each new one.
+/// Encodes the replies of one sender, and adds the further units to the first reply after each new one. A
+/// welcome gets the earlier cluster ids.
 pub(super) struct ReplyEncoder {
     ordinary: OrdinaryAccounts,
     units_told: usize,
+    earlier: Option<Arc<[Fork]>>,
 }
 
 impl ReplyEncoder {
-    pub(super) fn new(ordinary: OrdinaryAccounts) -> Self {
-        Self { ordinary, units_told: 0 }
+    pub(super) fn new(ports: &ClientPorts) -> Self {
+        Self { ordinary: ports.ordinary.clone(), units_told: 0, earlier: ports.earlier.clone() }
     }
 
     pub(super) fn frame(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> Vec<u8> {
@@ -103,6 +109,10 @@ impl ReplyEncoder {
         if is_news {
             self.units_told = further().count();
         }
-        frame_of(&ReplyFrame::new(tag, told, if is_news { further().copied().collect() } else { Vec::new() }))
+        let mut frame = ReplyFrame::new(tag, told, if is_news { further().copied().collect() } else { Vec::new() });
+        if let (ReplyBody::Welcome(_), Some(earlier)) = (&frame.told, &self.earlier) {
+            frame.earlier = earlier.to_vec();
+        }
+        frame_of(&frame)
     }
 }

@@ -1,16 +1,18 @@
 //! Reads the file of an exported chain: a line of JSON for the genesis, then one for each block (docs/internals/export.md).
 
-use std::io::BufRead;
+use std::fs::File;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
 use std::sync::Arc;
 
 use serde::Deserialize;
 
 use crate::cli::Failure;
 use crate::client::json::export::{BlockLine, GenesisLine, NEWEST};
-use crate::ledger::{Block, Genesis, Replay};
-use crate::types::Height;
+use crate::ledger::{Block, Change, Genesis, Replay};
 use crate::types::text::brief;
 use crate::types::text_file::{TextError, TextFault, TextLine, TextReader};
+use crate::types::{Hash, Height};
 
 /// First bytes of every exported file.
 const HEADER: &[u8] = b"{\"format\":";
@@ -27,6 +29,7 @@ struct FormatLine {
 
 /// Verified content of a whole file.
 pub(super) struct Archive {
+    /// The genesis, with the cluster id after the last block.
     pub(super) genesis: Genesis,
     /// The chain of the file, and the state of the bank at its end.
     pub(super) replay: Replay,
@@ -49,12 +52,107 @@ impl Archive {
         input: impl BufRead,
         mut each: impl FnMut(&Genesis, &Arc<Block>) -> Result<(), String>,
     ) -> Result<Self, Failure> {
-        let mut lines = FileLines { name, text: TextReader::new(input, LINE_BYTES_MAX) };
+        let mut reader = ArchiveReader::new(name, input)?;
+        let (mut replay, mut entries) = (Replay::new(&reader.genesis), 0);
+        while let Some(block) = reader.next_block()? {
+            replay.advance(&block).map_err(|what| reader.damage(&format!("block {}: {what}", block.height())))?;
+            entries += block.entry_count();
+            each(&reader.genesis, &block).map_err(|what| reader.damage(&what))?;
+        }
+        Ok(Self { genesis: reader.genesis.restored_as(reader.cluster), replay, entries })
+    }
+}
+
+/// Reads the blocks of a file one by one. It verifies their hashes, and that none is missing at the end. The caller
+/// verifies that they follow on each other.
+pub(in crate::cli) struct ArchiveReader<R> {
+    lines: FileLines<R>,
+    genesis: Genesis,
+    /// The height of the last block, unless the file grows.
+    announced: Option<Height>,
+    /// The cluster id after the blocks so far.
+    cluster: Hash,
+    /// The height of the block that was read last.
+    height: Height,
+    /// The number of the line that was read last.
+    line: u64,
+    /// True if a growing file has ended inside of a line.
+    has_torn_end: bool,
+    /// True after the end. A growing file may get more lines, which are ignored.
+    is_over: bool,
+}
+
+impl ArchiveReader<BufReader<File>> {
+    pub(super) fn of_file(path: &Path) -> Result<Self, Failure> {
+        let name = path.display().to_string();
+        let file = File::open(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+        Self::new(&name, BufReader::new(file))
+    }
+}
+
+impl<R: BufRead> ArchiveReader<R> {
+    /// Reads and verifies the first line. Error messages call the file `name`.
+    fn new(name: &str, input: R) -> Result<Self, Failure> {
+        let mut lines = FileLines { name: name.to_owned(), text: TextReader::new(input, LINE_BYTES_MAX) };
         let (genesis, announced) = lines.read_genesis()?;
-        let (mut replay, mut entries) = (Replay::new(&genesis), 0);
-        let (mut last, mut blank) = (1, None);
-        while let Some(line) = lines.next()? {
-            last = line.text.number();
+        let (cluster, height) = (genesis.id(), Height(0));
+        Ok(Self { lines, genesis, announced, cluster, height, line: 1, has_torn_end: false, is_over: false })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.lines.name
+    }
+
+    pub(super) fn genesis(&self) -> &Genesis {
+        &self.genesis
+    }
+
+    pub(super) fn announced(&self) -> Option<Height> {
+        self.announced
+    }
+
+    pub(super) fn cluster(&self) -> Hash {
+        self.cluster
+    }
+
+    pub(super) fn height(&self) -> Height {
+        self.height
+    }
+
+    pub(super) fn has_torn_end(&self) -> bool {
+        self.has_torn_end
+    }
+
+    /// Returns the next block, or `None` after the last one.
+    pub(in crate::cli) fn next_block(&mut self) -> Result<Option<Arc<Block>>, Failure> {
+        let Some(block) = self.next_line()? else {
+            self.is_over = true;
+            let Some(announced) = self.announced.filter(|height| *height != self.height) else { return Ok(None) };
+            let (name, line, here) = (self.name(), self.line + 1, self.height);
+            return Err(Failure::damage(format!(
+                "{name}, line {line}: the file ends after block {here}, its first line says {announced}: it was cut"
+            )));
+        };
+        if let Some(height) = self.announced.filter(|height| *height == self.height) {
+            return Err(self.damage(&format!("the first line says that block {height} is the last")));
+        }
+        let block = block.block().map_err(|what| self.damage(&what))?;
+        if let Some(Change::Restore(restoration)) = block.change() {
+            if restoration.earlier != self.cluster {
+                return Err(self.damage(&format!("block {} restores another bank", block.height())));
+            }
+            self.cluster = block.hash();
+        }
+        self.height = block.height();
+        Ok(Some(Arc::new(block)))
+    }
+
+    fn next_line(&mut self) -> Result<Option<BlockLine>, Failure> {
+        let mut blank = None;
+        while !self.is_over
+            && let Some(line) = self.lines.next()?
+        {
+            self.line = line.text.number();
             // Editors may leave blank lines at the end. A blank line before a block stands for a lost line.
             if line.text.is_blank() {
                 blank = blank.or_else(|| Some(line.damage("this is not a block: it is blank")));
@@ -64,32 +162,21 @@ impl Archive {
                 return Err(damage);
             }
             // `paxbank export --follow` may still be writing the last line.
-            if announced.is_none() && !line.text.is_ended() {
-                break;
-            }
-            let block: BlockLine = line.parse("a block")?;
-            if let Some(height) = announced.filter(|height| replay.height() == *height) {
-                return Err(line.damage(&format!("the first line says that block {height} is the last")));
-            }
-            let block = Arc::new(block.block().map_err(|what| line.damage(&what))?);
-            replay.advance(&block).map_err(|what| line.damage(&format!("block {}: {what}", block.height())))?;
-            entries += block.entry_count();
-            each(&genesis, &block).map_err(|what| line.damage(&what))?;
+            self.has_torn_end = self.announced.is_none() && !line.text.is_ended();
+            return (!self.has_torn_end).then(|| line.parse("a block")).transpose();
         }
-        if let Some(announced) = announced.filter(|height| replay.height() != *height) {
-            let here = replay.height();
-            return Err(Failure::damage(format!(
-                "{name}, line {}: the file ends after block {here}, its first line says {announced}: it was cut",
-                last + 1
-            )));
-        }
-        Ok(Self { genesis, replay, entries })
+        Ok(None)
+    }
+
+    /// Returns the failure for a fault in the line that was read last.
+    pub(super) fn damage(&self, what: &str) -> Failure {
+        Failure::damage(format!("{}, line {}: {what}", self.name(), self.line))
     }
 }
 
 /// A reader that keeps only the current line of a file in memory.
-struct FileLines<'a, R> {
-    name: &'a str,
+struct FileLines<R> {
+    name: String,
     text: TextReader<R>,
 }
 
@@ -99,10 +186,10 @@ struct FileLine<'a> {
     text: TextLine<'a>,
 }
 
-impl<R: BufRead> FileLines<'_, R> {
+impl<R: BufRead> FileLines<R> {
     /// Reads and verifies the first line. Returns the genesis, and the height of the last block unless the file grows.
     fn read_genesis(&mut self) -> Result<(Genesis, Option<Height>), Failure> {
-        let name = self.name;
+        let name = self.name.clone();
         let Some(header) = self.next()? else {
             return Err(Failure::usage(format!("{name} is empty; give a file that paxbank export wrote")));
         };
@@ -114,7 +201,7 @@ impl<R: BufRead> FileLines<'_, R> {
 
     /// Returns the next line, or `None` at the end of the file.
     fn next(&mut self) -> Result<Option<FileLine<'_>>, Failure> {
-        let name = self.name;
+        let name = &self.name;
         let wrong = |error: TextError| match error.fault {
             TextFault::TooLong(_) if error.line > 1 => Failure::damage(format!("{name}, {error}")),
             // The user gave a wrong file, or the disk failed.

@@ -3,7 +3,7 @@
 mod follow;
 
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::{BufWriter, Seek as _, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Output, Report, remark, say};
 use crate::client::json::export::{block_line, genesis_line};
 use crate::client::{Client, State, Status, StatusReport};
-use crate::ledger::{Genesis, LEVEL_FIRST, Replay};
+use crate::ledger::{Genesis, LEVEL_FIRST, Lineage, Replay};
 use crate::store::durable::sync_name;
 use crate::types::Height;
 use follow::GrowingFile;
@@ -191,11 +191,12 @@ fn block_unavailable(height: Height) -> Failure {
 impl ExportedChain {
     fn report(&self, file: &Path) -> Report {
         let Self { replay, genesis, entries, unsettled } = self;
+        let cluster = replay.bank().members().lineage().map_or(genesis.id(), Lineage::cluster);
         let (height, tip) = (replay.height(), replay.tip());
         let (shown, missing) = (file.display(), unsettled.lines());
         let human = format!("{shown}: {height} blocks with {entries} entries, tip {}{missing}", tip.short());
         let json = json!({
-            "file": file.display().to_string(), "cluster": genesis.id(), "height": height, "tip": tip,
+            "file": file.display().to_string(), "cluster": cluster, "height": height, "tip": tip,
             "entries": entries, "unsettled": unsettled.json(),
         });
         Report { human, json }
@@ -203,7 +204,7 @@ impl ExportedChain {
 }
 
 /// A file that gets its final name when it is complete. An incomplete file is deleted.
-struct PartialFile<'a> {
+pub(super) struct PartialFile<'a> {
     file: &'a Path,
     force: bool,
     partial: PathBuf,
@@ -211,7 +212,7 @@ struct PartialFile<'a> {
 }
 
 impl<'a> PartialFile<'a> {
-    fn new(file: &'a Path, force: bool) -> Result<Self, Failure> {
+    pub(super) fn new(file: &'a Path, force: bool) -> Result<Self, Failure> {
         let shown = file.display();
         let Some(name) = file.file_name().filter(|_| !file.is_dir()) else {
             return Err(Failure::usage(format!("{shown} is a directory; give the name of a file in it")));
@@ -225,11 +226,17 @@ impl<'a> PartialFile<'a> {
         Ok(Self { file, force, partial, writer: BufWriter::new(created) })
     }
 
-    fn line(&mut self, line: &str) -> Result<(), Failure> {
+    pub(super) fn line(&mut self, line: &str) -> Result<(), Failure> {
         writeln!(self.writer, "{line}").map_err(|error| write_error(self.file, &error))
     }
 
-    fn finish(mut self) -> Result<(), Failure> {
+    /// Writes `text` over the first bytes of the file. No line may follow.
+    pub(super) fn overwrite_start(&mut self, text: &str) -> Result<(), Failure> {
+        let written = self.writer.rewind().and_then(|()| self.writer.write_all(text.as_bytes()));
+        written.map_err(|error| write_error(self.file, &error))
+    }
+
+    pub(super) fn finish(mut self) -> Result<(), Failure> {
         // Another process may have created the file meanwhile.
         check_destination(self.file, self.force)?;
         let on_disk = self.writer.flush().and_then(|()| self.writer.get_ref().sync_all());

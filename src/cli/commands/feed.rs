@@ -7,9 +7,10 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use crate::cli::Failure;
+use super::forks::{beyond_fork, successor};
+use crate::cli::{Failure, remark};
 use crate::client::{Client, ClientError, NodeError, State};
-use crate::ledger::Block;
+use crate::ledger::{Block, Lineage};
 use crate::types::{Hash, Height, NodeId};
 
 /// Time limit for the node that answered last, before the others are asked.
@@ -97,16 +98,47 @@ impl ChainFollower {
         within: Duration,
     ) -> Result<Vec<Arc<Block>>, FollowError> {
         let mut pages = self.client.chain(node, self.next, to, within);
-        let page = pages.next().await.map_err(FollowError::of)?;
-        self.node = pages.node();
-        Ok(page.unwrap_or_default())
+        match pages.next().await {
+            Ok(page) => {
+                self.node = pages.node();
+                Ok(page.unwrap_or_default())
+            }
+            Err(error) => self.follow_restored(error).await.map(|()| Vec::new()),
+        }
+    }
+
+    /// Goes on with the restored bank, if that is the cause of `error`, and it has all blocks so far (B6).
+    async fn follow_restored(&mut self, error: ClientError) -> Result<(), FollowError> {
+        if let Some(NodeError::WrongCluster { found, .. }) = error.node_error().as_deref()
+            && self.lineage().is_some_and(|lineage| lineage.fork_of(*found).is_some())
+        {
+            // A node of the lost bank was switched on.
+            return Err(FollowError::Transient(error));
+        }
+        let Some((client, fork)) = successor(&self.client, &error).await else { return Err(FollowError::of(error)) };
+        let passed = Height(self.next.0.saturating_sub(1));
+        if passed > fork {
+            let advice =
+                format!("Check those payments, and then follow from block {} on, with a new file", fork.next());
+            return Err(FollowError::Permanent(beyond_fork("This command", passed, fork, &advice)));
+        }
+        remark(format_args!("the bank was restored after block {fork}; going on with block {}", self.next));
+        *self = Self::new(client, self.next, self.tip);
+        Ok(())
+    }
+
+    /// Returns the cluster ids of the bank that is followed, or `None` until a node has answered.
+    pub(super) fn lineage(&self) -> Option<Lineage> {
+        self.client.lineage()
     }
 
     /// Accepts `block` as the next one. Fails if its parent is another block than the last one: then there are two
     /// histories.
     pub(super) fn step(&mut self, block: &Block) -> Result<(), Failure> {
         let height = block.height();
-        if let Some(tip) = self.tip.filter(|tip| *tip != block.parent()) {
+        // Each node that sends blocks has told its earlier cluster ids.
+        let tip = if height == Height(1) { self.lineage().map(|lineage| lineage.genesis()) } else { self.tip };
+        if let Some(tip) = tip.filter(|tip| *tip != block.parent()) {
             let node = self.node.map_or_else(|| "a node".to_owned(), |node| format!("node {node}"));
             return Err(Failure::damage(format!(
                 "block {height} of {node} does not follow on the one before: its parent is {}, and that one has the \
@@ -147,8 +179,10 @@ impl FollowError {
             }
             Some(NodeError::WrongCluster { .. }) => {
                 let failure = Failure::from(error);
-                let message =
-                    format!("{}. A bank that was restored is a new one, with a chain of its own", failure.message);
+                let message = format!(
+                    "{}. A bank that was restored without --continue is a new one, with a chain of its own",
+                    failure.message
+                );
                 Self::Permanent(Failure { message, ..failure })
             }
             _ if matches!(error, ClientError::NoNode(_) | ClientError::Late(_)) => Self::Transient(error),

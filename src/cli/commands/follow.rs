@@ -25,7 +25,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, count, remark, say};
 use crate::client::Client;
 use crate::client::render::block_json;
-use crate::ledger::Block;
+use crate::ledger::{Block, Lineage};
 use crate::types::Height;
 
 const EXAMPLES: &str = "Examples:
@@ -98,6 +98,15 @@ enum Destination {
 }
 
 impl Destination {
+    /// Fails unless the position is valid in this bank, which may have been restored since the last block.
+    fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), Failure> {
+        match self {
+            Self::BlockLines => Ok(()),
+            Self::PaymentLines(lines) => lines.position.move_to_bank(lineage),
+            Self::Webhook(webhook) => webhook.position.move_to_bank(lineage),
+        }
+    }
+
     /// Fails if the position comes from a block after `end`, the last block that any node has.
     fn check_end(&self, end: Height) -> Result<(), Failure> {
         match self {
@@ -157,6 +166,7 @@ impl Follow {
             if std::mem::replace(&mut is_disconnected, false) {
                 remark(format_args!("resuming with block {}", feed.next()));
             }
+            feed.lineage().map_or(Ok(()), |lineage| destination.move_to_bank(&lineage))?;
             if blocks.is_empty() {
                 if let Some(end) = feed.certain_end() {
                     destination.check_end(end)?;
@@ -164,8 +174,8 @@ impl Follow {
                 if let Some(end) = feed.end().filter(|end| end.next() < first && !is_wait_reported) {
                     is_wait_reported = true;
                     remark(format_args!(
-                        "waiting for block {first}: the chain ends with block {end}. If the bank was restored, its blocks are counted \
-                         anew: --from 1"
+                        "waiting for block {first}: the chain ends with block {end}. If the bank was restored without \
+                         --continue, its blocks are counted anew: --from 1"
                     ));
                 }
                 sleep(pause).await;
@@ -190,12 +200,8 @@ impl Follow {
         let (next, tip, first) = match resumed.or(self.from.map(NonZeroU64::get)) {
             Some(first) => {
                 client.nodes(START_WITHIN).await?;
-                // Reading begins with the parent of the first block, to check that the two belong together. The parent
-                // of block 1 is the genesis, whose hash is the cluster id.
-                match first {
-                    1 => (Height(1), client.cluster(), Height(1)),
-                    first => (Height(first - 1), None, Height(first)),
-                }
+                // Reading begins with the parent of the first block, to check that the two belong together.
+                (Height((first - 1).max(1)), None, Height(first))
             }
             None => {
                 let report = client.status().await?;
@@ -208,8 +214,7 @@ impl Follow {
         let destination = match (setup, lines) {
             (Some(setup), _) => Destination::Webhook(Box::new(setup.begin(&client, first, tip).await?)),
             (None, Some(lines)) => {
-                let bank = client.cluster().expect("a node has answered");
-                Destination::PaymentLines(Box::new(lines.begin(bank, (first, tip), &self.webhook.accounts)?))
+                Destination::PaymentLines(Box::new(lines.begin(&client, (first, tip), &self.webhook.accounts).await?))
             }
             (None, None) => Destination::BlockLines,
         };

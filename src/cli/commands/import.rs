@@ -9,6 +9,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::archive::Archive;
+use super::forks::successor;
 use super::run::shown;
 use super::verify::VerifyError;
 use super::{DeadlineArgs, NodesArgs};
@@ -24,8 +25,7 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 The whole file is computed again: the bank's id, every hash, every parent, every state, every entry, and that no money
-is made or lost. No command imports a chain into a store: a store also holds the votes and the log of its node, so a
-store built from a chain alone counts as a lost disk.
+is made or lost. This command writes nothing: paxbank restore --continue brings a lost bank back from the file.
 
 Exit status: 0 intact, and with --compare no node that answered holds another block; 2 wrong use, or another bank;
 3 no node reachable to compare with; 5 the file is damaged (the first fault is named by its line), or a node holds
@@ -80,9 +80,16 @@ impl Import {
     }
 
     async fn compare(&self, archive: &Archive) -> Result<Compared, Failure> {
-        let options = ClientOptions { cluster: Some(archive.genesis.id()), ..ClientOptions::default() };
-        let client = self.nodes.client_with(options)?;
-        let (geneses, missing) = client.geneses(self.deadline.deadline).await?;
+        let options = ClientOptions { cluster: Some(archive.genesis.cluster()), ..ClientOptions::default() };
+        let mut client = self.nodes.client_with(options)?;
+        let mut answers = client.geneses(self.deadline.deadline).await;
+        if let Err(error) = &answers
+            && let Some((restored, _)) = successor(&client, error).await
+        {
+            client = restored;
+            answers = client.geneses(self.deadline.deadline).await;
+        }
+        let (geneses, missing) = answers?;
         let mut compared = Compared::default();
         for (node, error) in missing {
             compared.missed(node, error)?;
@@ -162,7 +169,7 @@ fn finished(name: &str, archive: &Archive, compared: Option<&Compared>) -> Finis
     let Archive { genesis, replay, entries, .. } = archive;
     let bank = replay.bank();
     bank.units().speak();
-    let (height, tip, id) = (bank.height(), bank.tip(), genesis.id());
+    let (height, tip, id) = (bank.height(), bank.tip(), genesis.cluster());
     let mut lines = vec![
         format!("{name}: intact, {height} blocks with {entries} entries, tip {}", tip.short()),
         format!("bank {id}"),

@@ -22,6 +22,7 @@ mod export;
 mod feed;
 mod find;
 mod follow;
+mod forks;
 mod hold;
 mod import;
 mod listing;
@@ -40,6 +41,7 @@ mod state;
 mod statement;
 mod status;
 mod supply;
+mod survivors;
 mod transfer;
 mod unit;
 mod unsettled;
@@ -54,6 +56,7 @@ use clap::{Args, Subcommand, ValueEnum};
 
 pub(super) use shell::converse;
 
+pub(super) use self::restore::{ChainProgress, RestoredFile};
 use super::{Failure, Finished, Output, remark};
 use crate::client::{Client, ClientError, ClientOptions};
 use crate::ledger::{AccountState, Wait};
@@ -159,7 +162,7 @@ impl BankCommand {
                 Self::Shell(command) => command.run(output).await,
                 Self::Export(command) => command.run(output).await,
                 Self::Import(command) => command.run().await,
-                Self::Restore(command) => command.run(),
+                Self::Restore(command) => command.run().await,
                 Self::CheckHistory(command) => command.run().await,
                 Self::Doctor(command) => command.run().await,
             }

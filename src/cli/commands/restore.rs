@@ -1,4 +1,10 @@
-//! `paxbank restore`: creates the genesis of a new bank from exports and stores of a lost one.
+//! `paxbank restore`: continues a lost bank from its exports and stores, or creates the genesis of a new one.
+
+mod continuing;
+mod file;
+mod progress;
+mod report;
+mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -9,10 +15,13 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 
+pub(in crate::cli) use self::file::RestoredFile;
+pub(in crate::cli) use self::progress::ChainProgress;
 use super::again::{hold_command, repay_command};
 use super::archive::Archive;
 use crate::cli::check::audits;
 use crate::cli::files::genesis_file::beginning;
+use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, RedisLogin, Report};
 use crate::client::render::{entry_text, set_totals};
 use crate::ledger::restore::{Restored, SurvivingLog};
@@ -24,33 +33,48 @@ use crate::types::{AccountId, Hash, NodeId, Seq};
 use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
-  paxbank restore bank.jsonl --out genesis.toml                 an export
-  paxbank restore redb:a redb:copy-of-b --out genesis.toml      copies of stores, of different moments
+  paxbank restore bank.jsonl redb:store-of-c --continue --voters A,B,C --out restored.jsonl
+  paxbank node --restored restored.jsonl --id A ...             at each voter, with an empty store
+  paxbank restore bank.jsonl --out genesis.toml                 only the balances, for a new bank
   paxbank node --genesis genesis.toml --id A ...                at every node, with an empty store";
 
 const NOTES: &str = "\
 Use this only if a majority of the stores is lost; otherwise, paxbank members replace brings back a single one. The
-new bank starts from the longest chain, plus the later approvals in the newest store of each node. The file lists what
-is missing.
+result has the longest chain, plus the later approvals in the newest store of each node. The command lists what is
+missing.
 
-The new bank knows no id and no reference of the old one: a payment that is sent again is made again. It has no holds
-and no debts, and all its accounts are open: the file lists the commands that hold money, collect debts, and freeze and
-close accounts, as before.
+With --continue the bank keeps its history: heights, ids, references, refunds, holds, frozen and closed accounts, debts,
+units and statements. It gets a new cluster id, so its nodes and those of the lost bank reject each other. No source is
+changed: stores are read from temporary copies, which need room beside --out.
 
-Exit status: 0 written, 2 wrong use, or the sources are of different banks, 5 a source is damaged, or two differ.";
+Without --continue the new bank knows no id and no reference of the old one: a payment that is sent again is made again.
+It has no holds and no debts, and all its accounts are open: the file lists the commands that hold money, collect debts,
+and freeze and close accounts, as before.
 
-/// Creates the genesis file of a new bank from exports and stores of a lost one.
+Exit status: 0 written, 2 wrong use, or the sources are of different banks, 5 a source is damaged, or two differ, 130
+interrupted.";
+
+/// Brings a lost bank back from its exports and stores.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Restore {
     /// An exported chain, or stores that no node uses: redb:DIR, redis://HOST:PORT/DATABASE or unix:SOCKET.
     #[arg(required = true, value_name = "SOURCE")]
     sources: Vec<String>,
-    /// The genesis file to write.
+    /// The file to write: an export for paxbank node --restored with --continue, and otherwise a genesis file.
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
-    /// An additional node for the new bank. Required if the old bank has an even number of nodes.
-    #[arg(long, value_name = "NODE")]
+    /// Keep the whole history of the bank, and not only its balances.
+    #[arg(long = "continue", id = "continue", requires = "voters")]
+    continues: bool,
+    /// The nodes that start first and vote, separated by commas: 1, 3, 5 or 7 nodes of the bank.
+    #[arg(long, value_name = "NODES", value_delimiter = ',', requires = "continue")]
+    voters: Vec<NodeId>,
+    /// A directory with the archives of nodes whose blocks were moved out of a Redis. May be repeated.
+    #[arg(long = "archive", value_name = "DIR", requires = "continue")]
+    archives: Vec<PathBuf>,
+    /// An additional node for the new bank. Required without --continue if the old bank has an even number of nodes.
+    #[arg(long, value_name = "NODE", conflicts_with = "continue")]
     with: Option<NodeId>,
     #[command(flatten)]
     redis: RedisLogin,
@@ -78,13 +102,26 @@ impl RestoreSource {
 }
 
 impl Restore {
-    pub(super) fn run(self) -> Result<Finished, Failure> {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        match self.continues {
+            true => Ok(unless_interrupted(self.continue_chain(), "nothing was written").await?.into()),
+            false => self.keep_balances(),
+        }
+    }
+
+    /// Returns the address of a source, or `None` if the source is a file.
+    fn store_address(&self, name: &str) -> Result<Option<StoreAddress>, Failure> {
+        if !["redb:", "redis:", "rediss:", "unix:"].iter().any(|scheme| name.starts_with(scheme)) {
+            return Ok(None);
+        }
+        let address: StoreAddress = name.parse().map_err(|error| Failure::usage(format!("{error}")))?;
+        self.redis.clone().log_in(address).map(Some).map_err(Failure::usage)
+    }
+
+    fn keep_balances(self) -> Result<Finished, Failure> {
         let mut sources = Vec::new();
         for name in &self.sources {
-            let is_store = ["redb:", "redis:", "rediss:", "unix:"].iter().any(|scheme| name.starts_with(scheme));
-            if is_store {
-                let address: StoreAddress = name.parse().map_err(|error| Failure::usage(format!("{error}")))?;
-                let address = self.redis.clone().log_in(address).map_err(Failure::usage)?;
+            if let Some(address) = self.store_address(name)? {
                 sources.extend(audits(address)?.into_iter().map(|audit| RestoreSource::of_store(name, audit)));
             } else {
                 let file = File::open(name).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
@@ -145,7 +182,7 @@ fn restore(sources: &[RestoreSource], bank: &Bank) -> Restored {
 fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
     let mut remarks = vec![format!(
         "It continues the bank {}, after its block {} ({}).",
-        longest.genesis.id(),
+        longest.genesis.cluster(),
         longest.bank.height(),
         longest.bank.tip()
     )];
@@ -225,7 +262,7 @@ fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file:
         remarks(longest, restored).join("\n")
     );
     let mut json = json!({
-        "file": file, "cluster": genesis.id(), "continues": longest.genesis.id(), "height": longest.bank.height(),
+        "file": file, "cluster": genesis.id(), "continues": longest.genesis.cluster(), "height": longest.bank.height(),
         "tip": longest.bank.tip(), "accounts": genesis.opening().len(),
         "added": restored.applied_count(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
         "behind": restored.behind,

@@ -156,7 +156,8 @@ impl ShowConfig {
 
 /// Does the checks that a node does before it listens and opens its store.
 fn check_startup(node: &NodeFlags) -> Result<(), String> {
-    let checked = node.check_addresses().and_then(|()| node.bank()).and_then(|_| node.store());
+    let checked =
+        node.check_addresses().and_then(|()| node.peers()).and_then(|_| node.origin()).and_then(|_| node.store());
     let checked = checked.and_then(|store| node.check_access().and_then(|()| node.check_http()).map(|()| store));
     node.redis.log_in(checked.map_err(|failure| failure.message)?).map(drop)
 }

@@ -12,7 +12,7 @@ use crate::cli::files::genesis_file;
 use crate::cli::redis_login::RedisLogin;
 use crate::ledger::{Float, Genesis};
 use crate::store::StoreAddress;
-use crate::types::{Amount, NodeId, UnitWord};
+use crate::types::{Amount, Hash, NodeId, UnitWord};
 
 pub(in crate::cli) const EXAMPLES: &str = "Examples:
   A node whose flags are in a file (docs/configuration.md has one):
@@ -101,6 +101,14 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long = "advance", id = "advance", value_name = "FLOAT=LIMIT", env = "PAXBANK_NODE_ADVANCE",
           value_delimiter = ',', value_parser = float)]
     pub floats: Vec<Float>,
+    /// The file that paxbank restore --continue wrote. The node belongs to that bank, and loads the file into an empty
+    /// store. Takes the place of --genesis, --opening and --founders.
+    #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_RESTORED", hide_short_help = true)]
+    pub restored: Option<PathBuf>,
+    /// The cluster id of a restored bank, for a node without its file. With an empty store, the node also needs the
+    /// --genesis, --opening and --founders of the lost bank.
+    #[arg(long, value_name = "ID", env = "PAXBANK_NODE_BANK", hide_short_help = true)]
+    pub bank: Option<Hash>,
     /// For the first start of a bank: do not wait for these nodes, separated by commas, which never started and never
     /// took part in the bank. Without names, it excuses only so few nodes that they and this node alone cannot have
     /// settled anything.
@@ -213,7 +221,8 @@ impl NodeFlags {
         }
     }
 
-    fn peers(&self) -> Result<BTreeMap<NodeId, String>, Failure> {
+    /// Returns the addresses of the peers.
+    pub(in crate::cli) fn peers(&self) -> Result<BTreeMap<NodeId, String>, Failure> {
         let mut peers = BTreeMap::new();
         for (name, at) in &self.peers {
             if *name != self.id && *at == self.peer_listen {
@@ -235,8 +244,8 @@ impl NodeFlags {
         Ok(peers)
     }
 
-    /// Returns the genesis of the bank, and the addresses of the peers.
-    pub(in crate::cli) fn bank(&self) -> Result<(Genesis, BTreeMap<NodeId, String>), Failure> {
+    /// Returns the genesis of the bank.
+    pub(super) fn genesis(&self) -> Result<Genesis, Failure> {
         let peers = self.peers()?;
         let named: BTreeSet<NodeId> = peers.keys().copied().chain([self.id]).collect();
         let nodes = if self.founders.is_empty() { named } else { self.founders.iter().copied().collect() };
@@ -259,15 +268,26 @@ impl NodeFlags {
                 Genesis::with_equal_openings(nodes, self.opening).map_err(wrong)?
             }
         };
-        if let Excused::These(names) = &self.force_admission {
-            check_excused(names, &genesis, self.id)?;
-        }
+        self.check_excused(genesis.nodes())?;
         self.check_floats(&genesis)?;
-        Ok((genesis, peers))
+        Ok(genesis)
+    }
+
+    /// Checks that a majority of the founders is left without the nodes that are excused by name.
+    pub(super) fn check_excused(&self, founders: &BTreeSet<NodeId>) -> Result<(), Failure> {
+        let names = self.never_came();
+        let wrong = |what: String| Err(Failure::usage(format!("--force-admission names {what}")));
+        if let Some(stranger) = names.iter().find(|name| **name == self.id || !founders.contains(name)) {
+            return wrong(format!("{stranger}, which is not another founder of the bank"));
+        }
+        match names.len() > founders.len() / 2 {
+            true => wrong("so many nodes that no majority is left, and a bank settles nothing without one".to_owned()),
+            false => Ok(()),
+        }
     }
 
     /// Checks the floats as far as the genesis allows. Later blocks may open them, and name their units.
-    fn check_floats(&self, genesis: &Genesis) -> Result<(), Failure> {
+    pub(super) fn check_floats(&self, genesis: &Genesis) -> Result<(), Failure> {
         for (index, float) in self.floats.iter().enumerate() {
             let (account, units, id) = (float.account(), genesis.units(), self.id);
             let wrong = |why: String| Err(Failure::usage(format!("--advance {float}: {why}")));
@@ -294,17 +314,6 @@ impl NodeFlags {
             Excused::These(names) => names.clone(),
             Excused::Nobody | Excused::Few => BTreeSet::new(),
         }
-    }
-}
-
-fn check_excused(names: &BTreeSet<NodeId>, genesis: &Genesis, id: NodeId) -> Result<(), Failure> {
-    let wrong = |what: String| Err(Failure::usage(format!("--force-admission names {what}")));
-    if let Some(stranger) = names.iter().find(|name| **name == id || !genesis.nodes().contains(name)) {
-        return wrong(format!("{stranger}, which is not another founder of the bank"));
-    }
-    match names.len() + genesis.majority() > genesis.nodes().len() {
-        true => wrong("so many nodes that no majority is left, and a bank settles nothing without one".to_owned()),
-        false => Ok(()),
     }
 }
 

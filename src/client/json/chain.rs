@@ -88,6 +88,18 @@ pub(crate) struct Removed {
     heir: NodeId,
 }
 
+/// A lost bank that continues. The hash of this block is its new cluster id.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
+pub(crate) struct Restored {
+    /// The cluster id of the lost bank.
+    earlier: Hash,
+    /// The last block that both banks have. The lost one may have had other blocks above it.
+    fork: Height,
+    /// The nodes that vote from the next block on.
+    voters: Vec<NodeId>,
+}
+
 /// Money that was created on an account.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema))]
@@ -136,6 +148,9 @@ pub(crate) struct BlockJson {
     /// The voters from this block on, if the block names them.
     #[serde(skip_serializing_if = "Option::is_none")]
     voters: Option<Vec<NodeId>>,
+    /// Present if this block restores a lost bank.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restored: Option<Restored>,
     /// The currency unit from this block on.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
@@ -159,8 +174,12 @@ impl BlockJson {
     pub(crate) fn with_first(block: &ledger::Block, most: usize) -> Self {
         let entry = |(entry, time_ms, details)| EntryJson::new(&entry, time_ms, details);
         let (mut level, mut replaced, mut added, mut removed, mut unit, mut supplied) = Default::default();
-        let (mut further_units, mut voters) = (Vec::new(), None);
+        let (mut further_units, mut voters, mut restored) = (Vec::new(), None, None);
         match block.change() {
+            Some(Change::Restore(change)) => {
+                let voters = change.voters.iter().copied().collect();
+                restored = Some(Restored { earlier: change.earlier, fork: change.fork, voters });
+            }
             Some(Change::Level(raised)) => level = Some(*raised),
             Some(Change::Replace(change)) => {
                 replaced = Some(NewStore { node: change.node, store: change.incarnation.to_string() });
@@ -190,6 +209,7 @@ impl BlockJson {
             added,
             removed,
             voters,
+            restored,
             unit,
             further_units,
             supplied,
@@ -211,8 +231,22 @@ impl From<&Genesis> for BlockJson {
 impl BlockJson {
     /// Returns block 0 of the bank with this id.
     pub(crate) fn first(hash: Hash) -> Self {
-        let (level, replaced, added, removed, voters, unit, further_units, supplied) = Default::default();
+        let (level, replaced, added, removed, voters, restored, unit, further_units, supplied) = Default::default();
         let (height, parent, entries) = (Height(0), Hash::ZERO, Vec::new());
-        Self { height, hash, parent, entries, level, replaced, added, removed, voters, unit, further_units, supplied }
+        Self {
+            height,
+            hash,
+            parent,
+            entries,
+            level,
+            replaced,
+            added,
+            removed,
+            voters,
+            restored,
+            unit,
+            further_units,
+            supplied,
+        }
     }
 }

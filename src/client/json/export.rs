@@ -8,7 +8,7 @@ use super::fields::ActionFields;
 use crate::ledger::level::{LEVELS, versions_of};
 use crate::ledger::{
     AccountState, Addition, Block, BlockError, Change, DebtMark, Details, Election, Entry, Extras, Genesis,
-    LEVEL_NEWEST, Operation, Removal, Replacement, Run, Supply,
+    LEVEL_NEWEST, Operation, Removal, Replacement, Restoration, Run, Supply,
 };
 use crate::types::{
     AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit, UnitTable,
@@ -56,6 +56,9 @@ pub(crate) struct BlockLine {
     /// The new voters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     voters: Option<VotersLine>,
+    /// End of all stores of a lost bank.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restore: Option<RestoreLine>,
     /// New unit of the bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unit: Option<Unit>,
@@ -66,6 +69,18 @@ pub(crate) struct BlockLine {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     supply: Option<SupplyLine>,
     entries: Vec<EntryLine>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RestoreLine {
+    earlier: Hash,
+    fork: Height,
+    nodes: BTreeSet<NodeId>,
+    voters: BTreeSet<NodeId>,
+    horizon: TransferId,
+    /// Written like the id of a store, because many programs round long numbers.
+    random: StoreId,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -185,6 +200,7 @@ pub(crate) fn block_line(block: &Block) -> String {
         add,
         remove,
         voters,
+        restore: None,
         unit,
         further_unit,
         supply,
@@ -317,6 +333,11 @@ impl BlockLine {
             Change::Remove(Removal { node, heir, horizon, ref known }) => {
                 self.remove = Some(RemoveLine { node, heir, horizon, known: store_ids(known) });
             }
+            Change::Restore(ref restoration) => {
+                let Restoration { earlier, fork, nodes, voters, horizon, random } = restoration.clone();
+                let random = StoreId(Incarnation(random));
+                self.restore = Some(RestoreLine { earlier, fork, nodes, voters, horizon, random });
+            }
             Change::Unit(unit) => self.unit = Some(unit),
             Change::FurtherUnit(further) => self.further_unit = Some(further),
             Change::Supply(Supply { id, to, before, after }) => {
@@ -331,7 +352,12 @@ impl BlockLine {
         let voters = |line: &VotersLine| Election::new(line.nodes.clone(), stores(&line.known));
         let remove = |line: &RemoveLine| Removal::new(line.node, line.heir, line.horizon, stores(&line.known));
         let supply = |line: &SupplyLine| Supply::new(line.id, line.to, [line.before, line.after]);
+        let restore = |line: &RestoreLine| {
+            let RestoreLine { earlier, fork, horizon, random: StoreId(Incarnation(random)), .. } = *line;
+            Restoration { earlier, fork, nodes: line.nodes.clone(), voters: line.voters.clone(), horizon, random }
+        };
         let changes = [
+            self.restore.as_ref().map(restore).map(Change::Restore),
             self.level.map(Change::Level),
             self.replace.as_ref().map(replace).map(Change::Replace),
             self.add.as_ref().map(add).map(Change::Add),

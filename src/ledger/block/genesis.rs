@@ -8,7 +8,7 @@ use crate::ledger::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_UN
 use crate::ledger::totals::Totals;
 use crate::types::{AccountId, Amount, FurtherUnit, Hash, Hasher, NodeId, Unit, UnitTable};
 
-/// The beginning of a bank: its nodes and opening balances. Its hash is the cluster id.
+/// The beginning of a bank: its nodes and opening balances. Its hash is the cluster id, until a restore.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "GenesisRecord", into = "GenesisRecord")]
 pub struct Genesis {
@@ -16,6 +16,8 @@ pub struct Genesis {
     opening: BTreeMap<AccountId, Amount>,
     totals: Totals,
     id: Hash,
+    /// The hash of the last restore block, or else `id`. It is no part of the encoded genesis.
+    cluster: Hash,
 }
 
 /// Why a bank cannot begin with these nodes and balances.
@@ -77,7 +79,7 @@ impl Genesis {
         }
         let totals = Totals::count(units.sorted(), &opening).ok_or(GenesisError::TotalTooLarge)?;
         let id = Self::hash(&nodes, &opening, totals.units());
-        Ok(Self { nodes, opening, totals, id })
+        Ok(Self { nodes, opening, totals, id, cluster: id })
     }
 
     /// Sets the bank's own unit. Without effect if a further unit has that name.
@@ -86,7 +88,7 @@ impl Genesis {
         let further: Vec<_> = self.totals.further().collect();
         let Ok(totals) = Totals::stated((unit, self.total()), &further) else { return self };
         let id = Self::hash(&self.nodes, &self.opening, totals.units());
-        Self { totals, id, ..self }
+        Self { totals, id, cluster: id, ..self }
     }
 
     /// Creates the genesis of a bank where each node has one account, all with the same opening balance.
@@ -141,9 +143,20 @@ impl Genesis {
         self.nodes.len() / 2 + 1
     }
 
-    /// Returns the cluster id. It is also the parent hash of block 1.
+    /// Returns the hash of the genesis: the first cluster id, and the parent hash of block 1.
     pub fn id(&self) -> Hash {
         self.id
+    }
+
+    /// Returns this genesis for the nodes and stores of the restored bank with the id `cluster` (B2).
+    #[must_use]
+    pub fn restored_as(&self, cluster: Hash) -> Self {
+        Self { cluster, ..self.clone() }
+    }
+
+    /// Returns the id by which nodes, stores and clients recognize the bank; see [`Genesis::restored_as`].
+    pub fn cluster(&self) -> Hash {
+        self.cluster
     }
 
     fn hash(nodes: &BTreeSet<NodeId>, opening: &BTreeMap<AccountId, Amount>, units: &UnitTable) -> Hash {

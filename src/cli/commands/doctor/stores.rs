@@ -56,7 +56,7 @@ fn check_redb_file(path: &Path, findings: &mut CheckResults) {
         Ok(audit) => {
             let bank = &audit.home.bank;
             let message =
-                format!("intact, node {} of bank {}, height {}", audit.node, audit.genesis.id(), bank.height());
+                format!("intact, node {} of bank {}, height {}", audit.node, audit.genesis.cluster(), bank.height());
             findings.ok(&subject, message);
             let named = RedbStore::open(path).and_then(|mut store| opened_by_clients(&mut store, &audit));
             for account in named.unwrap_or_default() {

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::super::archive::Archive;
 use super::super::feed::{ChainFollower, FollowError};
+use super::super::forks::{beyond_fork, lineage_for};
 use super::write_error;
 use crate::cli::{Failure, remark};
 use crate::client::Client;
@@ -59,14 +60,7 @@ impl<'a> GrowingFile<'a> {
         }
         let shown = path.display().to_string();
         let archive = Archive::read(&shown, BufReader::new(&growing.file))?;
-        if archive.genesis != genesis {
-            return Err(Failure::usage(format!(
-                "{shown} holds the chain of the bank {}, and the nodes are of the bank {}. If this one was restored, it has a chain of its \
-                 own: keep the file, and give another name",
-                archive.genesis.id().short(),
-                genesis.id().short()
-            )));
-        }
+        check_continues(&shown, &archive, client, within).await?;
         (growing.replay, growing.entries) = (archive.replay, archive.entries);
         Ok(growing)
     }
@@ -140,5 +134,28 @@ impl<'a> GrowingFile<'a> {
             lines.push(block_line(block));
         }
         self.write(&lines.join("\n"))
+    }
+}
+
+/// Checks that the file is of the client's bank, or of a lost bank whose blocks the client's bank has kept (B6).
+async fn check_continues(shown: &str, archive: &Archive, client: &Client, within: Duration) -> Result<(), Failure> {
+    let (followed, height) = (archive.genesis.cluster(), archive.replay.height());
+    let lineage = lineage_for(client, followed).await;
+    match lineage.fork_of(followed) {
+        Some(fork) if height > fork => {
+            // The file may have been following the restored bank, and not have reached the restore block.
+            let page = client.chain(None, height, Some(height), within).next().await?.unwrap_or_default();
+            match page.first().is_some_and(|block| block.hash() == archive.replay.tip()) {
+                true => Ok(()),
+                false => Err(beyond_fork(shown, height, fork, "Keep the file, and give another name")),
+            }
+        }
+        None if followed != lineage.cluster() => Err(Failure::usage(format!(
+            "{shown} holds the chain of the bank {}, and the nodes are of the bank {}. If this one was restored \
+             without --continue, it has a chain of its own: keep the file, and give another name",
+            followed.short(),
+            lineage.cluster().short()
+        ))),
+        _ => Ok(()),
     }
 }

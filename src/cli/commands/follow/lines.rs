@@ -10,7 +10,9 @@ use clap::Args;
 
 use super::event::payment_event;
 use super::position::{ChainPosition, PositionFile};
+use crate::cli::commands::forks::beyond_fork;
 use crate::cli::{Failure, say};
+use crate::client::Client;
 use crate::ledger::Block;
 use crate::types::{AccountId, Hash, Height};
 
@@ -64,7 +66,7 @@ pub(super) struct LinesSetup {
 pub(super) struct PaymentLines {
     accounts: Vec<AccountId>,
     file: Option<PositionFile>,
-    position: ChainPosition,
+    pub(super) position: ChainPosition,
     /// The line of `--after`, until its block has been compared with it.
     unchecked: Option<PrintedLine>,
 }
@@ -87,13 +89,13 @@ impl LinesSetup {
     }
 
     /// Begins at the position of an earlier run, or else at the block `first`, whose parent may be known.
-    pub(super) fn begin(
+    pub(super) async fn begin(
         self,
-        bank: Hash,
+        client: &Client,
         (first, parent): (Height, Option<Hash>),
         accounts: &[AccountId],
     ) -> Result<PaymentLines, Failure> {
-        let mut position = ChainPosition::resume(self.stored, bank, first, parent)?;
+        let mut position = ChainPosition::resume(self.stored, client, first, parent).await?;
         if let Some(line) = &self.after {
             (position.entry, position.hash) = ((line.entry as usize).saturating_add(1), None);
         }
@@ -109,7 +111,9 @@ impl PaymentLines {
     /// Fails if the position comes from a block after `end`, the last block that any node has.
     pub(super) fn check_end(&self, end: Height) -> Result<(), Failure> {
         match &self.unchecked {
-            Some(line) if line.height > end => Err(line.is_foreign(&format!("their chain ends with block {end}"))),
+            Some(line) if line.height > end => {
+                Err(line.is_foreign(&self.position, &format!("their chain ends with block {end}")))
+            }
             _ => self.position.check_end(end),
         }
     }
@@ -120,7 +124,7 @@ impl PaymentLines {
         if let Some(line) = self.unchecked.take_if(|line| line.height == block.height())
             && self.position.webhook_id(block, line.entry as usize) != line.text
         {
-            return Err(line.is_foreign(&format!("they have another block {}", line.height)));
+            return Err(line.is_foreign(&self.position, &format!("they have another block {}", line.height)));
         }
         if self.position.reach(block)? {
             for (index, entry) in block.entries().enumerate().skip(self.position.entry) {
@@ -145,10 +149,14 @@ impl PaymentLines {
 }
 
 impl PrintedLine {
-    fn is_foreign(&self, evidence: &str) -> Failure {
+    fn is_foreign(&self, position: &ChainPosition, evidence: &str) -> Failure {
+        if let Some(fork) = position.fork_below(self.height) {
+            let advice = format!("Check those payments, and then leave out --after, and give --from {}", fork.next());
+            return beyond_fork(&format!("The position {}", self.text), self.height, fork, &advice);
+        }
         Failure::usage(format!(
-            "the position {} belongs to another bank than these nodes: {evidence}. A bank that was restored or begun \
-             anew counts its blocks anew: leave out --after, and give --from 1",
+            "the position {} belongs to another bank than these nodes: {evidence}. A bank that was begun anew, or \
+             restored without --continue, counts its blocks anew: leave out --after, and give --from 1",
             self.text
         ))
     }

@@ -11,8 +11,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::cli::Failure;
-use crate::ledger::Block;
+use crate::cli::commands::forks::{beyond_fork, lineage_for};
+use crate::cli::{Failure, remark};
+use crate::client::Client;
+use crate::ledger::{Block, Lineage};
 use crate::store::durable;
 use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::text::printable;
@@ -37,24 +39,51 @@ pub(super) struct ChainPosition {
     pub(super) old_ids_to: Option<Height>,
     /// The `webhook-id` of the entry, if the receiver has failed to accept it.
     pub(super) rejected: Option<String>,
+    /// The cluster ids of the bank, if it was restored.
+    #[serde(skip)]
+    restored: Option<Lineage>,
 }
 
 impl ChainPosition {
-    /// Returns the position of an earlier run, which must have the same cluster id. Without one, returns the beginning
+    /// Returns the position of an earlier run, which must be of the client's bank. Without one, returns the beginning
     /// of the block `first`, with the hash of its parent if that is known.
-    pub(super) fn resume(
+    pub(super) async fn resume(
         stored: Option<Self>,
-        bank: Hash,
-        first: Height,
-        parent: Option<Hash>,
+        client: &Client,
+        height: Height,
+        hash: Option<Hash>,
     ) -> Result<Self, Failure> {
-        match stored {
-            Some(stored) if stored.bank != bank => Err(another_bank(&format!("their cluster id is {}", bank.short()))),
-            Some(stored) => Ok(stored),
-            None => {
-                Ok(Self { bank, height: first, entry: 0, hash: parent, old_ids_to: Some(Height(0)), rejected: None })
+        let (bank, old_ids_to) = (client.cluster().expect("a node has answered"), Some(Height(0)));
+        let mut position =
+            stored.unwrap_or(Self { bank, height, entry: 0, hash, old_ids_to, rejected: None, restored: None });
+        position.move_to_bank(&lineage_for(client, position.bank).await)?;
+        Ok(position)
+    }
+
+    /// Checks that the position is one of this bank, or of a lost bank and not above its fork (B6).
+    pub(super) fn move_to_bank(&mut self, lineage: &Lineage) -> Result<(), Failure> {
+        let (bank, passed) = (lineage.cluster(), self.passed_height());
+        match lineage.fork_of(self.bank) {
+            None if self.bank == bank => {}
+            None => return Err(another_bank(&format!("their cluster id is {}", bank.short()))),
+            Some(fork) if passed > fork => {
+                let advice = format!("Check those payments, and then give a new file, and --from {}", fork.next());
+                return Err(beyond_fork("The position", passed, fork, &advice));
+            }
+            Some(fork) => {
+                remark(format_args!("the bank was restored; the position is not above the fork, block {fork}"))
             }
         }
+        self.bank = bank;
+        if self.restored.as_ref() != Some(lineage) && !lineage.earlier().is_empty() {
+            self.restored = Some(lineage.clone());
+        }
+        Ok(())
+    }
+
+    /// Returns the last fork below a block, if the bank was restored before that.
+    pub(super) fn fork_below(&self, height: Height) -> Option<Height> {
+        self.restored.as_ref()?.earlier().iter().map(|fork| fork.height).rfind(|fork| *fork < height)
     }
 
     /// Fails if the position comes from a block after `end`, the last block that any node has.
@@ -94,15 +123,16 @@ impl ChainPosition {
     /// Returns the `webhook-id` of an entry. Payers choose the ids of payments, so those are not unique.
     pub(super) fn webhook_id(&self, block: &Block, entry: usize) -> String {
         let is_old = self.old_ids_to.is_some_and(|last| block.height() <= last);
-        let hash = if is_old { self.bank } else { block.hash() };
+        let bank = self.restored.as_ref().map_or(self.bank, |lineage| lineage.cluster_at(block.height()));
+        let hash = if is_old { bank } else { block.hash() };
         format!("msg_{:.16}_{}_{entry}", hash.to_string(), block.height())
     }
 }
 
 fn another_bank(evidence: &str) -> Failure {
     Failure::usage(format!(
-        "the file of --position belongs to another bank than these nodes: {evidence}. A bank that was restored or begun \
-         anew counts its blocks anew: give a new file, and --from 1"
+        "the file of --position belongs to another bank than these nodes: {evidence}. A bank that was begun anew, or \
+         restored without --continue, counts its blocks anew: give a new file, and --from 1"
     ))
 }
 
@@ -196,7 +226,20 @@ mod tests {
     fn at(height: u64, entry: usize) -> ChainPosition {
         let (bank, hash, old_ids_to) = (Hash::ZERO, Some(Hash::ZERO), Some(Height(height)));
         let rejected = Some(format!("msg_0123456789abcdef_{height}_{entry}"));
-        ChainPosition { bank, height: Height(height), entry, hash, old_ids_to, rejected }
+        ChainPosition { bank, height: Height(height), entry, hash, old_ids_to, rejected, restored: None }
+    }
+
+    #[test]
+    fn b6_ids_of_release_0_4_0_keep_the_earlier_cluster_id_up_to_the_fork() {
+        use crate::ledger::{Change, Fork};
+        let restored = Hash::from_bytes([0x11; 32]);
+        let lineage = Lineage::new(restored, vec![Fork { cluster: Hash::ZERO, height: Height(5) }]);
+        let mut position = at(6, 0);
+        position.move_to_bank(&lineage).unwrap();
+        let block = |height| Block::of_change(Height(height), Hash::ZERO, Hash::ZERO, Change::Level(2)).unwrap();
+        let ids = [5, 6].map(|height| position.webhook_id(&block(height), 0));
+        assert_eq!(ids, ["msg_0000000000000000_5_0", "msg_1111111111111111_6_0"]);
+        assert!(at(6, 1).move_to_bank(&lineage).unwrap_err().message.contains("after block 5, the fork"));
     }
 
     #[test]

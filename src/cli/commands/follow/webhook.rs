@@ -80,7 +80,7 @@ pub(super) struct Webhook {
     secrets: WebhookSecrets,
     accounts: Vec<AccountId>,
     file: PositionFile,
-    position: ChainPosition,
+    pub(super) position: ChainPosition,
     entropy: Entropy,
 }
 
@@ -121,15 +121,14 @@ impl WebhookSetup {
         self.stored.as_ref().map(|position| position.height)
     }
 
-    /// Checks that an earlier run had the same cluster id, or else records the block `first`, with the hash of its
+    /// Checks that an earlier run was of the same bank, or else records the block `first`, with the hash of its
     /// parent if that is known.
     pub(super) async fn begin(self, client: &Client, first: Height, parent: Option<Hash>) -> Result<Webhook, Failure> {
         let Self { endpoint, secrets, accounts, mut file, stored, old_ids_to } = self;
-        let bank = client.cluster().expect("a node has answered");
         if stored.is_none() {
             file.forget_skip();
         }
-        let mut position = ChainPosition::resume(stored, bank, first, parent)?;
+        let mut position = ChainPosition::resume(stored, client, first, parent).await?;
         position.old_ids_to = match old_ids_to.or(position.old_ids_to) {
             Some(last) => Some(last),
             None => Some(last_block_of_old_sender(client, &position).await?),

@@ -1,21 +1,25 @@
 //! `paxbank members lost`: lists the approvals that were lost with a store.
 
+mod old_store;
+
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
 
-use crate::cli::check::audits;
+use self::old_store::OldStore;
 use crate::cli::commands::again::{change_command, charge_command, hold_command};
+use crate::cli::commands::forks::lineage_for;
+use crate::cli::commands::survivors::StoreOpener;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{Dialect, to_read_back};
 use crate::cli::{Failure, Finished, RedisLogin, Report};
-use crate::client::{Client, ClientError, json};
-use crate::ledger::{self, Action, Bank, Details, Entry, Held, HoldId, Run};
+use crate::client::json;
+use crate::ledger::{Action, Details, Entry, Held, HoldId};
 use crate::store::StoreAddress;
 use crate::types::shell::paxbank;
-use crate::types::{AccountId, Amount, Incarnation, NodeId, Seq, TransferId, Unit};
+use crate::types::{AccountId, Amount, Seq, TransferId, Unit};
 
 const LOST_EXAMPLES: &str = "Examples:
   paxbank members lost --store redb:old > lost.csv
@@ -29,13 +33,16 @@ that make, change, charge or release holds. Run each of them once, before the fi
 Exit status: 0 answered, 2 wrong use, or the node still uses that store, 3 no node could answer, 5 the store is
 damaged.";
 
-/// Lists the lost approvals in the old store of a node that was replaced or removed, as a file that `run` can pay.
+/// Lists the lost approvals in the old store of a node that was replaced, removed or restored, as a file that `run` can pay.
 #[derive(Args)]
 #[command(before_long_help = LOST_EXAMPLES, after_long_help = LOST_NOTES)]
 pub(super) struct Lost {
     /// The old store: redb:DIR, redis://HOST:PORT/DATABASE (rediss:// behind TLS) or unix:SOCKET.
     #[arg(long, value_name = "STORE")]
     store: StoreAddress,
+    /// The directory with the archive of the node, if blocks were moved out of its Redis.
+    #[arg(long, value_name = "DIR")]
+    archive: Option<PathBuf>,
     #[command(flatten)]
     redis: RedisLogin,
     #[command(flatten)]
@@ -51,62 +58,28 @@ impl Lost {
         client.members(self.deadline.deadline).await?;
         let (mut human, mut lost) =
             (Dialect::Programs.header(["from", "to", "amount", "reference", "note", "for"]), Vec::new());
-        for audit in audits(store)? {
-            if Some(audit.genesis.id()) != client.cluster() {
-                return Err(Failure::usage(format!("this store of {} belongs to another bank", audit.node)));
+        for mut store in (StoreOpener { copies_in: None, archives: self.archive.as_slice() }).open(store)? {
+            let (node, cluster) = (store.content.log.node, store.content.genesis.cluster());
+            let lineage = lineage_for(&client, cluster).await;
+            let fork = lineage.fork_of(cluster);
+            if fork.is_none() && cluster != lineage.cluster() {
+                return Err(Failure::usage(format!("this store of {node} belongs to another bank")));
             }
-            let store = (audit.node, audit.incarnation);
-            let Some(lost_after) = lost_after(&client, store, &audit.home.bank, self.deadline.deadline).await? else {
-                let why = format!("the bank still uses this store of {}: start the node with it", audit.node);
-                return Err(Failure::usage(why));
+            let old = OldStore::read(&mut store, fork)?;
+            let Some(lost_after) = old.lost_after(&client, self.deadline.deadline).await? else {
+                return Err(Failure::usage(format!(
+                    "the bank still uses this store of {node}: start the node with it"
+                )));
             };
             let mut repetitions = Repetitions::default();
-            let first = audit.home.bank.watermark(audit.node).next();
-            for (operation, seq) in audit.home.log.iter().zip(first.0..).filter(|(_, seq)| *seq > lost_after.0) {
-                // Homes move money between the shares of an account by themselves. Such a loss needs no repetition: the
-                // money is still on the account.
-                if audit.home.bank.is_within_a_purse(&operation.action) {
-                    continue;
-                }
-                let details = audit.extras.details(Seq(seq));
-                let entry = Entry { origin: audit.node, seq: Seq(seq), operation: *operation };
-                repetitions.add(&entry, &details.cloned().unwrap_or_default());
-                lost.push(json::EntryJson::new(&entry, None, details));
+            for (entry, details) in old.entries.iter().filter(|(entry, _)| entry.seq > lost_after) {
+                repetitions.add(entry, &details.clone().unwrap_or_default());
+                lost.push(json::EntryJson::new(entry, None, details.as_ref()));
             }
             human.extend(repetitions.lines.values().flat_map(|line| ["\n", line.as_str()]));
         }
         Ok(Report { human, json: json!({ "lost": lost }) }.into())
     }
-}
-
-/// Returns the last entry of this node that was settled before another store took the place of this one, or before the
-/// node left. Later approvals in the store are lost. `None` if the bank still uses the store, which has the chain of
-/// `bank`.
-async fn lost_after(
-    client: &Client,
-    (node, store): (NodeId, Incarnation),
-    bank: &Bank,
-    page_within: Duration,
-) -> Result<Option<Seq>, ClientError> {
-    let mut last = bank.watermark(node);
-    if bank.members().heirs().contains_key(&node) {
-        return Ok(Some(last));
-    }
-    let mut pages = client.chain(None, bank.height().next(), None, page_within);
-    while let Some(blocks) = pages.next().await? {
-        for block in blocks {
-            let is_over = match block.change() {
-                Some(ledger::Change::Replace(change)) => change.node == node && change.incarnation != store,
-                Some(ledger::Change::Remove(change)) => change.node == node,
-                _ => false,
-            };
-            if is_over {
-                return Ok(Some(last));
-            }
-            last = block.run_of(node).map_or(last, Run::last);
-        }
-    }
-    Ok(None)
 }
 
 /// The lines that repeat lost approvals: rows of a file of payments, and commands as its comments.

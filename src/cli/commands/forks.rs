@@ -1,0 +1,39 @@
+//! Decides whether a follower of a lost bank can go on with the restored one (B6).
+
+use std::time::Duration;
+
+use crate::cli::Failure;
+use crate::client::{Client, ClientError, NodeError};
+use crate::ledger::Lineage;
+use crate::types::{Hash, Height};
+
+/// Time limit for a node that has just answered another client.
+const CONNECT_WITHIN: Duration = Duration::from_secs(10);
+
+/// Returns the cluster ids of the client's bank, for a follower of the bank `followed`. A node must have answered.
+pub(super) async fn lineage_for(client: &Client, followed: Hash) -> Lineage {
+    let known = || client.lineage().expect("a node has answered");
+    if known().cluster() != followed && known().earlier().is_empty() {
+        // A node that is catching up knows no earlier ids yet, so the others are asked.
+        drop(client.status().await);
+    }
+    known()
+}
+
+/// Returns a client of the restored bank and the fork, if `error` says that such a bank answers in place of the lost one.
+pub(super) async fn successor(lost: &Client, error: &ClientError) -> Option<(Client, Height)> {
+    let error = error.node_error()?;
+    let NodeError::WrongCluster { address, expected, found } = &*error else { return None };
+    let client = lost.for_bank(*found, address).ok()?;
+    client.nodes(CONNECT_WITHIN).await.ok()?;
+    let fork = lineage_for(&client, *expected).await.fork_of(*expected)?;
+    Some((client, fork))
+}
+
+/// Returns the failure of a follower that has blocks above the fork. `follower` has passed the block `passed`.
+pub(super) fn beyond_fork(follower: &str, passed: Height, fork: Height, advice: &str) -> Failure {
+    Failure::usage(format!(
+        "the bank was restored, and the histories part after block {fork}, the fork. {follower} has come to block \
+         {passed} of the lost bank, so it has payments that the restored one may lack. {advice}"
+    ))
+}

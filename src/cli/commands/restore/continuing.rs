@@ -1,0 +1,96 @@
+//! `paxbank restore --continue`: writes the whole chain of a lost bank, and the blocks with which it goes on (B1).
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::report::report;
+use super::sources::{ChainSource, ChainSources};
+use super::{ChainProgress, Restore};
+use crate::cli::commands::archive::ArchiveReader;
+use crate::cli::commands::export::PartialFile;
+use crate::cli::commands::survivors::StoreOpener;
+use crate::cli::{Failure, Report, remark};
+use crate::client::json::export::{block_line, genesis_line};
+use crate::ledger::restore::continuation::Continuation;
+use crate::ledger::{Bank, Election, LEVEL_NEWEST};
+use crate::types::entropy::Entropy;
+use crate::types::{Height, NodeId, nodes_text};
+use crate::wire::wall_clock_ms;
+
+impl Restore {
+    pub(super) async fn continue_chain(&self) -> Result<Report, Failure> {
+        let voters = self.voters()?;
+        if self.out.symlink_metadata().is_ok() {
+            return Err(Failure::usage(format!("{} already exists; give another name", self.out.display())));
+        }
+        let mut file = PartialFile::new(&self.out, false)?;
+        let mut sources = self.open_sources()?;
+        let genesis = sources.genesis().clone();
+        // The first line has the number of blocks, which is only known at the end.
+        let first_line_bytes = genesis_line(&genesis, Height(u64::MAX), LEVEL_NEWEST).len();
+        file.line(&" ".repeat(first_line_bytes))?;
+
+        let mut chain = Continuation::new(&genesis, sources.stores().map(|store| store.log.clone()).collect());
+        let mut progress = ChainProgress::new(sources.iter().map(ChainSource::height).max());
+        while let Some(block) = sources.advance(&mut chain).map_err(with_advice)? {
+            file.line(&block_line(&block))?;
+            if let Some(progress) = progress.count(&block).await {
+                remark(format_args!("verifying {progress}"));
+            }
+        }
+        check_voters(&voters, chain.bank())?;
+
+        let votes: Vec<_> = sources.stores().filter_map(|store| store.vote.clone()).collect();
+        let (earlier, now_ms) = (chain.cluster(), wall_clock_ms());
+        let ending = chain.end(&votes, voters.clone(), now_ms, Entropy::from_os());
+        if !ending.bank.is_conserved() {
+            return Err(Failure::damage("the balances of the sources do not add up to the bank's total"));
+        }
+        ending.blocks.iter().try_for_each(|block| file.line(&block_line(block)))?;
+        file.overwrite_start(&genesis_line(&genesis, ending.bank.height(), ending.bank.level()))?;
+        file.finish()?;
+        Ok(report(&self.out, &sources, &ending, (earlier, &voters), now_ms))
+    }
+
+    fn voters(&self) -> Result<BTreeSet<NodeId>, Failure> {
+        let voters: BTreeSet<_> = self.voters.iter().copied().collect();
+        if voters.len() != self.voters.len() || !Election::is_valid_count(voters.len()) {
+            let named = nodes_text(&self.voters);
+            return Err(Failure::usage(format!("--voters names {named}; give 1, 3, 5 or 7 different nodes")));
+        }
+        Ok(voters)
+    }
+
+    fn open_sources(&self) -> Result<ChainSources, Failure> {
+        let beside_out = std::path::absolute(&self.out).unwrap_or_else(|_| self.out.clone());
+        let opener = StoreOpener { copies_in: beside_out.parent(), archives: &self.archives };
+        let mut sources = Vec::new();
+        for name in &self.sources {
+            match self.store_address(name)? {
+                Some(address) => {
+                    let stores = opener.open(address).map_err(with_advice)?;
+                    sources.extend(stores.into_iter().map(|store| ChainSource::Store(Box::new(store))));
+                }
+                None => {
+                    let reader = ArchiveReader::of_file(Path::new(name)).map_err(with_advice)?;
+                    sources.push(ChainSource::Export(Box::new(reader)));
+                }
+            }
+        }
+        ChainSources::new(sources)
+    }
+}
+
+fn with_advice(failure: Failure) -> Failure {
+    let advice = if failure.status == 5 { ". Nothing was written; give another copy, or leave it out" } else { "" };
+    Failure { message: format!("{}{advice}", failure.message), ..failure }
+}
+
+fn check_voters(voters: &BTreeSet<NodeId>, bank: &Bank) -> Result<(), Failure> {
+    let nodes: BTreeSet<_> = bank.nodes().collect();
+    let Some(stranger) = voters.difference(&nodes).next() else { return Ok(()) };
+    Err(Failure::usage(format!(
+        "--voters names {stranger}, but the bank has the nodes {}; a new machine can take the name of a lost one",
+        nodes_text(&nodes)
+    )))
+}

@@ -1,0 +1,80 @@
+//! The file that `paxbank restore --continue` writes: an export whose last block is a restore block.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+
+use tracing::info;
+
+use super::ChainProgress;
+use crate::cli::Failure;
+use crate::cli::commands::archive::ArchiveReader;
+use crate::client::json::export::BlockLine;
+use crate::ledger::{Bank, Block, Change, Genesis, Restoration};
+use crate::types::Height;
+
+/// Bytes at the end of a file that have room for the line of any restore block.
+const LAST_LINE_BYTES: u64 = 64 << 10;
+
+/// A file of which the first and the last line were read, which takes no longer for a long chain.
+pub(in crate::cli) struct RestoredFile {
+    path: PathBuf,
+    /// The genesis, with the cluster id of the restored bank.
+    pub(in crate::cli) genesis: Genesis,
+    /// The height of the restore block.
+    pub(in crate::cli) height: Height,
+    pub(in crate::cli) restoration: Restoration,
+}
+
+impl RestoredFile {
+    pub(in crate::cli) fn open(path: &Path) -> Result<Self, Failure> {
+        let (mut reader, name) = (ArchiveReader::of_file(path)?, path.display());
+        let last = last_block(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+        if let Some(block) = last.filter(|block| Some(block.height()) == reader.announced())
+            && let Some(Change::Restore(restoration)) = block.change()
+        {
+            let genesis = reader.genesis().restored_as(block.hash());
+            return Ok(Self {
+                path: path.to_owned(),
+                genesis,
+                height: block.height(),
+                restoration: restoration.clone(),
+            });
+        }
+        // If the file is damaged or cut, this names the line.
+        while reader.next_block()?.is_some() {}
+        Err(Failure::usage(format!(
+            "{name} is an export that does not end with a restore block; give the file that paxbank restore --continue \
+             wrote"
+        )))
+    }
+
+    /// Returns a reader of the blocks.
+    pub(in crate::cli) fn blocks(&self) -> Result<ArchiveReader<BufReader<File>>, Failure> {
+        ArchiveReader::of_file(&self.path)
+    }
+
+    /// Computes the whole chain again.
+    pub(in crate::cli) async fn verify(&self) -> Result<(), Failure> {
+        let (mut reader, mut bank) = (self.blocks()?, Bank::new(&self.genesis));
+        let mut progress = ChainProgress::new(Some(self.height));
+        while let Some(block) = reader.next_block()? {
+            bank.advance(
+                bank.check(&block).map_err(|what| reader.damage(&format!("block {}: {what}", block.height())))?,
+            );
+            if let Some(progress) = progress.count(&block).await {
+                info!("verifying {}: {progress}", self.path.display());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the block in the last line of a file, if that line is short and intact.
+fn last_block(path: &Path) -> io::Result<Option<Block>> {
+    let (mut file, mut end) = (File::open(path)?, Vec::new());
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LAST_LINE_BYTES)))?;
+    file.take(LAST_LINE_BYTES).read_to_end(&mut end)?;
+    let line = end.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+    Ok(serde_json::from_slice::<BlockLine>(line).ok().and_then(|line| line.block().ok()))
+}

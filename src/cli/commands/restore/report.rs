@@ -1,0 +1,122 @@
+//! The report of `paxbank restore --continue`: how far the sources reach, what is missing, and what to do next (B7).
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::sources::{ChainSource, ChainSources};
+use crate::cli::Report;
+use crate::client::json::{self, EntryJson};
+use crate::client::render::{entry_text, set_totals};
+use crate::ledger::home::IDS_AHEAD_MAX;
+use crate::ledger::restore::continuation::{Ending, LastEntry, LeftOut, LeftOutReason};
+use crate::types::shell::paxbank;
+use crate::types::{Hash, NodeId, nodes_text};
+
+/// Number of the entries that are left out of one log which people get to see. Programs get all.
+const ENTRIES_SHOWN: usize = 10;
+
+/// Returns the report of a restore of the bank `earlier`, at the time `now_ms`.
+pub(super) fn report(
+    file: &Path,
+    sources: &ChainSources,
+    ending: &Ending,
+    (earlier, voters): (Hash, &BTreeSet<NodeId>),
+    now_ms: u64,
+) -> Report {
+    let Ending { bank, fork, fork_time_ms, voted, logged, .. } = ending;
+    bank.units().speak();
+    let (shown, cluster, height, entries) = (file.display(), bank.tip(), bank.height(), bank.entries());
+    let time = fork_time_ms.map(|time_ms| format!(" of {}", json::time(time_ms))).unwrap_or_default();
+    let mut lines = vec![
+        format!("{shown}: bank {cluster}, {height} blocks with {entries} entries, {} in all", bank.totals()),
+        format!("It continues the bank {earlier} after its block {fork}{time}. That block is the fork."),
+        format!("Entries above the fork: {voted} from the last vote, {logged} from logs."),
+    ];
+    lines.extend(sources.iter().map(source_line));
+    lines.extend(bank.nodes().map(|node| node_line(node, ending)));
+    lines.extend(ending.left_out.iter().flat_map(|(node, left_out)| left_out_lines(*node, left_out)));
+    if fork_time_ms.is_some_and(|time_ms| time_ms > now_ms + IDS_AHEAD_MAX.as_secs() * 1_000) {
+        lines.push(format!(
+            "The clock of this machine shows {}, which is before the last block. If it is wrong, set it and restore \
+             again: an id that the lost bank has refused or cancelled could be paid.",
+            json::time(now_ms)
+        ));
+    }
+    lines.extend(next_steps(file, ending, voters));
+
+    let source_json = |source: &ChainSource| json!({ "name": source.name(), "height": source.height() });
+    let nodes = bank.nodes().map(|node| (node.to_string(), node_json(node, ending)));
+    let mut json = json!({
+        "file": shown.to_string(), "cluster": cluster, "continues": earlier, "fork": fork, "height": height,
+        "fork_time_ms": fork_time_ms, "entries": entries, "from_vote": voted, "from_logs": logged, "voters": voters,
+        "sources": sources.iter().map(source_json).collect::<Value>(),
+        "nodes": nodes.collect::<serde_json::Map<_, _>>(),
+    });
+    set_totals(&mut json, bank.totals());
+    Report { human: lines.join("\n"), json }
+}
+
+fn source_line(source: &ChainSource) -> String {
+    let is_torn = matches!(source, ChainSource::Export(reader) if reader.has_torn_end());
+    let torn = if is_torn { ", and an incomplete line, which is left out" } else { "" };
+    format!("{} has blocks up to {}{torn}.", source.name(), source.height())
+}
+
+fn node_line(node: NodeId, ending: &Ending) -> String {
+    let last = match ending.last_entries.get(&node) {
+        Some(LastEntry { seq, time_ms }) => format!("last entry {node}:{seq} of {}", json::time(*time_ms)),
+        None => "no entry".to_owned(),
+    };
+    let missing = match ending.stores.get(&node) {
+        None => "none of its stores is there, so any later approvals are missing".to_owned(),
+        Some(height) => {
+            format!("its store has blocks up to {height}; if that is an older copy, later approvals are missing")
+        }
+    };
+    format!("{node}  {last}; {missing}")
+}
+
+fn left_out_lines(node: NodeId, LeftOut { entries, reason }: &LeftOut) -> Vec<String> {
+    let heading = format!("Left out of the log of {node}, because {}:", reason_text(node, *reason));
+    let shown = entries.iter().take(ENTRIES_SHOWN).map(|entry| format!("  {}", entry_text(entry)));
+    let more = (entries.len() > ENTRIES_SHOWN).then(|| format!("  and {} more", entries.len() - ENTRIES_SHOWN));
+    [heading].into_iter().chain(shown).chain(more).collect()
+}
+
+fn reason_text(node: NodeId, reason: LeftOutReason) -> String {
+    match reason {
+        LeftOutReason::Contradicts(seq) => format!("the chain has another entry {node}:{seq}"),
+        LeftOutReason::Fails(seq, fault) => format!("entry {node}:{seq} fails ({fault})"),
+    }
+}
+
+fn node_json(node: NodeId, ending: &Ending) -> Value {
+    let (last, left_out) = (ending.last_entries.get(&node), ending.left_out.get(&node));
+    let entries = left_out.into_iter().flat_map(|left_out| &left_out.entries);
+    json!({
+        "last_seq": last.map(|last| last.seq), "last_time_ms": last.map(|last| last.time_ms),
+        "store_height": ending.stores.get(&node),
+        "left_out": entries.map(|entry| EntryJson::new(entry, None, None)).collect::<Vec<_>>(),
+        "reason": left_out.map(|left_out| reason_text(node, left_out.reason)),
+    })
+}
+
+fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>) -> Vec<String> {
+    let start = paxbank("node").option("restored", file.display());
+    let mut steps = vec![
+        "Unless this is a rehearsal, stop all nodes of the lost bank: one that runs still approves.".to_owned(),
+        format!(
+            "Start {} with empty stores, and their usual settings, this once without --no-new-bank: {start}",
+            nodes_text(voters)
+        ),
+    ];
+    let others: Vec<_> = ending.bank.nodes().filter(|node| !voters.contains(node)).collect();
+    if !others.is_empty() {
+        let start = paxbank("node").option("bank", ending.bank.tip());
+        steps.push(format!("Then start {} with empty stores, and their usual settings: {start}", nodes_text(&others)));
+        steps.push("Let each of these in with paxbank members replace, or remove it.".to_owned());
+    }
+    steps
+}

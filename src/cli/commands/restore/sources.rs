@@ -1,0 +1,141 @@
+//! Reads the exports and stores of a lost bank side by side, as one chain.
+
+use std::fs::File;
+use std::io::BufReader;
+use std::sync::Arc;
+
+use crate::cli::Failure;
+use crate::cli::commands::archive::ArchiveReader;
+use crate::cli::commands::survivors::OpenStore;
+use crate::ledger::restore::continuation::Continuation;
+use crate::ledger::{Block, Genesis};
+use crate::store::survivor::Survivor;
+use crate::types::{Hash, Height};
+
+/// An export or a store.
+pub(super) enum ChainSource {
+    Export(Box<ArchiveReader<BufReader<File>>>),
+    Store(Box<OpenStore>),
+}
+
+impl ChainSource {
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Self::Export(reader) => reader.name(),
+            Self::Store(store) => store.name(),
+        }
+    }
+
+    fn genesis(&self) -> &Genesis {
+        match self {
+            Self::Export(reader) => reader.genesis(),
+            Self::Store(store) => &store.content.genesis,
+        }
+    }
+
+    /// Returns the cluster id. That of an export is only final after its last block.
+    fn cluster(&self) -> Hash {
+        match self {
+            Self::Export(reader) => reader.cluster(),
+            Self::Store(store) => store.content.genesis.cluster(),
+        }
+    }
+
+    /// Returns the height of the last block. That of a growing export is only final after that block.
+    pub(super) fn height(&self) -> Height {
+        match self {
+            Self::Export(reader) => reader.announced().unwrap_or(reader.height()),
+            Self::Store(store) => store.content.log.height,
+        }
+    }
+
+    fn next_block(&mut self) -> Result<Option<Arc<Block>>, Failure> {
+        match self {
+            Self::Export(reader) => reader.next_block(),
+            Self::Store(store) => store.next_block(),
+        }
+    }
+
+    fn damage(&self, what: &str) -> Failure {
+        match self {
+            Self::Export(reader) => reader.damage(what),
+            Self::Store(store) => Failure::damage(format!("{}: {what}", store.name())),
+        }
+    }
+}
+
+/// Sources with one genesis, at least one.
+pub(super) struct ChainSources(Vec<ChainSource>);
+
+impl ChainSources {
+    pub(super) fn new(sources: Vec<ChainSource>) -> Result<Self, Failure> {
+        let first = sources.first().ok_or_else(|| Failure::usage("no source holds anything"))?;
+        if let Some(other) = sources.iter().find(|source| source.genesis().id() != first.genesis().id()) {
+            return Err(different_banks(first, other));
+        }
+        let stores: Vec<_> = sources.iter().filter(|source| matches!(source, ChainSource::Store(_))).collect();
+        if let Some(pair) = stores.windows(2).find(|pair| pair[0].cluster() != pair[1].cluster()) {
+            return Err(different_banks(pair[0], pair[1]));
+        }
+        Ok(Self(sources))
+    }
+
+    pub(super) fn genesis(&self) -> &Genesis {
+        self.0[0].genesis()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &ChainSource> {
+        self.0.iter()
+    }
+
+    pub(super) fn stores(&self) -> impl Iterator<Item = &Survivor> {
+        self.0.iter().filter_map(|source| match source {
+            ChainSource::Store(store) => Some(&store.content),
+            ChainSource::Export(_) => None,
+        })
+    }
+
+    /// Applies the next block to `chain`, and returns it. All sources that reach so far must have the same one.
+    pub(super) fn advance(&mut self, chain: &mut Continuation) -> Result<Option<Arc<Block>>, Failure> {
+        let mut first: Option<(usize, Arc<Block>)> = None;
+        for index in 0..self.0.len() {
+            let Some(block) = self.0[index].next_block()? else { continue };
+            let (source, height) = (&self.0[index], block.height());
+            match &first {
+                None => {
+                    chain.advance(&block).map_err(|what| source.damage(&format!("block {height}: {what}")))?;
+                    first = Some((index, block));
+                }
+                Some((other, known)) if known.hash() != block.hash() => {
+                    let (one, other) = (source.name(), self.0[*other].name());
+                    let message = format!("{one} and {other} hold different blocks at height {height}: two histories");
+                    return Err(Failure::damage(message));
+                }
+                Some(_) => {}
+            }
+        }
+        if first.is_none() {
+            self.check_cluster(chain)?;
+        }
+        Ok(first.map(|(_, block)| block))
+    }
+
+    /// Checks that all sources have the cluster id of the whole chain.
+    fn check_cluster(&self, chain: &Continuation) -> Result<(), Failure> {
+        let Some(other) = self.iter().find(|source| source.cluster() != chain.cluster()) else { return Ok(()) };
+        Err(match self.iter().find(|source| source.cluster() == chain.cluster()) {
+            Some(one) => different_banks(one, other),
+            None => Failure::usage(format!(
+                "{} had not caught up with the restored bank {}; add the file from which that was started",
+                other.name(),
+                other.cluster().short()
+            )),
+        })
+    }
+}
+
+fn different_banks(one: &ChainSource, other: &ChainSource) -> Failure {
+    let why = if one.genesis().id() == other.genesis().id() { ", because of an earlier restore" } else { "" };
+    let [one, other] = [one, other].map(|source| format!("{} (bank {})", source.name(), source.cluster().short()));
+    Failure::usage(format!("{one} and {other} belong to different banks{why}; give only the sources of the lost one"))
+}

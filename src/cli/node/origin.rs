@@ -1,0 +1,139 @@
+//! The bank that a node belongs to: that of a genesis, or a restored one (B2, B3).
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use tracing::info;
+
+use super::flags::NodeFlags;
+use crate::cli::Failure;
+use crate::cli::commands::{ChainProgress, RestoredFile};
+use crate::ledger::home::HORIZON_AHEAD;
+use crate::ledger::lineage::may_descend_from;
+use crate::ledger::{Genesis, HomeLimits};
+use crate::store::loader::{ChainLoader, content_of};
+use crate::store::{RecoverOptions, STORE_WAIT, Store, StoreError, check_owner, patiently};
+use crate::types::entropy::Entropy;
+use crate::types::{Hash, Incarnation, NodeId, nodes_text};
+use crate::wire::wall_clock_ms;
+
+/// The bank that the settings of a node describe.
+pub(in crate::cli) enum BankOrigin {
+    Genesis(Genesis),
+    /// The file of `--restored`.
+    File(RestoredFile),
+    /// The cluster id of `--bank`, and the genesis of the other settings. Only an empty store needs that.
+    Id(Hash, Result<Genesis, Failure>),
+}
+
+impl NodeFlags {
+    /// Returns the bank that these settings describe.
+    pub(in crate::cli) fn origin(&self) -> Result<BankOrigin, Failure> {
+        let Some(path) = &self.restored else {
+            return Ok(match self.bank {
+                Some(cluster) => BankOrigin::Id(cluster, self.genesis()),
+                None => BankOrigin::Genesis(self.genesis()?),
+            });
+        };
+        let file = RestoredFile::open(path)?;
+        if let Some(other) = self.bank.filter(|other| *other != file.genesis.cluster()) {
+            let (path, cluster) = (path.display(), file.genesis.cluster());
+            return Err(Failure::usage(format!("--bank names {other}, but {path} is the bank {cluster}; give one")));
+        }
+        self.check_excused(&file.restoration.voters)?;
+        self.check_floats(&file.genesis)?;
+        Ok(BankOrigin::File(file))
+    }
+}
+
+impl BankOrigin {
+    pub(super) fn cluster(&self) -> Hash {
+        match self {
+            Self::Genesis(genesis) => genesis.id(),
+            Self::File(file) => file.genesis.cluster(),
+            Self::Id(cluster, _) => *cluster,
+        }
+    }
+
+    /// Describes the bank for an error about a store of another one.
+    pub(super) fn describe(&self) -> String {
+        match self {
+            Self::Genesis(genesis) => {
+                format!("nodes {}, {} in all in the beginning", nodes_text(genesis.nodes()), genesis.totals())
+            }
+            Self::File(_) | Self::Id(..) => "a restored bank, which takes no store of the lost one".to_owned(),
+        }
+    }
+
+    /// Returns the genesis with the cluster id. Loads the file of a restored bank into the store, if that lacks it.
+    pub(super) async fn prepare(
+        self,
+        store: &mut dyn Store,
+        me: NodeId,
+        store_failure: impl Fn(&StoreError) -> Failure,
+    ) -> Result<Genesis, Failure> {
+        let cluster = self.cluster();
+        let mut read = || check_owner(store, me, cluster).and_then(|()| content_of(store));
+        match self {
+            Self::Genesis(genesis) => Ok(genesis),
+            Self::Id(_, configured) => {
+                let content = patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))?;
+                content.map_or_else(|| restored_as(&configured?, cluster), |(genesis, _)| Ok(genesis))
+            }
+            Self::File(file) => {
+                let content = patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))?;
+                if content.is_none_or(|(_, head)| head.height < file.height) {
+                    load(&file, store, me, store_failure).await?;
+                }
+                Ok(file.genesis)
+            }
+        }
+    }
+}
+
+fn restored_as(genesis: &Genesis, cluster: Hash) -> Result<Genesis, Failure> {
+    if may_descend_from(cluster, genesis.id()) {
+        return Ok(genesis.restored_as(cluster));
+    }
+    Err(Failure::usage(format!(
+        "the bank {} did not begin with the nodes {} and {} in all; check --bank, and give the --genesis, --opening \
+         and --founders of the lost bank, or --restored with the file of the restore",
+        cluster.short(),
+        nodes_text(genesis.nodes()),
+        genesis.totals()
+    )))
+}
+
+/// Writes the chain of the file into a store that is empty, or has a part of it.
+async fn load(
+    file: &RestoredFile,
+    store: &mut dyn Store,
+    me: NodeId,
+    store_failure: impl Fn(&StoreError) -> Failure,
+) -> Result<(), Failure> {
+    // The store gets nothing of a damaged file.
+    file.verify().await?;
+    let mut entropy = Entropy::from_os();
+    let options = RecoverOptions {
+        me,
+        genesis: file.genesis.clone(),
+        token: entropy.number(),
+        incarnation: Incarnation(entropy.number()),
+        ids_remembered_max: HomeLimits::default().ids_remembered_max,
+    };
+    let mut loader = ChainLoader::open(store, options).await.map_err(|error| store_failure(&error))?;
+    let (mut blocks, mut progress) = (file.blocks()?, ChainProgress::new(Some(file.height)));
+    while let Some(block) = blocks.next_block()? {
+        if block.height() > loader.bank().height() {
+            loader.add(&block).await.map_err(|error| store_failure(&error))?;
+        }
+        if let Some(progress) = progress.count(&block).await {
+            info!("loading {progress}");
+        }
+    }
+    info!(cluster = %file.genesis.cluster(), height = file.height.0, "the store has the restored chain");
+    // Until the horizon has passed, new ids would count as expired.
+    let ahead = Duration::from_millis(file.restoration.horizon.unix_ms().saturating_sub(wall_clock_ms()));
+    sleep(ahead.min(HORIZON_AHEAD)).await;
+    Ok(())
+}
