@@ -332,6 +332,11 @@ impl ClientConnection {
         if let (Some(paid), Some(outcome)) = (answers.paid(), call.decided.last_mut()) {
             outcome.set_paid(paid);
         }
+        if let (Some(split), Some(outcome)) = (answers.split(), call.decided.last_mut())
+            && self.pulse.newest_version() >= crate::wire::client::BALANCES
+        {
+            outcome.set_split(split.clone());
+        }
     }
 
     /// Ends a call with a failure, which replaces the missing outcomes.

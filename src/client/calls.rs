@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::connection::locked;
 use super::error::NodeError;
-use crate::ledger::{Answer, Cause};
+use crate::ledger::{Answer, Cause, Split};
 use crate::types::{Amount, NodeId};
 use crate::wire::client::{Outcome, Reply, ReplyBody};
 
@@ -23,6 +23,7 @@ pub(super) struct HomeAnswer {
     pub(super) cause: Option<Cause>,
     /// The amount of a payment up to a price, if that is less than the price.
     pub(super) paid: Option<Amount>,
+    pub(super) split: Option<Box<Split>>,
 }
 
 /// The result of one call of transfers.
@@ -238,9 +239,9 @@ fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<Outcome>, home: NodeId
         if position.is_some() {
             return Err(format!("a second outcome of transfer {index} of a call"));
         }
-        let (cause, paid) = (outcome.take_cause(), outcome.paid());
+        let (cause, paid, split) = (outcome.take_cause(), outcome.paid(), outcome.take_split().map(Box::new));
         let answer = outcome.answer(home).ok_or_else(|| format!("an incomplete outcome for transfer {index}"))?;
-        *position = Some(HomeAnswer { answer, cause, paid });
+        *position = Some(HomeAnswer { answer, cause, paid, split });
     }
     Ok(count)
 }

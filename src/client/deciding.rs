@@ -127,8 +127,21 @@ impl Client {
         deadline: Duration,
         send: impl FnOnce(AccountId, Duration) -> F,
     ) -> Result<Receipt, ClientError> {
+        self.decide_as_one(&[request], deadline, send).await
+    }
+
+    /// Like [`Client::decide_at_one_site`], for a payment with one request for each of its payers. A site may have its id
+    /// under any of them.
+    pub(super) async fn decide_as_one<F: Future<Output = Result<Receipt, ClientError>>>(
+        &self,
+        requests: &[SiteRequest],
+        deadline: Duration,
+        send: impl FnOnce(AccountId, Duration) -> F,
+    ) -> Result<Receipt, ClientError> {
         let (until, patience) = (moment_after(Instant::now(), deadline), self.patience(deadline));
-        let survey = self.survey_for(&[request], patience).await;
+        let survey = self.survey_for(requests, patience).await;
+        let known = |request: &&SiteRequest| self.site_with_id(**request, &survey).map(|(known, _)| known);
+        let request = *requests.iter().rev().max_by_key(known).expect("a payment has a payer");
         match self.route(request, &survey, patience).await {
             Route::To(part) => {
                 let result = send(part, until.saturating_duration_since(Instant::now())).await;

@@ -42,8 +42,11 @@
 //! ```
 
 mod all_sites;
+mod balancing;
 mod calls;
 mod cancelling;
+#[cfg(feature = "cli")]
+mod choice;
 mod clocks;
 mod connection;
 #[cfg(feature = "cli")]
@@ -100,8 +103,11 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 
+pub use balancing::BalancingPayment;
 #[doc(hidden)]
 pub use cancelling::{Decision, decision};
+#[cfg(feature = "cli")]
+pub(crate) use choice::Choice;
 pub(crate) use connection::locked;
 use directory::Directory;
 pub use draft::{Draft, DraftError};
@@ -123,7 +129,7 @@ pub use report::{PeriodReport, PeriodSums, ReportLine, ReportQuery};
 pub use statements::{PastBalance, StatementPages, WholeStatement};
 pub use status::{ClockLead, STATUS_WITHIN, StatusReport};
 
-pub use crate::ledger::{Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, WholeBalance};
+pub use crate::ledger::{Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, PaymentPart, WholeBalance};
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, ListedAccount, ListedPayment,
     MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry,

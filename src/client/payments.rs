@@ -79,13 +79,6 @@ impl Payment {
         }
     }
 
-    /// Like [`Payment::action`]. No other site decides a payment that its own is to decide alone.
-    #[cfg(feature = "cli")]
-    pub(crate) fn action_as(&self, manner: crate::ledger::Manner) -> Action {
-        let Self { from, to, amount, .. } = *self;
-        if manner.is_alone { Action::Transfer { from, to, amount } } else { self.action() }
-    }
-
     fn transfer(&self) -> Transfer {
         Transfer(self.id, self.from, self.to, self.amount)
     }

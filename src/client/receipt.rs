@@ -1,9 +1,9 @@
 //! The result of a payment or of a cancellation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::Outcome;
-use crate::ledger::Cause;
+use crate::ledger::{Cause, PaymentPart};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 
 /// The result of a payment or of a cancellation.
@@ -26,6 +26,11 @@ pub struct Receipt {
     pub paid: Option<Amount>,
     /// The part of that price which is not paid, or 0.
     pub rest: Option<Amount>,
+    /// The entries of an approved payment that named several payers, or of a refund to them.
+    pub parts: Vec<PaymentPart>,
+    /// Money that would have counted for a payment whose amounts the home chose, by the site that it could not reach:
+    /// that of the payers, and that of an account to fill. After a retry, the money at the sites that are down now.
+    pub out_of_reach: BTreeMap<NodeId, Amount>,
     /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown. For an approved
     /// change of an account's state: the sites that it may not have reached.
     pub not_heard: BTreeSet<NodeId>,
@@ -48,7 +53,22 @@ impl Receipt {
             _ => None,
         };
         let (payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms, site_clock_ms) = Default::default();
-        Self { outcome, cause, id, payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms, site_clock_ms }
+        let (parts, out_of_reach) = Default::default();
+        Self {
+            outcome,
+            cause,
+            id,
+            payer,
+            refunded,
+            paid,
+            rest,
+            parts,
+            out_of_reach,
+            not_heard,
+            can_still_pay,
+            ids_from_ms,
+            site_clock_ms,
+        }
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.

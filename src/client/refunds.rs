@@ -9,6 +9,7 @@ use futures_util::stream::iter;
 
 use super::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
 use crate::ledger::Cause;
+use crate::ledger::home::sum;
 use crate::types::{AccountId, Amount, Height, TransferId};
 
 /// The time for finding the refunds of one payment. The payment itself is decided.
@@ -70,6 +71,19 @@ impl Client {
     /// Like [`Client::describe_earlier`], for a payment up to a price.
     pub(super) async fn describe_earlier_up_to(&self, payment: &Payment, receipt: &mut Result<Receipt, ClientError>) {
         self.describe_all(from_ref(payment), from_mut(receipt), RequestKind::UpTo).await;
+    }
+
+    /// Adds the refunds of all parts to the receipt of an earlier payment with several payers.
+    pub(super) async fn describe_earlier_parts(&self, payment: &Payment, result: &mut Result<Receipt, ClientError>) {
+        if let (Ok(receipt), Some(reference)) = (result, payment.details.reference.as_deref())
+            && receipt.was_paid_before()
+            && let Ok(found) = self.referred_at(Some(payment.to.home()), reference, WITHIN).await
+        {
+            let is_part = |paid: &&Referred| {
+                Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from)
+            };
+            receipt.refunded = Some(sum(found.told.iter().filter(is_part).filter_map(|paid| paid.refunded)));
+        }
     }
 
     async fn describe_all(

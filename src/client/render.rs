@@ -31,7 +31,8 @@ pub fn details_text(details: Option<&Details>) -> String {
     let until = details.until_ms.map(|until_ms| format!(" until {}", json::time(until_ms)));
     let hold = details.from_hold.map(|id| format!(" out of the hold {id}"));
     let debt = details.debt.map(|mark| format!(" [{}]", mark.name()));
-    [reference, refund, until, hold, debt, note].into_iter().flatten().collect()
+    let replaces = details.replaces.as_ref().map(|old| format!(" [replaces {old}]"));
+    [reference, refund, until, hold, debt, replaces, note].into_iter().flatten().collect()
 }
 
 /// Returns the genesis as one line of text.
@@ -237,12 +238,40 @@ pub(crate) fn refunds_text(refunded: Option<Amount>, unit: Unit) -> String {
     refunded.map(|refunded| format!("; {} of it came back", unit.show(refunded))).unwrap_or_default()
 }
 
-/// Returns the amounts of a payment up to a price as text that follows its outcome. Empty for other requests.
+/// Returns the amounts of a balancing payment as text that follows its outcome. Empty for other requests.
 pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
-    let (amounts, unit) = (outcome.amount.zip(outcome.rest), outcome.payer_unit);
-    amounts
-        .map(|(paid, rest)| format!("; {} paid, {} left to pay", unit.show(paid), unit.show(rest)))
-        .unwrap_or_default()
+    let (unit, split) = (outcome.payer_unit, &outcome.split);
+    let paid = outcome.amount.filter(|_| outcome.is_chosen).map(|paid| format!("; {} paid", unit.show(paid)));
+    let rest = outcome.rest.map(|rest| format!(", {} left to pay", unit.show(rest)));
+    let parts: Vec<_> = split.parts.iter().map(|part| transfer_text(part.from, part.to, part.amount)).collect();
+    let parts = (!parts.is_empty()).then(|| format!("; {}", parts.join(", ")));
+    let sites = || crate::types::nodes_text(&split.out_of_reach_at);
+    let out_of_reach = split.out_of_reach.map(|amount| format!("; {} out of reach at {}", unit.show(amount), sites()));
+    [paid, rest, parts, out_of_reach].into_iter().flatten().collect()
+}
+
+/// Returns a request as text: `promo@A,ann@A→shop@B up to 50 at B`. `action` is that of its first account.
+#[cfg(feature = "cli")]
+pub(crate) fn request_text_of(order: &super::BalancingPayment, action: &Action) -> String {
+    use crate::ledger::Price;
+
+    let (from, to, amount) = action.parts();
+    if order.is_simple() {
+        // The first blank comes before the amount.
+        return action_text_of(action).replacen(' ', " up to ", order.manner.pays_part.into());
+    }
+    let list = |first: AccountId, has_others: bool| {
+        let accounts = std::iter::once(&first).chain(order.others.iter().filter(|_| has_others));
+        accounts.map(|account| account.purse().to_string()).collect::<Vec<_>>().join(",")
+    };
+    let (payers, payees) = (list(from, !order.is_refund()), list(to, order.is_refund()));
+    let price = match (order.price, Unit::of(from).show(amount)) {
+        (Price::All, _) => "all".to_owned(),
+        (Price::FillTo, total) => format!("fill to {total}"),
+        (Price::Fixed, price) if order.manner.pays_part => format!("up to {price}"),
+        (Price::Fixed, price) => price.to_string(),
+    };
+    format!("{payers}→{payees} {price}{}{}", site_text(" at ", from), site_text(" to ", to))
 }
 
 /// Returns the state of a hold as text that follows its outcome. Empty if the state is unknown, or if the request was

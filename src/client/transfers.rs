@@ -22,10 +22,10 @@ use super::connection::NodeConnection;
 use super::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use super::receipt::Receipt;
 use super::{Client, millis, moment_after};
-use crate::ledger::{Answer, Approval, Opening, Reason, Request, Wait};
+use crate::ledger::{Answer, Approval, Opening, Reason, Request, Split, Wait};
 use crate::types::{NodeId, TransferId};
 use crate::wire::client::{FailureCode, KEEPS_DEADLINES, Transfer};
-pub(super) use orders::{Cancelling, ClientOrder, DescribedTransfer, NewAccount, NewState, Terms, Together, UpToPrice};
+pub(super) use orders::{Cancelling, ClientOrder, DescribedTransfer, NewAccount, NewState, Terms, Together};
 
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]
@@ -351,7 +351,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
 
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
     fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
-        let HomeAnswer { answer, cause, paid } = home_answer;
+        let HomeAnswer { answer, cause, paid, split } = home_answer;
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
         // itself names another node, the account is a share, and only the home of the whole account can change its
@@ -407,7 +407,11 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 );
             }
         };
-        self.set_result(index, result.map(|outcome| Receipt { paid, ..Receipt::new(outcome, cause) }));
+        let Split { parts, out_of_reach } = split.map(|split| *split).unwrap_or_default();
+        self.set_result(
+            index,
+            result.map(|outcome| Receipt { paid, parts, out_of_reach, ..Receipt::new(outcome, cause) }),
+        );
         Ok(())
     }
 

@@ -13,7 +13,8 @@ use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_at, id_of};
-use super::payments::{Checked, NewPayment, asked, outcome_of_receipt, status_of};
+use super::new_payment::{Checked, NewPayment};
+use super::payments::{asked, outcome_of_receipt, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::WaitParams;
 use crate::client::json::{OutcomeCode, OutcomeJson, ReasonJson};
@@ -72,7 +73,7 @@ pub(super) async fn make_transfers(
     let together = payments.0.together;
     let transfers: Vec<NewPayment> = payments.0.transfers.into_iter().map(|new| new.0).collect();
     let key = id_of(&request)?;
-    check_unambiguous(&caller, transfers.iter().map(|new| &new.amount)).await?;
+    check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.is_some() || new.from_hold.is_some()
     };
@@ -92,8 +93,9 @@ pub(super) async fn make_transfers(
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
-    if let Some(index) = transfers.iter().position(|new| new.up_to || new.alone) {
-        let advice = "send a payment with `up_to` or `alone` on its own, to /v1/transfers";
+    if let Some(index) = transfers.iter().position(NewPayment::is_balancing) {
+        let advice =
+            "send a payment with `up_to`, `fill_to`, `all`, `alone` or a list of accounts on its own, to /v1/transfers";
         return Err(Problem::usage(format!("transfers[{index}]: {advice}; nothing is paid")));
     }
     let terms = (wait.into(), within_ms.left(&request));

@@ -12,7 +12,8 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{Key, ManyKey, id_of};
-use super::payments::{NewPayment, send, send_with, status_of};
+use super::new_payment::NewPayment;
+use super::payments::{send, send_with, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
@@ -90,9 +91,25 @@ pub(super) async fn hold_money(
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     check_unambiguous(&caller, once(&amount)).await?;
     let key = id_of(&request)?.map(Key::Id);
-    let (reference, refund_of, from_hold, up_to, alone, to_at) = Default::default();
-    let payment =
-        NewPayment { from, at, to, to_at, amount, unit, id, reference, note, refund_of, from_hold, up_to, alone };
+    let (reference, refund_of, from_hold, up_to, alone, to_at, fill_to, all) = Default::default();
+    let (from, to, amount) = (from.into(), to.into(), Some(amount));
+    let payment = NewPayment {
+        from,
+        at,
+        to,
+        to_at,
+        amount,
+        unit,
+        id,
+        reference,
+        note,
+        refund_of,
+        from_hold,
+        up_to,
+        alone,
+        fill_to,
+        all,
+    };
     let hold = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment)).await?;
         let (given, payment) = match payment.prepare((key, false), &client, within_ms.0).await? {

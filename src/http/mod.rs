@@ -23,6 +23,7 @@ mod holds;
 mod key;
 mod lists;
 mod metrics;
+mod new_payment;
 mod nodes;
 mod now;
 mod openapi;

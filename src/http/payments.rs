@@ -9,153 +9,20 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::Deserialize;
 use tokio::time::Instant;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{DAY_MS, Key, OneKey};
+use super::new_payment::NewPayment;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{self, Client, ClientError, Details, Draft, DraftError, Payment, Receipt};
-use crate::ledger::{Action, Manner, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, SiteError, Wait};
+use crate::client::{self, Client, ClientError, Details, Payment, Receipt};
+use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
-
-/// A payment to make.
-#[derive(Debug, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(super) struct NewPayment {
-    /// The account that pays.
-    pub(super) from: AccountId,
-    /// The site that pays, out of its part of the account [default: the account's home]. With a reference, the
-    /// account's home pays, and another site only while that node cannot decide. Retry such a payment at the
-    /// site that has answered.
-    #[serde(default)]
-    pub(super) at: Option<NodeId>,
-    /// The payee.
-    pub(super) to: AccountId,
-    /// The site at which the payee gets the money, for a top-up or a refund [default: the payee's own node]. Name the
-    /// site that pays: the payee can spend the money there at once, even while it is cut off.
-    #[serde(default)]
-    pub(super) to_at: Option<NodeId>,
-    /// The amount, as a whole number of the unit's smallest part.
-    pub(super) amount: json::Units,
-    /// Name of the unit in which the amount is meant. The request fails if the payer counts in another one.
-    #[serde(default)]
-    pub(super) unit: Option<String>,
-    /// Id of the payment. Retries must repeat it [default: a new id].
-    #[serde(default)]
-    pub(super) id: Option<TransferId>,
-    /// Purpose of the payment, such as the number of an invoice, up to 64 bytes. An account pays each reference only
-    /// once.
-    #[serde(default)]
-    #[schema(max_length = 64)]
-    pub(super) reference: Option<String>,
-    /// Any other text, up to 140 bytes.
-    #[serde(default)]
-    #[schema(max_length = 140)]
-    pub(super) note: Option<String>,
-    /// Id of the payment that this one refunds, in full or in part.
-    #[serde(default)]
-    pub(super) refund_of: Option<TransferId>,
-    /// Id of the hold that the money comes from. The hold ends with this payment, and the rest of its money is
-    /// available at once.
-    #[serde(default)]
-    pub(super) from_hold: Option<TransferId>,
-    /// Pay as much as the payer has, up to `amount`. The answer has the paid `amount`, and the `rest`. Not for refunds,
-    /// out of holds, or in batches.
-    #[serde(default)]
-    pub(super) up_to: bool,
-    /// The site `at` decides, whatever the reference or the key, and does not wait for a line that is down. If it has
-    /// too little then, the reason is `cut_off`. Send retries to the same site. For a refund, `at` is the payer's own
-    /// node. Not out of holds, or in batches.
-    #[serde(default)]
-    pub(super) alone: bool,
-}
-
-/// A payment that can be sent, with the id that the request gave it, or the outcome of a payment that cannot be sent.
-pub(super) type Checked = Result<(Option<TransferId>, Payment), Box<OutcomeJson>>;
-
-impl NewPayment {
-    /// Returns true if a text has more characters than it may have bytes.
-    pub(super) fn is_too_long(&self) -> bool {
-        let texts = [(&self.reference, REFERENCE_BYTES_MAX), (&self.note, NOTE_BYTES_MAX)];
-        texts.into_iter().any(|(text, most)| text.as_ref().is_some_and(|text| text.chars().count() > most))
-    }
-
-    /// Checks the payment, and returns it with the id from the body or the header.
-    pub(super) async fn prepare(
-        self,
-        (key, is_in_batch): (Option<Key>, bool),
-        client: &Client,
-        within: Duration,
-    ) -> Result<Checked, ClientError> {
-        let draft = match self.draft(key.as_ref(), client) {
-            Ok(draft) => Draft { is_in_batch, ..draft },
-            Err(outcome) => return Ok(Err(outcome)),
-        };
-        let Draft { id, from, to, amount, .. } = draft;
-        let why = match client.prepare(draft, within).await {
-            Ok(payment) => return Ok(Ok((id, payment))),
-            Err(DraftError::Client(error)) => return Err(error),
-            Err(DraftError::Site(SiteError::ReferenceOutOfHold)) if matches!(key, Some(Key::Reference(_))) => {
-                "out of a hold at another site, the header Idempotency-Key must be a ULID or a UUID of version 7; any \
-                 other key counts only at the account's own node"
-                    .to_owned()
-            }
-            Err(DraftError::Site(error)) => error.to_string(),
-        };
-        let (id, reason) = (id.unwrap_or_else(|| client.new_id_for(from)), ReasonJson::new("at", Some(why)));
-        Ok(Err(Box::new(OutcomeJson::without_entry(id, OutcomeCode::Refused, reason).moving(from, to, amount))))
-    }
-
-    /// Joins the body and the header Idempotency-Key.
-    fn draft(self, key: Option<&Key>, client: &Client) -> Result<Draft, Box<OutcomeJson>> {
-        let Self { from, at, to, to_at, amount, id, reference, note, refund_of, from_hold, up_to, alone, .. } = self;
-        let ended = |kind, id: Option<TransferId>, code, why| {
-            let id = id.unwrap_or_else(|| client.new_id_for(from));
-            Box::new(OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why))).moving(
-                from,
-                to,
-                amount.amount,
-            ))
-        };
-        let refused = |id, code, why| ended(OutcomeCode::Refused, id, code, why);
-        let given = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
-        let (note, mut id, mut reference) = (given(note), id, given(reference));
-        match key {
-            Some(Key::Id(key)) if id.is_some_and(|id| id != *key) => {
-                // The payment may already have been made under either of the two ids.
-                let why = "`id` and the header Idempotency-Key name two payments, and nothing was sent; send one of them, and keep it \
-                           through retries";
-                return Err(ended(OutcomeCode::NotSent, id, "key", why.to_owned()));
-            }
-            Some(Key::Id(key)) => id = Some(*key),
-            Some(Key::Reference(_)) if reference.is_some() => {
-                let why = "the reference already identifies the payment, without the header Idempotency-Key; to send \
-                           both, generate a ULID or a UUID of version 7 for the header";
-                return Err(refused(id, "key", why.to_owned()));
-            }
-            Some(Key::Reference(key)) => reference = Some(key.clone()),
-            None => {}
-        }
-        let details = Details::new(&reference.unwrap_or_default(), &note.unwrap_or_default(), refund_of);
-        let details = details.map_err(|error| refused(id, "details", error.to_string()))?;
-        if up_to && (refund_of.is_some() || from_hold.is_some()) {
-            let why = "`up_to` cannot be combined with `refund_of` or `from_hold`";
-            return Err(refused(id, "details", why.to_owned()));
-        }
-        if alone && (at.is_none() || from_hold.is_some()) {
-            let why = "`alone` needs the site that decides in `at`, and cannot be combined with `from_hold`";
-            return Err(ended(OutcomeCode::NotSent, id, "at", why.to_owned()));
-        }
-        let to = to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| refused(id, "at", error.to_string()))?;
-        let details = Details { from_hold, ..details };
-        Ok(Draft { id, site: at, details, ..Draft::new(from, to, amount.amount) })
-    }
-}
 
 /// Makes a payment out of an account of any node.
 ///
@@ -182,21 +49,28 @@ pub(super) async fn make_transfer(
 ) -> Result<HttpResponse, Problem> {
     let (WaitParams { wait, within_ms }, key) = (waiting.into_inner(), Key::of(&request)?);
     let until = Instant::now() + within_ms.left(&request);
-    check_unambiguous(&caller, std::iter::once(&payment.0.amount)).await?;
+    check_unambiguous(&caller, payment.0.units().into_iter()).await?;
     let pay = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment.0)).await?;
-        let manner = Manner { pays_part: payment.0.up_to, is_alone: payment.0.alone };
-        let checked = payment.0.prepare((key, false), &client, within_ms.0).await?;
-        let left = until.saturating_duration_since(Instant::now());
-        let (given, payment) = match checked {
+        let choice = payment.0.choice();
+        let (given, payment) = match payment.0.prepare((key, false), &client, within_ms.0).await? {
             Ok(checked) => checked,
-            Err(refused) => return Ok(*refused),
+            Err(refused) if choice.price.is_fixed() => return Ok(*refused),
+            Err(refused) => return Ok(OutcomeJson { amount: None, amount_text: None, ..*refused }),
         };
-        let (client, payment, wait) = (&client, &payment, wait.into());
-        let pay =
-            |id, left| async move { client.send_as((&Payment { id, ..payment.clone() }, manner), wait, left).await };
-        let asked = (payment.action_as(manner), Some(&payment.details));
-        send_until_decided(client, (payment.id, given.is_some()), asked, (wait, left), pay).await
+        let id = payment.id;
+        let order = &match client.prepare_choice(&choice, payment, within_ms.0).await {
+            Ok(order) => order,
+            Err(error) => {
+                let reason = ReasonJson::new("details", Some(error.to_string()));
+                return Ok(OutcomeJson::without_entry(id, OutcomeCode::NotSent, reason));
+            }
+        };
+        let (client, wait, left) = (&client, wait.into(), until.saturating_duration_since(Instant::now()));
+        let pay = |id, left| async move { client.send_as(&order.with_id(id), wait, left).await };
+        let asked = (order.action(), Some(&order.payment.details));
+        let outcome = send_until_decided(client, (id, given.is_some()), asked, (wait, left), pay).await;
+        outcome.map(|outcome| outcome.of_balancing(order))
     };
     let outcome = caller.run_to_completion(pay).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))

@@ -6,7 +6,7 @@ use actix_web::http::StatusCode;
 
 use super::answer::Problem;
 use super::clients::HttpCaller;
-use super::payments::NewPayment;
+use super::new_payment::NewPayment;
 use crate::client::Client;
 use crate::client::json;
 use crate::types::UnitTable;
@@ -38,9 +38,12 @@ pub(super) async fn check_units(client: &Client, payments: &[NewPayment]) -> Res
     }
     let first_misnamed = |units: &UnitTable| {
         let differs = |payment: &&NewPayment| {
-            payment.unit.as_ref().is_some_and(|named| !named.eq_ignore_ascii_case(units.of(payment.from).name()))
+            payment
+                .unit
+                .as_ref()
+                .is_some_and(|named| !named.eq_ignore_ascii_case(units.of(payment.from.first()).name()))
         };
-        payments.iter().find(differs).map(|payment| (payment.from, units.of(payment.from)))
+        payments.iter().find(differs).map(|payment| (payment.from.first(), units.of(payment.from.first())))
     };
     if first_misnamed(&client.units_for_parsing(UNIT_WITHIN).await?).is_none() {
         return Ok(());

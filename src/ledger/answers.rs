@@ -4,6 +4,7 @@
 
 use super::cause::{Cause, Grounds};
 use super::request::{Answer, Approval, Ticket};
+use super::split::Split;
 use crate::types::{Amount, TransferId};
 
 /// Answers to the requests of a batch, each with the number of its request, in the order of the decisions.
@@ -12,6 +13,7 @@ pub struct Answers {
     runs: Vec<AnswerRun>,
     len: usize,
     paid: Option<Amount>,
+    split: Option<Box<Split>>,
 }
 
 /// A single answer, or the approvals of requests with consecutive numbers and entries.
@@ -73,6 +75,15 @@ impl Answers {
     /// request of its batch.
     pub fn paid(&self) -> Option<Amount> {
         self.paid
+    }
+
+    pub(super) fn split_mut(&mut self) -> &mut Split {
+        self.split.get_or_insert_default()
+    }
+
+    /// Returns the parts of a balancing payment, and the money that was out of its reach.
+    pub fn split(&self) -> Option<&Split> {
+        self.split.as_deref()
     }
 
     /// Returns the number of answers.

@@ -98,6 +98,8 @@ causes! {
     NameTaken = "name_taken",
     /// The debit and the credit account count in different units.
     OtherUnit = "other_unit",
+    /// The amount that the home has chosen is larger than the client may pay at a time.
+    OverLimit = "over_limit",
     /// The client may not read the debit account, and does not get the cause.
     Withheld = "withheld",
 }
@@ -106,10 +108,21 @@ impl Cause {
     /// Returns true if the [`Reason`] says nothing about the payer's money, although programs of version 0.1.0 read it
     /// so.
     pub(crate) fn replaces_reason(&self) -> bool {
-        use Cause::{Closed, Frozen, MoreThanHeld, NotEmpty, NotFrozen, NotHeld, OtherUnit, Together, Withheld};
+        use Cause::{
+            Closed, Frozen, MoreThanHeld, NotEmpty, NotFrozen, NotHeld, OtherUnit, OverLimit, Together, Withheld,
+        };
         matches!(
             self,
-            NotHeld | MoreThanHeld | Frozen | NotFrozen | Closed | NotEmpty | OtherUnit | Together | Withheld
+            NotHeld
+                | MoreThanHeld
+                | Frozen
+                | NotFrozen
+                | Closed
+                | NotEmpty
+                | OtherUnit
+                | OverLimit
+                | Together
+                | Withheld
         )
     }
 }
@@ -235,8 +248,8 @@ mod tests {
             code: &'static str,
             limit: u64,
         }
-        let grounds: Grounds = read(&Later { code: "over_limit", limit: 5 }).unwrap();
-        assert_eq!(grounds.cause, Some(Cause::Other("over_limit".into())));
+        let grounds: Grounds = read(&Later { code: "over_quota", limit: 5 }).unwrap();
+        assert_eq!(grounds.cause, Some(Cause::Other("over_quota".into())));
         assert_eq!(read::<Cause>(&"over\u{1b}limit").unwrap().code().find('\u{1b}'), None, "it is printed");
     }
 }

@@ -38,6 +38,9 @@ pub struct Details {
     pub together: u32,
     /// Marks an advance or a repayment (A6). A node rejects a request that has it.
     pub debt: Option<DebtMark>,
+    /// The frozen account whose place the payee takes (L18): the account that this payment empties, or that made the
+    /// payment which this one refunds. A node rejects a request that has it.
+    pub replaces: Option<Box<AccountId>>,
 }
 
 /// The reason why texts cannot be details.
@@ -132,6 +135,11 @@ impl Details {
         }
     }
 
+    /// Returns the account that made the payment which a refund to `to` gives back.
+    pub(crate) fn refunded_payer(&self, to: AccountId) -> AccountId {
+        self.replaces.as_deref().copied().unwrap_or(to)
+    }
+
     /// Returns true for a hold, and for the release of a hold.
     pub(crate) fn is_hold(&self, amount: Amount) -> bool {
         self.until_ms.is_some() || self.from_hold.is_some() && amount == Amount::ZERO
@@ -146,7 +154,7 @@ impl Details {
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
         if level < LEVEL_FIFTH {
-            self.debt = None;
+            (self.debt, self.replaces) = (None, None);
         }
         if level < LEVEL_WITH_UNIT {
             (self.until_ms, self.from_hold, self.together) = Default::default();
@@ -155,7 +163,7 @@ impl Details {
 
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
-        match self.debt {
+        match Mark::of(self) {
             Some(_) => LEVEL_FIFTH,
             None if self.has_terms() => LEVEL_WITH_UNIT,
             None => LEVEL_WITH_EXTRAS,
@@ -181,7 +189,7 @@ impl Details {
     /// Returns an upper bound of the encoded length.
     pub(super) fn bytes_bound(&self) -> usize {
         let length = |text: &Option<Box<str>>| text.as_ref().map_or(0, |text| text.len());
-        let (terms, mark) = (if self.has_terms() { 40 } else { 0 }, if self.debt.is_some() { 10 } else { 0 });
+        let (terms, mark) = (if self.has_terms() { 40 } else { 0 }, Mark::of(self).map_or(0, Mark::bytes_bound));
         24 + length(&self.reference) + length(&self.note) + terms + mark
     }
 
@@ -190,17 +198,19 @@ impl Details {
             hasher.text(text.as_deref().unwrap_or_default());
         }
         let mut refund = self.refund_of.map(|id| id.to_bytes().to_vec()).unwrap_or_default();
-        let Terms(until_ms, from_hold, together, debt) = Terms::of(self);
+        let Terms(until_ms, from_hold, together, mark) = Terms::of(self);
         let has_terms = self.has_terms();
         // A longer field than that of a refund announces more fields, and its last byte says if a mark follows them.
-        refund.extend(has_terms.then_some(u8::from(debt.is_some())));
+        refund.extend(has_terms.then_some(u8::from(mark.is_some())));
         hasher.bytes(&refund);
         if has_terms {
             hasher.number(until_ms).bytes(&from_hold.map(|id| id.to_bytes().to_vec()).unwrap_or_default());
             hasher.number(together.into());
         }
-        if let Some(mark) = debt {
-            hasher.text(mark.name());
+        match mark {
+            Some(Mark::Debt(mark)) => _ = hasher.text(mark.name()),
+            Some(Mark::Replaces { replaces }) => replaces.hash_into(hasher.text("replaces")),
+            None => {}
         }
     }
 
@@ -257,13 +267,31 @@ fn check_text(name: &'static str, text: &str, max: usize) -> Result<Option<Box<s
 }
 
 /// The details that need format level 3: the end time of a hold or 0, the hold that ends, and the size of the group.
-/// The mark of an advance or a repayment follows, if there is one.
+/// A mark follows, if there is one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Terms(u64, Option<TransferId>, u32, #[serde(default, skip_serializing_if = "Option::is_none")] Option<DebtMark>);
+struct Terms(u64, Option<TransferId>, u32, #[serde(default, skip_serializing_if = "Option::is_none")] Option<Mark>);
+
+/// A detail that only a node adds to an entry, which has one at most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Mark {
+    Debt(DebtMark),
+    Replaces { replaces: AccountId },
+}
+
+impl Mark {
+    fn of(details: &Details) -> Option<Self> {
+        details.debt.map(Self::Debt).or(details.replaces.as_deref().map(|old| Self::Replaces { replaces: *old }))
+    }
+
+    fn bytes_bound(self) -> usize {
+        if matches!(self, Self::Debt(_)) { 10 } else { 96 }
+    }
+}
 
 impl Terms {
     fn of(details: &Details) -> Self {
-        Self(details.until_ms.unwrap_or_default(), details.from_hold, details.together, details.debt)
+        Self(details.until_ms.unwrap_or_default(), details.from_hold, details.together, Mark::of(details))
     }
 
     fn is_none(&self) -> bool {
@@ -298,9 +326,14 @@ impl TryFrom<StoredDetails> for Details {
             [id] => Some(id),
             _ => return Err(DetailsError::Refund),
         };
-        let Terms(until_ms, from_hold, together, debt) = terms;
+        let Terms(until_ms, from_hold, together, mark) = terms;
+        let (debt, replaces) = match mark {
+            Some(Mark::Debt(debt)) => (Some(debt), None),
+            Some(Mark::Replaces { replaces }) => (None, Some(Box::new(replaces))),
+            None => (None, None),
+        };
         let until_ms = (until_ms > 0).then_some(until_ms);
-        Ok(Self { until_ms, from_hold, together, debt, ..Self::as_stored(&reference, &note, refund_of)? })
+        Ok(Self { until_ms, from_hold, together, debt, replaces, ..Self::as_stored(&reference, &note, refund_of)? })
     }
 }
 
@@ -349,7 +382,9 @@ mod tests {
             assert_eq!(Reader::read(&bytes, Details::read), Some(details));
         }
         let repaid = Details { debt: Some(DebtMark::Repayment), ..paid.clone().held_until(u64::MAX) };
-        for details in [held, paid, repaid] {
+        let longest_name = format!("{}@{}", "n".repeat(46), "N".repeat(16)).parse().unwrap();
+        let replacing = Details { debt: None, replaces: Some(Box::new(longest_name)), ..repaid.clone() };
+        for details in [held, paid, repaid, replacing] {
             let mut bytes = Vec::new();
             codec::encode_into(&mut bytes, &details);
             assert!(bytes.len() <= details.bytes_bound(), "{} bytes", bytes.len());

@@ -19,7 +19,7 @@ pub enum Action {
         from: AccountId,
         /// The credit account.
         to: AccountId,
-        /// The amount in the smallest unit, never 0.
+        /// The amount in the smallest unit. It is 0 only if the home chose it, and nothing was to be paid (L17).
         amount: Amount,
     },
     /// Opens an account with a balance of 0.
@@ -86,8 +86,8 @@ impl Action {
 
     /// Reads an action from its [`Action::parts`], as records, histories and messages have them.
     ///
-    /// This is exact for approved operations, except that the beginning of a hold has the parts of a transfer. Refused
-    /// requests may have any parts.
+    /// This is exact for approved operations, except that the beginning of a hold has the parts of a transfer, and a
+    /// transfer of 0 those of a release. Refused requests may have any parts.
     pub fn of_parts(from: AccountId, to: AccountId, amount: Amount) -> Self {
         match (from == to, amount.units()) {
             (true, 0) => Self::Open { account: from },
@@ -97,6 +97,11 @@ impl Action {
             (false, 0) => Self::Hold { from, to, amount },
             _ => Self::Transfer { from, to, amount },
         }
+    }
+
+    /// Like [`Action::of_parts`], for an approved operation that neither begins nor releases a hold.
+    pub(super) fn of_parts_without_hold(from: AccountId, to: AccountId, amount: Amount) -> Self {
+        if from == to { Self::of_parts(from, to, amount) } else { Self::Transfer { from, to, amount } }
     }
 
     /// Returns the number of the kind in records and hashes.
@@ -128,6 +133,7 @@ impl Action {
     pub(crate) fn level(&self) -> u8 {
         match self {
             _ if self.is_extended() => LEVEL_FIFTH,
+            Self::Transfer { amount: Amount::ZERO, .. } => LEVEL_FIFTH,
             Self::Transfer { .. } | Self::Open { .. } => LEVEL_FIRST,
             Self::Hold { .. } | Self::Set { .. } => LEVEL_WITH_UNIT,
         }
@@ -250,7 +256,6 @@ impl TryFrom<OperationRecord> for Operation {
 
     fn try_from(OperationRecord(kind, id, from, to, amount): OperationRecord) -> Result<Self, String> {
         match (kind, Action::of_parts(from, to, amount)) {
-            (KIND_TRANSFER, _) if amount == Amount::ZERO => Err("a transfer with an amount of zero".to_owned()),
             // The ledger checks the accounts and the amount.
             (KIND_TRANSFER, _) => Ok(Self { id, action: Action::Transfer { from, to, amount } }),
             (KIND_OPEN, action @ Action::Open { .. }) | (KIND_SET, action @ Action::Set { .. }) => {
@@ -357,10 +362,10 @@ mod tests {
             let record = OperationRecord(kind, 1.into(), account, account, Amount::new(amount));
             rmp_serde::from_slice::<Operation>(&rmp_serde::to_vec(&record).unwrap())
         };
-        assert!(record(KIND_TRANSFER, 0).is_err());
         assert!(record(KIND_OPEN, 1).is_err());
         assert!(record(KIND_HOLD, 1).is_err() && record(KIND_SET, 4).is_err() && record(4, 1).is_err());
         assert!(record(KIND_SET, 3).is_ok());
+        assert_eq!(record(KIND_TRANSFER, 0).unwrap().action.level(), LEVEL_FIFTH, "lower levels reject its block");
         assert!(record(KIND_TRANSFER, 1).is_ok());
     }
 }

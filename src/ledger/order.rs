@@ -5,8 +5,9 @@ use super::entry::{AccountState, EXPIRY_ID};
 use super::extras::TOGETHER_MAX;
 use super::home::{Described, Home, HomeAction, UpTo};
 use super::request::{Opening, Request, Ticket, Wait};
+use super::split::Price;
 use crate::ledger::effect::Effect;
-use crate::types::{AccountId, TransferId};
+use crate::types::{AccountId, AccountList, PAYERS_MAX, TransferId};
 
 /// Maximum duration of a hold: 400 days, in milliseconds.
 const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
@@ -20,7 +21,7 @@ pub enum Order {
     Transfers(Vec<Request>, Deadline),
     /// Makes payments with details, holds, or groups of payments.
     Payments(Vec<Described>),
-    /// Pays as much as the payer has, up to a price, or decides a payment without sites that cannot be reached.
+    /// Makes a payment whose amounts the home chooses, or decides a payment without sites that cannot be reached.
     UpTo(Box<UpTo>),
     /// Opens an account.
     Open(Opening),
@@ -63,6 +64,14 @@ pub(crate) enum OrderError {
     HeldTooLong,
     #[error("only a node makes advances and repayments; send the payment without that mark")]
     DebtMark,
+    #[error("only a node names the account that a payee replaces; send the payment without `replaces`")]
+    Replaces,
+    #[error(
+        "the transfers of one payment are 1 to {PAYERS_MAX}, and differ only in their payers; those of a refund in their payees"
+    )]
+    List,
+    #[error("a site cannot fill an account alone, because the other sites know what it has")]
+    FillAlone,
 }
 
 impl Order {
@@ -70,11 +79,7 @@ impl Order {
     pub(crate) fn check_form(&self) -> Result<(), OrderError> {
         match self {
             Self::Payments(payments) => check_payments(payments),
-            Self::UpTo(up_to) if up_to.payment.details.debt.is_some() => Err(OrderError::DebtMark),
-            Self::UpTo(up_to) if up_to.payment.details.has_terms() => Err(OrderError::UpTo),
-            Self::UpTo(up_to) if up_to.manner.pays_part && up_to.payment.details.refund_of.is_some() => {
-                Err(OrderError::RefundUpTo)
-            }
+            Self::UpTo(up_to) => check_up_to(up_to),
             Self::Set { id, .. } if *id == EXPIRY_ID.into() => Err(OrderError::ReservedId),
             _ => Ok(()),
         }
@@ -106,7 +111,10 @@ impl Order {
     /// Returns true if an account of the order has an extended name (N2).
     pub(crate) fn is_extended(&self) -> bool {
         match self {
-            Self::Transfers(..) | Self::Payments(_) | Self::UpTo(_) => {
+            Self::UpTo(up_to) => {
+                up_to.payments().any(|one| one.request.from.is_extended() || one.request.to.is_extended())
+            }
+            Self::Transfers(..) | Self::Payments(_) => {
                 self.transfers().any(|(request, _)| request.from.is_extended() || request.to.is_extended())
             }
             Self::Open(Opening { account, .. }) | Self::Set { account, .. } | Self::Cancel { account, .. } => {
@@ -143,10 +151,31 @@ impl Order {
     }
 }
 
+fn check_up_to(up_to: &UpTo) -> Result<(), OrderError> {
+    let Described { request: first, details, .. } = &up_to.payment;
+    // The account that the list names, and the one that all its transfers share.
+    let sides = |one: &Request| if details.refund_of.is_some() { (one.to, one.from) } else { (one.from, one.to) };
+    let requests = || up_to.payments().map(|payment| &payment.request);
+    let is_list = requests().all(|one| (one.id, one.amount, sides(one).1) == (first.id, first.amount, sides(first).1))
+        && AccountList::new(requests().map(|one| sides(one).0)).is_ok();
+    match up_to.price {
+        _ if details.debt.is_some() => Err(OrderError::DebtMark),
+        _ if details.replaces.is_some() => Err(OrderError::Replaces),
+        _ if details.has_terms() => Err(OrderError::UpTo),
+        _ if up_to.may_pay_less() && details.refund_of.is_some() => Err(OrderError::RefundUpTo),
+        _ if !is_list => Err(OrderError::List),
+        Price::FillTo if up_to.manner.is_alone => Err(OrderError::FillAlone),
+        _ => Ok(()),
+    }
+}
+
 fn check_payments(payments: &[Described]) -> Result<(), OrderError> {
     for (index, Described { request, details, .. }) in payments.iter().enumerate() {
         if details.debt.is_some() {
             return Err(OrderError::DebtMark);
+        }
+        if details.replaces.is_some() {
+            return Err(OrderError::Replaces);
         }
         let is_whole_call = index == 0 && details.together as usize == payments.len();
         if details.together > 0 && !(is_whole_call && payments.len() <= TOGETHER_MAX) {

@@ -227,7 +227,10 @@ impl Found {
 
     /// Returns the action that the id was used for.
     pub fn action(&self) -> Action {
-        self.trace.action_of(self.is_hold, self.cause.as_ref())
+        match self.verdict {
+            Verdict::Approved(_) if !self.is_hold => Action::of_parts_without_hold(self.from, self.to, self.amount),
+            _ => self.trace.action_of(self.is_hold, self.cause.as_ref()),
+        }
     }
 
     /// Returns the account if the id was used to open one.

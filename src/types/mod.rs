@@ -11,6 +11,7 @@
 //! All of them are small, ordered and hashable, and are checked when they are created. They do not depend on messages
 //! or stores.
 
+mod account_list;
 pub(crate) mod amount;
 mod ballot;
 #[doc(hidden)]
@@ -31,6 +32,7 @@ mod transfer_id;
 pub(crate) mod unit;
 mod unit_table;
 
+pub use account_list::{AccountList, ListError, PAYERS_MAX};
 pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
 pub use hash::{Hash, HashError, Hasher};

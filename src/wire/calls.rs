@@ -87,6 +87,10 @@ impl CallBody {
                 let version = if matches!(self, Self::PayAlone { .. }) { super::version::DECIDES_ALONE } else { 6 };
                 ("transfer", version, Right::Debit(transfers, &[]), Name, Transfers(transfers))
             }
+            Self::PayBalancing { transfers, .. } => {
+                let request = &transfers[..transfers.len().min(1)];
+                ("transfer", super::version::BALANCES, Right::Debit(transfers, &[]), Name, Transfers(request))
+            }
             Self::Cancel { id, account } => ("cancel", 3, Right::Cancel(*account), About(account), Order(*id)),
             Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),
             Self::Set { id, account, .. } => ("set", 5, Right::Freeze(*account), About(account), Order(*id)),

@@ -30,14 +30,14 @@ pub use super::recall::{Condition, Known, RECALLED_MAX};
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::statement::{Referred, STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 pub use super::status::{Levels, State, Status};
+pub(crate) use super::version::{BALANCES, DECIDES_ALONE, KNOWS_FURTHER_UNITS, READS_EXTENDED, RECALLS, STANDS_IN};
 pub use super::version::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
     TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
 };
-pub(crate) use super::version::{DECIDES_ALONE, KNOWS_FURTHER_UNITS, READS_EXTENDED, RECALLS, STANDS_IN};
 pub use super::welcome::Welcome;
 use crate::ledger::{
-    AccountState, Block, DebtsPage, Details, Entry, Extras, Found, Operation, Request, Wait, WholeBalance,
+    AccountState, Block, DebtsPage, Details, Entry, Extras, Found, Operation, Price, Request, Wait, WholeBalance,
 };
 use crate::types::codec::{DecodeError, Reader};
 use crate::types::{AccountId, Amount, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId, Unit};
@@ -405,6 +405,30 @@ pub enum CallBody {
         /// True if the amount is a price, of which the payer pays as much as it has.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         up_to: bool,
+    },
+    /// Makes one payment whose amounts the home chooses. Answered by [`ReplyBody::Outcomes`] with one outcome, whose index
+    /// is 0. Version 7.
+    PayBalancing {
+        /// Event to wait for. The outcome has the amounts only if this is [`Wait::Local`].
+        wait: Wait,
+        /// Waiting time in milliseconds, as for transfers.
+        within_ms: u64,
+        /// Deadline, as for [`CallBody::Pay`].
+        until_ms: u64,
+        /// The same transfer out of each payer, in their order. Those of a refund go to each payer.
+        transfers: Vec<Transfer>,
+        /// Reference, note, and the payment to refund.
+        #[serde(default, skip_serializing_if = "Details::is_empty")]
+        details: Details,
+        /// The meaning of the amount.
+        #[serde(default, skip_serializing_if = "Price::is_fixed")]
+        price: Price,
+        /// True if the payers pay as much of the price as they have.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        up_to: bool,
+        /// True if this site decides, as for [`CallBody::PayAlone`].
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        alone: bool,
     },
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::{Answer, Approval, Cause, Grounds, Wait};
+use crate::ledger::{Answer, Approval, Cause, Grounds, Split, Wait};
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
 /// Outcome of one transfer of a call. An array: index, kind, seq, height, and the grounds of a refusal, the id of an
@@ -22,6 +22,16 @@ enum More {
         /// Id of the earlier payment with the same reference.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         id: Option<TransferId>,
+    },
+    /// The parts of a balancing payment, or money that was out of its reach, besides the facts of the other variants.
+    Split {
+        split: Split,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        sum: Option<Amount>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        id: Option<TransferId>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        grounds: Option<Grounds>,
     },
 }
 
@@ -97,7 +107,33 @@ impl Outcome {
 
     /// Returns the amount of an approved payment up to a price, if that is less than the price.
     pub fn paid(&self) -> Option<Amount> {
-        if let More::InPart { paid, .. } = self.4.as_deref()? { Some(*paid) } else { None }
+        match self.4.as_deref()? {
+            More::InPart { paid, .. } => Some(*paid),
+            More::Split { sum, .. } => *sum,
+            More::Refused(_) | More::PaidBefore(_) => None,
+        }
+    }
+
+    /// Adds the parts of a balancing payment, and the money that was out of its reach, to an approval or a refusal.
+    #[doc(hidden)]
+    pub fn set_split(&mut self, split: Split) {
+        if !matches!(self.1, OutcomeKind::Approved | OutcomeKind::PaidBefore | OutcomeKind::Refused) {
+            return;
+        }
+        let (sum, id, grounds) = match self.4.take().map(|more| *more) {
+            None => (None, None, None),
+            Some(More::Refused(grounds)) => (None, None, Some(grounds)),
+            Some(More::PaidBefore(id)) => (None, Some(id), None),
+            Some(More::InPart { paid, id }) => (Some(paid), id, None),
+            Some(More::Split { sum, id, grounds, .. }) => (sum, id, grounds),
+        };
+        self.4 = Some(More::Split { split, sum, id, grounds }.into());
+    }
+
+    /// Takes the parts of a balancing payment, and the money that was out of its reach.
+    #[doc(hidden)]
+    pub fn take_split(&mut self) -> Option<Split> {
+        if let More::Split { split, .. } = self.4.as_deref_mut()? { Some(std::mem::take(split)) } else { None }
     }
 
     /// Returns the index of the transfer in its call.
@@ -113,9 +149,9 @@ impl Outcome {
     /// Takes the cause, which explains a refusal in more detail, or names the earlier payment with the same reference.
     pub fn take_cause(&mut self) -> Option<Cause> {
         match self.4.as_deref_mut()? {
-            More::Refused(grounds) => grounds.cause.take(),
+            More::Refused(grounds) | More::Split { grounds: Some(grounds), .. } => grounds.cause.take(),
             More::PaidBefore(id) => Some(Cause::PaidBefore(*id)),
-            More::InPart { id, .. } => id.map(Cause::PaidBefore),
+            More::InPart { id, .. } | More::Split { id, .. } => id.map(Cause::PaidBefore),
         }
     }
 
@@ -127,8 +163,8 @@ impl Outcome {
                 Answer::Approved(Approval { origin: home, seq: seq?, height })
             }
             OutcomeKind::Refused => match *more? {
-                More::Refused(grounds) => Answer::Refused(grounds.reason),
-                More::PaidBefore(_) | More::InPart { .. } => return None,
+                More::Refused(grounds) | More::Split { grounds: Some(grounds), .. } => Answer::Refused(grounds.reason),
+                More::PaidBefore(_) | More::InPart { .. } | More::Split { .. } => return None,
             },
             OutcomeKind::Conflict => Answer::Conflict,
             OutcomeKind::Expired => Answer::Expired,

@@ -60,6 +60,9 @@ pub(crate) const LISTS_UNSETTLED: u32 = 7;
 /// Lowest version with which a client names voters, and accepts a bank of more than 15 nodes (V9).
 pub(crate) const KNOWS_VOTERS: u32 = 7;
 
+/// Lowest version with which a home chooses the payers and the price of a payment, and reports money out of reach.
+pub(crate) const BALANCES: u32 = 7;
+
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {
     versions_of(level).protocol

@@ -25,6 +25,8 @@ mod configuration;
 #[cfg(feature = "http")]
 mod continued;
 mod crashes;
+#[cfg(feature = "http")]
+mod credits;
 mod deadlines;
 mod decimals;
 mod demo;

@@ -70,13 +70,38 @@ async fn all_are_connected(client: &Client) -> bool {
         .all(|node| node.as_ref().is_some_and(|status| status.peers_up.len() == 2))
 }
 
+/// Runs the commands of a `console` block, and compares what they print with the page. `ids` has the ids on the page,
+/// and the matching ones of this bank.
+pub async fn run_examples(
+    block: &'static str,
+    directory: &Path,
+    nodes: &str,
+    ids: &mut BTreeMap<&'static str, String>,
+) {
+    for example in block.split("$ ").skip(1) {
+        let (command, documented) = example.split_once('\n').unwrap();
+        let here = |text: &str| text.replace("2026-12-01", "2000-01-01").replace("2026-12-31", "2099-12-31");
+        let command = ids.iter().fold(here(command), |command, (there, id)| command.replace(there, id));
+        let output = shell(&command, directory, &[("PAXBANK_NODES", nodes)]).await;
+        let reply = String::from_utf8(output.stdout).unwrap();
+        // The page shows the line with an id only where it needs the id later.
+        let is_shown = |line: &&str| !line.starts_with("id ") || documented.contains("\nid ");
+        let reply = reply.lines().filter(is_shown).collect::<Vec<_>>().join("\n");
+        assert_eq!(reply.lines().count(), documented.lines().count(), "{command}:\n{reply}");
+        for (reply, documented) in reply.lines().zip(here(documented).lines()) {
+            assert_eq!(words(reply).0, words(documented).0, "{command}:\n{reply}");
+        }
+        let generated = reply.lines().flat_map(|line| words(line).1.into_iter().map(str::to_owned));
+        ids.extend(documented.lines().flat_map(|line| words(line).1).zip(generated));
+    }
+}
+
 #[tokio::test]
 async fn prepaid_cards_and_month_end() {
     let directory = tempfile::tempdir().unwrap();
     let mut demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
     let nodes = demo.nodes.clone();
     let client = Client::new(nodes.split(','), ClientOptions::default()).unwrap();
-    // The ids on the page, and the matching ones of this bank.
     let mut ids = BTreeMap::new();
     let recipes = [
         "Prepaid cards",
@@ -99,22 +124,8 @@ async fn prepaid_cards_and_month_end() {
                 tokio::task::yield_now().await;
             }
         }
-        for example in block.split("$ ").skip(1).filter(|_| language == "console") {
-            let (command, documented) = example.split_once('\n').unwrap();
-            let here = |text: &str| text.replace("2026-12-01", "2000-01-01").replace("2026-12-31", "2099-12-31");
-            let command =
-                ids.iter().fold(here(command), |command, (there, id): (&&str, &String)| command.replace(there, id));
-            let output = shell(&command, directory.path(), &[("PAXBANK_NODES", &nodes)]).await;
-            let reply = String::from_utf8(output.stdout).unwrap();
-            // The page shows the line with an id only where it needs the id later.
-            let is_shown = |line: &&str| !line.starts_with("id ") || documented.contains("\nid ");
-            let reply = reply.lines().filter(is_shown).collect::<Vec<_>>().join("\n");
-            assert_eq!(reply.lines().count(), documented.lines().count(), "{command}:\n{reply}");
-            for (reply, documented) in reply.lines().zip(here(documented).lines()) {
-                assert_eq!(words(reply).0, words(documented).0, "{command}:\n{reply}");
-            }
-            let generated = reply.lines().flat_map(|line| words(line).1.into_iter().map(str::to_owned));
-            ids.extend(documented.lines().flat_map(|line| words(line).1).zip(generated));
+        if language == "console" {
+            run_examples(block, directory.path(), &nodes, &mut ids).await;
         }
     }
     assert!(ids.len() > 5);

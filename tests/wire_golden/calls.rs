@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use paxos_banking::codec;
 use paxos_banking::ledger::{
-    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, LEVEL_FIRST, Operation, PartBalance, Reason,
-    Trace, Verdict, Wait, WholeBalance,
+    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, LEVEL_FIRST, Operation, PartBalance, PaymentPart,
+    Price, Reason, Split, Trace, Verdict, Wait, WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
@@ -78,6 +78,16 @@ fn asks() -> Vec<Example> {
             transfer: Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
             details: Details::default(),
             up_to: true,
+        },
+        PayBalancing: "call.pay_balancing" => CallBody::PayBalancing {
+            wait: Wait::Local,
+            within_ms: 5_000,
+            until_ms: 17_000,
+            transfers: ["x@A", "A"].map(|from| Transfer(id('V'), account(from), account("B"), Amount::new(60))).into(),
+            details: Details::default(),
+            price: Price::FillTo,
+            up_to: false,
+            alone: false,
         },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => CallBody::Open {
@@ -407,6 +417,12 @@ fn outcomes() -> Vec<Example> {
         examples.push(Example::value(name, outcome));
     }
     examples.push(Example::value("outcome.paid_before", again));
+    let (mut split, mut replacing) = (Outcome::new(0, Answer::Approved(approval(None))), Details::default());
+    split.set_paid(Amount::new(40));
+    let parts = vec![PaymentPart::new(account("A"), account("B"), Amount::new(40))];
+    split.set_split(Split { parts, out_of_reach: [(account("C").home(), Amount::new(5))].into() });
+    replacing.replaces = Some(account("x@A").into());
+    examples.extend([Example::value("outcome.split", split), Example::value("details.replaces", replacing)]);
     examples
 }
 

@@ -16,7 +16,7 @@ use super::socket::{CallReader, ReadResult};
 use super::units::KnownUnits;
 use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
-use crate::ledger::{Order, Wait};
+use crate::ledger::Wait;
 use crate::wire::FrameError;
 use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
@@ -79,14 +79,13 @@ impl ClientConnection {
             }
             Some(count) => {
                 let payments_wait = match ask {
-                    CallBody::Transfers { wait, .. } | CallBody::Pay { wait, .. } => Some(wait),
+                    CallBody::Transfers { wait, .. }
+                    | CallBody::Pay { wait, .. }
+                    | CallBody::PayBalancing { wait, .. } => Some(wait),
                     CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
                     _ => None,
                 };
-                let (mut order, within) = read_order(ask);
-                if let Ok(Order::UpTo(up_to)) = &mut order {
-                    up_to.may_borrow = self.caller.reads().is_granted(|grants, _| grants.may_advance());
-                }
+                let (order, within) = read_order(ask);
                 let slot = self.open(tag, count, within, Some(room), ctx);
                 if let Some(wait) = payments_wait {
                     self.count_payments(slot, wait);

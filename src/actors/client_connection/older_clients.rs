@@ -7,7 +7,7 @@ use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own
 use super::{Service, failure};
 use crate::ledger::block::NODES_MAX;
 use crate::ledger::level::program_for;
-use crate::ledger::{LEVEL_FIFTH, LEVEL_WITH_UNIT};
+use crate::ledger::{Found, LEVEL_FIFTH, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, Height, Unit};
 use crate::wire::client::{
     CallBody, Failure, FailureCode, Levels, READS_EXTENDED, ReadLevel, ReplyBody, StatementPage, Status, Welcome,
@@ -112,13 +112,17 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
         ReplyBody::Traces { traces, .. } => {
             // An id is cancelled at all sites, and the home of the account reports that under a short name.
             traces.retain(|found| !(found.from.is_extended_share() && found.was_never_seen()));
-            retain_some(traces, |found| are_short([found.from, found.to]))
+            // These programs would take a payment of 0 for the release of a hold.
+            let is_nothing =
+                |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.action().level() >= LEVEL_FIFTH;
+            retain_some(traces, |found| are_short([found.from, found.to]) && !is_nothing(found))
         }
         ReplyBody::Referred(found) => retain_some(found, |payment| are_short([payment.from, payment.to])),
         ReplyBody::Statement(page) => name_accounts_of_shares(page),
         ReplyBody::Accounts(page) => !page.accounts.iter().any(|listed| listed.account.is_extended()),
+        ReplyBody::Entries { extras, .. } if extras.level() >= LEVEL_FIFTH => false,
         ReplyBody::Log(entries) | ReplyBody::Entries { entries, .. } => {
-            !entries.iter().any(|entry| entry.1.action.is_extended())
+            entries.iter().all(|entry| entry.1.action.level() < LEVEL_FIFTH)
         }
         ReplyBody::Chain { blocks, .. } => blocks.iter().all(|block| block.read_up_to() < LEVEL_FIFTH),
         _ => true,

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::questions::await_reply;
-use super::up_to::read_up_to;
+use super::up_to::{read_balancing, read_up_to};
 use super::{ClientConnection, Service, WITHIN_MAX, failure, request_number, stopped, within};
 use crate::actors::index::{ReadPast, Statements};
 use crate::actors::ledger::SubmitChecked;
@@ -49,6 +49,10 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
         CallBody::PayAlone { within_ms, until_ms, transfer, details, up_to } => {
             let manner = Manner { pays_part: up_to, is_alone: true };
             (Ok(read_up_to(transfer, details, Deadline(until_ms), manner)), within(within_ms))
+        }
+        CallBody::PayBalancing { wait, within_ms, until_ms, transfers, details, price, up_to, alone } => {
+            let manner = Manner { pays_part: up_to, is_alone: alone };
+            (read_balancing(&transfers, &details, (wait, Deadline(until_ms)), (price, manner)), within(within_ms))
         }
         CallBody::Open { id, account, wait, within_ms } => {
             (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
@@ -108,7 +112,10 @@ impl ClientConnection {
                 self.submit(slot, order, ctx);
             }
             Err(_) => self.submit(slot, order, ctx),
-            Ok(order) => {
+            Ok(mut order) => {
+                if let Order::UpTo(up_to) = &mut order {
+                    up_to.allowance = self.allowance(up_to);
+                }
                 let (service, index) = (self.service.clone(), self.statements.clone());
                 let client_version = self.pulse.newest_version();
                 let prepared = async move { service.prepare(&index, order, client_version).await };
@@ -195,12 +202,7 @@ impl Service {
                 }
                 self.look_up(index, payments, false).await?;
             }
-            Order::UpTo(up_to) if up_to.payment.details.is_empty() => {}
-            Order::UpTo(up_to) => {
-                let payments = std::slice::from_mut(&mut up_to.payment);
-                self.prepare_to_stand_in(payments).await?;
-                self.look_up(index, payments, up_to.manner.is_alone).await?;
-            }
+            Order::UpTo(up_to) => self.prepare_up_to(index, up_to).await?,
             Order::Set { state, .. } => {
                 self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
                 // Payments from other homes must arrive before the account is closed.
@@ -221,7 +223,7 @@ impl Service {
     }
 
     /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
-    async fn prepare_to_stand_in(&self, payments: &[Described]) -> Result<(), Failure> {
+    pub(super) async fn prepare_to_stand_in(&self, payments: &[Described]) -> Result<(), Failure> {
         let orders = payments.iter().filter(|payment| payment.details.is_invoice() && payment.request.from.is_share());
         for Described { request, .. } in orders.filter(|_| payments[0].details.together == 0) {
             // Otherwise the payer is an ordinary account with the name of a share (S1).
@@ -234,7 +236,12 @@ impl Service {
     }
 
     /// Adds what the index knows of earlier payments.
-    async fn look_up(&self, index: &Statements, transfers: &mut [Described], is_alone: bool) -> Result<(), Failure> {
+    pub(super) async fn look_up(
+        &self,
+        index: &Statements,
+        transfers: &mut [Described],
+        is_alone: bool,
+    ) -> Result<(), Failure> {
         match transfers.iter().any(|transfer| transfer.details.has_terms()) {
             true => self.allow_level(LEVEL_WITH_UNIT, "holds, and payments that are made together").await?,
             false => self.allow_level(LEVEL_WITH_EXTRAS, "references, notes and refunds").await?,
@@ -281,6 +288,9 @@ impl Service {
         index.send(ReadPast { question: Question::Past(queries, reply_to), durable }).await.map_err(|_| stopped())?;
         let past: Vec<Past> = await_reply(past, INDEX_WITHIN).await??;
         for (transfer, past) in asked.into_iter().zip(past) {
+            // The payment to refund may be one of a frozen account that the payee has replaced (L18).
+            transfer.details.replaces =
+                past.paid.map(|paid| paid.by).filter(|by| *by != transfer.request.to).map(Box::new);
             transfer.past = past;
         }
         Ok(())

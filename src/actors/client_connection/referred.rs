@@ -81,7 +81,7 @@ impl Service {
                 let (id, Action::Transfer { from, to, amount }) = (operation.id, operation.action) else { continue };
                 let Some(details) = extras.details(*seq) else { continue };
                 if let Some(payment) = details.refund_of {
-                    let sum = refunds.entry((from, payment, to.purse())).or_default();
+                    let sum = refunds.entry((from, payment, details.refunded_payer(to).purse())).or_default();
                     *sum = sum.checked_add(amount).unwrap_or(*sum);
                 }
                 if details.reference.as_deref().is_none_or(|used| canonical(used) != wanted) {

@@ -7,7 +7,7 @@ use super::up_to::GATHER_WITHIN;
 use super::{Service, WITHIN_MAX, stopped};
 use crate::actors::message::Recall;
 use crate::ledger::{Deadline, Described, Found, Verdict};
-use crate::types::Height;
+use crate::types::{Height, PAYERS_MAX};
 use crate::wire::client::Failure;
 
 impl Service {
@@ -38,7 +38,10 @@ impl Service {
 
     /// Returns the first deadline of the refunds whose payments this node does not know, or `None` if there are none.
     async fn first_deadline_of_unknown(&self, payments: &[Described]) -> Result<Option<Deadline>, Failure> {
-        let missing = payments.iter().filter(|refund| refund.past.paid.is_none());
+        // A refund to several payers also names those that paid nothing. The parts of a payment share a block (L16).
+        let has_part =
+            |id| payments.iter().take(PAYERS_MAX).any(|part| part.request.id == id && part.past.paid.is_some());
+        let missing = payments.iter().filter(|refund| refund.past.paid.is_none() && !has_part(refund.request.id));
         let missing: Vec<_> = missing.filter_map(|refund| Some((refund, refund.details.refund_of?))).collect();
         if missing.is_empty() {
             return Ok(None);

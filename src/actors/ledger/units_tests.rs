@@ -58,12 +58,7 @@ async fn u5_an_order_that_was_checked_before_its_unit_arrived_is_left_undecided(
     ledger.do_send(checked(
         &recorder,
         30,
-        Order::UpTo(Box::new(UpTo {
-            payment,
-            manner: crate::ledger::Manner::UP_TO,
-            is_last_try: true,
-            may_borrow: false,
-        })),
+        Order::UpTo(Box::new(UpTo { is_last_try: true, ..UpTo::new(payment, crate::ledger::Manner::UP_TO) })),
         0,
     ));
     assert_eq!(answers(&recorder).await, [10, 11, 20, 30].map(|tag| (tag, Answer::Busy)));

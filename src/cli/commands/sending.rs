@@ -44,9 +44,20 @@ impl Sending<'_> {
         send: impl Fn(TransferId, Duration) -> F,
         stop: impl Future<Output = T>,
     ) -> Result<Sent, Failure> {
+        let payer = Some(self.action.account());
+        self.run_for(payer, send, stop).await
+    }
+
+    /// Like [`Sending::run`]. The printed command looks the id up for `payer`, or for all accounts.
+    pub(super) async fn run_for<T, F: Future<Output = Result<Receipt, ClientError>>>(
+        self,
+        payer: Option<AccountId>,
+        send: impl Fn(TransferId, Duration) -> F,
+        stop: impl Future<Output = T>,
+    ) -> Result<Sent, Failure> {
         let id = Cell::new(self.id.unwrap_or_else(|| self.client.new_id_for(self.action.account())));
         let send = |id, left| {
-            self.print_id(id);
+            self.print_id(id, payer);
             send(id, left)
         };
         let report_new_id = |clocks: &_| {
@@ -61,12 +72,18 @@ impl Sending<'_> {
         }
     }
 
-    fn print_id(&self, id: TransferId) {
+    fn print_id(&self, id: TransferId, payer: Option<AccountId>) {
         if self.typed != Typed::Prompt {
-            let (what, outcome) = (self.what, paxbank("outcome").arg(id).account(self.action.account()));
+            let (what, outcome) = (self.what, look_up_command(id, payer));
             remark(format_args!("sending {what} with the id {id}; to ask for it later: {outcome}"));
         }
     }
+}
+
+/// Returns the command that shows the outcome of an id, for one payer or for all accounts.
+pub(super) fn look_up_command(id: TransferId, payer: Option<AccountId>) -> String {
+    let command = paxbank("outcome").arg(id);
+    if let Some(payer) = payer { command.account(payer).to_string() } else { command.to_string() }
 }
 
 /// An amount as the user typed it. The unit of its account determines its value.
@@ -94,18 +111,29 @@ impl TypedAmount {
         within: Duration,
         stop: impl Future<Output = T>,
     ) -> Result<Amount, Failure> {
-        let units = tokio::select! {
-            biased;
-            units = client.units_for_parsing(within) => units,
-            _ = stop => return Err(interrupted_early()),
-        };
-        let units = units.map_err(nothing_sent)?;
-        account
-            .into()
-            .map_or(units.own(), |account| units.of(account))
-            .read(&self.0)
-            .map_err(|error| Failure::usage(error.to_string()))
+        self.in_unit(unit_of(client, account.into(), within, stop).await?)
     }
+
+    /// Converts the text to an amount in this unit.
+    pub(super) fn in_unit(&self, unit: Unit) -> Result<Amount, Failure> {
+        unit.read(&self.0).map_err(|error| Failure::usage(error.to_string()))
+    }
+}
+
+/// Returns the unit of an account, or the bank's own.
+pub(super) async fn unit_of<T>(
+    client: &Client,
+    account: Option<AccountId>,
+    within: Duration,
+    stop: impl Future<Output = T>,
+) -> Result<Unit, Failure> {
+    let units = tokio::select! {
+        biased;
+        units = client.units_for_parsing(within) => units,
+        _ = stop => return Err(interrupted_early()),
+    };
+    let units = units.map_err(nothing_sent)?;
+    Ok(account.map_or(units.own(), |account| units.of(account)))
 }
 
 /// Converts an error, and adds that nothing was sent if no node was reached.

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
+use super::sending::{Sending, Typed, TypedAmount, look_up_command, nothing_sent, parse_amount, unit_of};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
-use crate::client::render::{action_text_of, details_text, outcome_text, refunded_text, rest_text};
-use crate::client::{Client, ClientError, Draft, DraftError, Outcome, Payment, Receipt, Unknown, Why};
-use crate::ledger::{Action, Cause, Details, Manner, Reason, Wait};
+use crate::client::render::{details_text, outcome_text, refunded_text, request_text_of, rest_text};
+use crate::client::{Choice, Client, ClientError, Draft, DraftError, Outcome, Payment, Receipt, Unknown, Why};
+use crate::ledger::{Action, Cause, Details, Manner, Price, Reason, Wait};
 use crate::types::shell::{option, paxbank};
 use crate::types::text::printable;
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 use clap::Args;
 
 const EXAMPLES: &str = "Examples:
@@ -22,6 +22,10 @@ const EXAMPLES: &str = "Examples:
   paxbank transfer A B 20 --reference R-1042       pays invoice R-1042 once, however often it is repeated
   paxbank transfer B A 5 --for ID      gives back 5 of the payment with this id
   paxbank transfer card@A shop@B --up-to 50      pays what the card has, 50 at most, and prints the rest
+  paxbank transfer promo-ann@A,ann@A shop@B 50      each pays what it has, in this order
+  paxbank transfer shop@B promo-ann@A,ann@A 20 --for ID      gives back to them, the last payer first
+  paxbank transfer plans@A ann@A --fill-to 100 --reference ann-2027-01      pays what ann lacks of 100, once
+  paxbank transfer lost@A new@A --all      pays out everything, from all sites, also if lost@A is frozen
   paxbank transfer alice@A shop@B 5 --at B      site B pays, even if A is unreachable
   paxbank transfer alice@A shop@B 5 --at B --alone --reference R-7      B decides, at once if it is cut off
   paxbank transfer shop@B alice@A 5 --at B --to-at B --alone      a top-up that alice can spend at B at once
@@ -37,6 +41,9 @@ the payment.
 
 With --up-to, an account that has less than the amount pays all that it has, and only an empty one is refused. Held
 money does not count. Money at other sites counts if it arrives within 1.5 seconds. A retry prints the first amount.
+
+Up to 8 payers have one unit, and one home or one site. Frozen and closed ones are passed over. --fill-to and --all
+may pay 0, which also uses the reference. They wait up to 5 seconds for other sites, and print the money out of reach.
 
 With --at a site pays out of what it can spend of the account. If that is too little, it gets more from the other
 sites. The same id at another site is another payment. With a reference, the account's home pays instead, and
@@ -58,13 +65,21 @@ outcome; paxbank cancel makes certain that it never happens.";
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct MakeTransfer {
-    /// The account to debit, NAME@NODE; A stands for A@A, node A's own account.
-    from: AccountId,
-    /// The account to credit.
-    to: AccountId,
+    /// The account to debit, NAME@NODE; A stands for A@A, node A's own account. Several, with commas, pay in their order.
+    from: AccountList,
+    /// The account to credit. For a refund, the payers as the payment named them.
+    to: AccountList,
     /// The amount: 12.50 if the bank counts in EUR:2, a whole number if it has no unit.
-    #[arg(value_parser = parse_amount, allow_negative_numbers = true)]
-    amount: TypedAmount,
+    #[arg(value_parser = parse_amount, allow_negative_numbers = true, required_unless_present_any = ["fill_to", "all"])]
+    amount: Option<TypedAmount>,
+    /// Pay what the payee lacks of this total at all sites, in place of an amount.
+    #[arg(long, value_name = "TOTAL", value_parser = parse_amount, allow_negative_numbers = true)]
+    #[arg(conflicts_with_all = ["amount", "refund_of", "from_hold", "alone"])]
+    fill_to: Option<TypedAmount>,
+    /// Pay all that the account can spend at all sites, in place of an amount. Empties a frozen account, if this client
+    /// may freeze it; refunds of its payments can then go to the payee.
+    #[arg(long, conflicts_with_all = ["amount", "fill_to", "up_to", "refund_of", "from_hold"])]
+    all: bool,
     /// Pay as much as the account has, up to the amount, and print what is left to pay.
     #[arg(long, conflicts_with_all = ["refund_of", "from_hold"])]
     up_to: bool,
@@ -118,16 +133,24 @@ pub(super) fn parse_text(text: &str) -> Result<String, &'static str> {
 impl MakeTransfer {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
-        let Self { from, to, wait, id, at: site, .. } = self;
+        let Self { wait, id, at: site, to_at, .. } = self;
+        let (from, to) = (self.from.first(), self.to.first());
         let details = Details::new(&self.reference, &self.note, self.refund_of);
         let details = details.map_err(|error| Failure::usage(error.to_string()))?;
-        let to = self.to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| Failure::usage(error.to_string()))?;
+        let to = to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| Failure::usage(error.to_string()))?;
         let mut signals = Signals::new()?;
-        let amount = self.amount.read(&client, from, self.deadline.deadline, signals.next()).await?;
+        // Also without an amount, because the result is printed in the unit of the account.
+        let unit = unit_of(&client, Some(from), self.deadline.deadline, signals.next()).await?;
+        let (price, amount) = match (&self.amount, &self.fill_to) {
+            (Some(amount), _) => (Price::Fixed, amount.in_unit(unit)?),
+            (None, Some(total)) => (Price::FillTo, total.in_unit(unit)?),
+            (None, None) => (Price::All, Amount::new(u64::MAX)),
+        };
         let details = Details { from_hold: self.from_hold, ..details };
         let draft = Draft { id, site, details, ..Draft::new(from, to, amount) };
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
-        pay(&client, (draft, wait.into(), manner), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        let choice = Choice { from: self.from, at: site, to: self.to, to_at, price, manner };
+        pay(&client, (draft, wait.into(), choice), self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 }
 
@@ -139,13 +162,14 @@ pub(super) async fn ask<T>(
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
-    pay(client, (draft, wait, Manner::default()), within, stop, typed).await
+    let choice = Choice::between(draft.from.into(), draft.to.into());
+    pay(client, (draft, wait, choice), within, stop, typed).await
 }
 
-/// Like [`ask`], in any manner.
+/// Like [`ask`], with choices that are left to the home.
 async fn pay<T>(
     client: &Client,
-    (draft, wait, manner): (Draft, Wait, Manner),
+    (draft, wait, choice): (Draft, Wait, Choice),
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
@@ -155,19 +179,19 @@ async fn pay<T>(
         DraftError::Site(error) => Failure::usage(error.to_string()),
         DraftError::Client(error) => nothing_sent(error),
     })?;
-    let Payment { to, amount, ref details, .. } = prepared;
-    let payment = |id| Payment { id, ..prepared.clone() };
+    let order = client.prepare_choice(&choice, prepared, within).await;
+    let order = &order.map_err(|error| Failure::usage(error.to_string()))?;
+    let Payment { to, amount, ref details, .. } = order.payment;
     // Any site may make a payment with a reference, so the messages name the account.
-    let (action, is_order) = (prepared.action_as(manner), prepared.is_order_at_site() && !manner.is_alone);
+    let (action, is_order) = (order.action(), order.is_order_at_site());
     let from = action.account();
-    // The first blank comes before the amount.
-    let describe = |action| {
-        action_text_of(&action).replacen(' ', " up to ", manner.pays_part.into()) + &details_text(Some(details))
-    };
+    // The first of several payers may have paid nothing, so an id is looked up without it.
+    let only_payer = choice.from.others().is_empty().then_some(from);
+    let describe = |action| request_text_of(order, &action) + &details_text(Some(details));
     let what = describe(action);
     let sending = Sending { client, what: &what, action, id: given, within, typed };
-    let send = |id, within| async move { client.send_as((&payment(id), manner), wait, within).await };
-    let (id, result) = sending.run(send, stop).await?;
+    let send = |id, within| async move { client.send_as(&order.with_id(id), wait, within).await };
+    let (id, result) = sending.run_for(only_payer, send, stop).await?;
     let other_site = paying_share(&result).filter(|_| is_order);
     let what = other_site.map_or(what, |from| describe(Action::Transfer { from, to, amount }));
     // A retry that names the site which stood in is not paid elsewhere while that site is silent (S10).
@@ -196,8 +220,8 @@ async fn pay<T>(
         (result, _) => {
             // A payment from a hold is found again without naming its site.
             let share = stand_in.or(Some(from).filter(|from| from.is_share() && details.from_hold.is_none()));
-            let site = share.map(|share| share.home()).filter(|_| !manner.is_alone);
-            finished(&what, (id, from, site), wait, result, typed)?
+            let site = share.map(|share| share.home()).filter(|_| !order.manner.is_alone);
+            finished_for(only_payer, &what, (id, from, site), wait, result, typed)?
         }
     };
     finished.report.iter_mut().for_each(|report| report.human.push_str(&advice));
@@ -246,6 +270,18 @@ pub(super) fn finished(
     result: Result<Receipt, ClientError>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
+    finished_for(Some(from), what, (id, from, site), wait, result, typed)
+}
+
+/// Like [`finished`]. The advice looks the id up for `payer`, or for all accounts.
+fn finished_for(
+    payer: Option<AccountId>,
+    what: &str,
+    (id, from, site): (TransferId, AccountId, Option<NodeId>),
+    wait: Wait,
+    result: Result<Receipt, ClientError>,
+    typed: Typed,
+) -> Result<Finished, Failure> {
     let receipt = &result.map_err(|error| {
         let (is_home, failure) = (matches!(error, ClientError::NoNode(_)), nothing_sent(error));
         let home = if is_home { format!("node {}: ", from.home()) } else { String::new() };
@@ -253,7 +289,7 @@ pub(super) fn finished(
     })?;
     let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
     let mut text = sentence(&outcome);
-    let look_up = paxbank("outcome").arg(id).account(from);
+    let look_up = look_up_command(id, payer);
     let again = match (typed, site) {
         (Typed::CommandLine, Some(site)) => format!(
             "Ask again with {} and --id {id}: at another site it could be a second payment. Or ask with: {look_up}",

@@ -84,6 +84,8 @@ pub struct Line {
     /// Details from the columns `reference`, `note` and `for`, or the reason why they cannot be recorded. That error
     /// can be ignored if the details are not needed.
     pub details: Result<Details, DetailsError>,
+    /// The lists of accounts, if the reader allows them and the line has one. `triplet` has the first of each.
+    pub(crate) lists: Option<Box<crate::client::Choice>>,
 }
 
 /// Reads the transfers of a file one after the other, with bounded memory for files of any length.
@@ -167,7 +169,7 @@ impl<R: Read> Reader<R> {
             let row = line.notes();
             match self.table.read_row(number, &row) {
                 Ok(None) => {}
-                Ok(Some((triplet, details))) => {
+                Ok(Some((triplet, details, lists))) => {
                     self.count += 1;
                     // A wrongly decoded letter is harmless in a note. In a reference, it would name another invoice.
                     let is_guessed = |parsed: &Details| parsed.reference.as_ref().is_some_and(|text| !text.is_ascii());
@@ -177,7 +179,7 @@ impl<R: Read> Reader<R> {
                         }
                         details => details,
                     };
-                    return Ok(Some(Line { number, triplet, details }));
+                    return Ok(Some(Line { number, triplet, details, lists }));
                 }
                 Err(fault) => {
                     line.text()?;

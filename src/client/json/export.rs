@@ -160,6 +160,8 @@ struct EntryLine {
     together: Option<u32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     debt: Option<DebtMark>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    replaces: Option<Box<AccountId>>,
     /// An account and its new state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     set: Option<(AccountId, AccountState)>,
@@ -241,7 +243,7 @@ impl EntryLine {
     fn of(entry: &Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
         let Entry { origin, seq, operation: Operation { id, action } } = *entry;
         let ActionFields { from, to, amount, open, hold, set } = (&action).into();
-        let Details { reference, note, refund_of, until_ms, from_hold, together, debt } =
+        let Details { reference, note, refund_of, until_ms, from_hold, together, debt, replaces } =
             details.cloned().unwrap_or_default();
         let together = (together > 0).then_some(together);
         Self {
@@ -261,6 +263,7 @@ impl EntryLine {
             from_hold,
             together,
             debt,
+            replaces,
             set,
         }
     }
@@ -269,7 +272,11 @@ impl EntryLine {
         let [reference, note] = [&self.reference, &self.note].map(|text| text.as_deref().unwrap_or_default());
         let details = Details::as_stored(reference, note, self.refund_of).map_err(|error| error.to_string())?;
         let together = self.together.unwrap_or_default();
-        Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt: self.debt, ..details })
+        if self.debt.is_some() && self.replaces.is_some() {
+            return Err("an entry has `debt` or `replaces`, and not both".to_owned());
+        }
+        let (debt, replaces) = (self.debt, self.replaces.clone());
+        Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt, replaces, ..details })
     }
 
     fn operation(&self) -> Result<Operation, String> {

@@ -73,8 +73,8 @@ impl DetailsJson {
     /// Returns these details together with the terms of a hold.
     pub(super) fn with(&self, terms: &TermsJson) -> Details {
         let Self { reference, note, refund_of } = self.clone();
-        let TermsJson { until_ms, from_hold, debt, .. } = *terms;
-        Details { reference, note, refund_of, until_ms, from_hold, together: 0, debt }
+        let TermsJson { until_ms, from_hold, debt, replaces, .. } = *terms;
+        Details { reference, note, refund_of, until_ms, from_hold, together: 0, debt, replaces: replaces.map(Box::new) }
     }
 }
 
@@ -100,6 +100,9 @@ pub(crate) struct TermsJson {
     /// Marks an advance out of a site's float, or its repayment. Neither is a sale.
     #[serde(skip_serializing_if = "Option::is_none")]
     debt: Option<DebtMark>,
+    /// The frozen account whose place the payee takes: it is emptied, or one of its payments is refunded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replaces: Option<AccountId>,
     /// The account whose state changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     account: Option<AccountId>,
@@ -118,7 +121,8 @@ impl TermsJson {
         let (until_ms, from_hold) = details.map_or((None, None), |details| (details.until_ms, details.from_hold));
         let together = details.map(|details| details.together).filter(|together| *together > 0);
         let (debt, unit) = (details.and_then(|details| details.debt), UnitJson::further_of(action.account()));
-        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, debt, account, state, unit }
+        let replaces = details.and_then(|details| details.replaces.as_deref().copied());
+        Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, debt, replaces, account, state, unit }
     }
 
     /// Names the unit of an account, unless that is the bank's own.

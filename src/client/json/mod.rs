@@ -27,6 +27,7 @@ mod reason;
 mod report;
 #[cfg(feature = "http")]
 mod schema;
+mod split;
 mod unit;
 
 use std::time::{Duration, UNIX_EPOCH};

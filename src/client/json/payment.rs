@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::fields::{ActionFields, DetailsJson, TermsJson};
 use super::parties::PartiesJson;
+use super::split::SplitJson;
 use super::{Digits, ReachJson, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Outcome, Payer, Receipt};
 use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
@@ -75,7 +76,7 @@ pub(crate) struct OutcomeJson {
     /// The account that is opened.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) open: Option<AccountId>,
-    /// The amount of the payment. Of an approved payment up to a price, the part that is paid.
+    /// The amount of the payment. If the home has chosen it, the sum that is paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) amount: Option<Amount>,
     /// `amount` as a text.
@@ -87,6 +88,12 @@ pub(crate) struct OutcomeJson {
     /// `rest` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rest_text: Option<Digits>,
+    /// The amount of each of several payers, and the money at sites that could not be reached.
+    #[serde(flatten)]
+    pub(crate) split: SplitJson,
+    /// True if the home has chosen `amount`.
+    #[serde(skip)]
+    pub(crate) is_chosen: bool,
     /// Time of approval, in milliseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
@@ -153,6 +160,8 @@ impl OutcomeJson {
             amount_text,
             rest,
             rest_text,
+            split: SplitJson::default(),
+            is_chosen: false,
             time_ms,
             details,
             refunded,
@@ -182,6 +191,7 @@ impl OutcomeJson {
                     _ => None,
                 },
                 reach: ReachJson::of(receipt),
+                is_chosen: receipt.paid.is_some(),
                 amount: receipt.paid,
                 amount_text: receipt.paid.map(Digits),
                 rest: receipt.rest,
@@ -202,7 +212,7 @@ impl OutcomeJson {
                 Self::without_entry(id, OutcomeCode::Unknown, reason)
             }
         };
-        Self { payer_unit: unit, terms: outcome.terms.in_unit_of(account), ..outcome }
+        Self { payer_unit: unit, split: SplitJson::of(receipt), terms: outcome.terms.in_unit_of(account), ..outcome }
     }
 
     /// Adds a reason to an approval if the client waited for a block, and none has the payment yet.
@@ -245,8 +255,7 @@ impl OutcomeJson {
     /// Adds the content of the request.
     pub(crate) fn asked(self, action: &Action, details: Option<&Details>) -> Self {
         let ActionFields { from, to, amount, open, .. } = action.into();
-        // A payment up to a price keeps the amount that was paid.
-        let amount = self.rest.and(self.amount).or(amount);
+        let amount = if self.is_chosen { self.amount } else { amount };
         let (amount_text, terms) = (amount.map(Digits), TermsJson::of(action, details));
         Self { to, amount, amount_text, open, terms, ..self }.paid_by(from)
     }
@@ -254,6 +263,21 @@ impl OutcomeJson {
     /// Replaces the payer, and names the accounts and sites of shares.
     pub(crate) fn paid_by(self, from: Option<AccountId>) -> Self {
         Self { from, parties: PartiesJson::new(from, self.to), ..self }
+    }
+
+    /// Removes the facts of a request that do not describe a balancing payment: the first account of a list, and an
+    /// amount that is no price.
+    #[cfg(feature = "cli")]
+    pub(crate) fn of_balancing(mut self, order: &crate::client::BalancingPayment) -> Self {
+        if !order.others.is_empty() {
+            *if order.is_refund() { &mut self.to } else { &mut self.from } = None;
+            let from = self.from;
+            self = self.paid_by(from);
+        }
+        if !order.price.is_fixed() && !self.is_chosen {
+            (self.amount, self.amount_text) = (None, None);
+        }
+        self
     }
 
     /// Adds the content of the request that used the id, and the refunds since.

@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 
 use utoipa::openapi::schema::{KnownFormat, SchemaFormat, Type};
-use utoipa::openapi::{ObjectBuilder, OneOfBuilder, RefOr, Schema};
+use utoipa::openapi::{ArrayBuilder, ObjectBuilder, OneOfBuilder, Ref, RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 
 use super::{Digits, Units};
 use crate::ledger::{AccountState, DebtMark};
-use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
+use crate::types::{AccountId, AccountList, Amount, Hash, Height, NodeId, PAYERS_MAX, Seq, TransferId};
 
 fn text(pattern: &str, example: &str, description: &str) -> RefOr<Schema> {
     let text = ObjectBuilder::new().schema_type(Type::String).pattern(Some(pattern));
@@ -42,6 +42,13 @@ fn units() -> RefOr<Schema> {
     Schema::OneOf(either.build()).into()
 }
 
+fn accounts() -> RefOr<Schema> {
+    let account = || Ref::from_schema_name(<AccountId as ToSchema>::name());
+    let list = ArrayBuilder::new().items(account()).min_items(Some(1)).max_items(Some(PAYERS_MAX)).unique_items(true);
+    let either = OneOfBuilder::new().item(account()).item(list).description(Some("An account, or a list of accounts."));
+    Schema::OneOf(either.build()).into()
+}
+
 macro_rules! schemas {
     ($($type:ty, $name:literal, $schema:expr;)*) => {$(
         impl PartialSchema for $type {
@@ -64,6 +71,7 @@ schemas! {
         "An account and its home. `A` stands for `A@A`, the account of node A. The name has up to 46 bytes; \
          only that of a share is longer.",
     );
+    AccountList, "OneOrSeveralAccounts", accounts();
     NodeId, "Node", text("^[A-Za-z0-9_.-]{1,16}$", "A", "The name of a node.");
     TransferId, "Id", text(
         "^[0-7][0-9A-HJKMNP-TV-Z]{25}$", "01ARZ3NDEKTSV4RRFFQ69G5FAV",

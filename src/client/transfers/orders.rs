@@ -1,10 +1,11 @@
 //! The kinds of requests that a home decides, and their calls.
 
+use crate::client::BalancingPayment;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{AccountState, Details, Manner, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
-    CLIENT_PROTOCOL_VERSION, CallBody, DECIDES_ALONE, DESCRIBED_MAX, READS_EXTENDED, TRANSFERS_MAX, Transfer,
+    BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, DECIDES_ALONE, DESCRIBED_MAX, READS_EXTENDED, TRANSFERS_MAX, Transfer,
 };
 
 /// Settings for all requests of a call.
@@ -155,40 +156,41 @@ impl ClientOrder for Together<'_> {
     }
 }
 
-/// A payment up to the amount of the transfer, or one that its site decides alone.
-#[derive(Clone, Copy)]
-pub(in crate::client) struct UpToPrice<'a>(pub(in crate::client) DescribedTransfer<'a>, pub(in crate::client) Manner);
-
-impl ClientOrder for UpToPrice<'_> {
+impl ClientOrder for &BalancingPayment {
     const PER_CALL_MAX: usize = 1;
     const VERSION: u32 = 6;
     const TOO_OLD: &'static str = "it cannot pay up to a price; run a later version of paxbank there";
 
     fn version_of_call(&self) -> (u32, &'static str) {
-        match self.1.is_alone {
-            true => (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there"),
-            false => (Self::VERSION, Self::TOO_OLD),
+        match (self.is_simple(), self.manner) {
+            (true, Manner { pays_part: true, is_alone: false }) => (Self::VERSION, Self::TOO_OLD),
+            (true, Manner { is_alone: true, .. }) => {
+                (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there")
+            }
+            _ => (BALANCES, "it cannot choose the payers or the price; run a later version of paxbank there"),
         }
     }
 
     fn id(&self) -> TransferId {
-        self.0.id()
+        self.payment.id
     }
 
     fn home(&self) -> NodeId {
-        self.0.home()
+        self.payment.from.home()
     }
 
     fn is_extended(&self) -> bool {
-        self.0.is_extended()
+        self.transfers().any(|transfer| transfer.is_extended())
     }
 
-    fn ask(orders: &[Self], Terms { within_ms, until_ms, .. }: Terms) -> CallBody {
-        let Self(DescribedTransfer(transfer, details), Manner { pays_part, is_alone }) = orders[0];
-        let (until_ms, details) = (until_ms.unwrap_or(u64::MAX), details.clone());
-        match is_alone {
-            true => CallBody::PayAlone { within_ms, until_ms, transfer, details, up_to: pays_part },
-            false => CallBody::PayUpTo { within_ms, until_ms, transfer, details },
+    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
+        let (order, until_ms) = (orders[0], until_ms.unwrap_or(u64::MAX));
+        let (transfers, details): (Vec<_>, _) = (order.transfers().collect(), order.payment.details.clone());
+        let (price, Manner { pays_part: up_to, is_alone: alone }) = (order.price, order.manner);
+        match (order.is_simple(), transfers[0]) {
+            (true, transfer) if alone => CallBody::PayAlone { within_ms, until_ms, transfer, details, up_to },
+            (true, transfer) if up_to => CallBody::PayUpTo { within_ms, until_ms, transfer, details },
+            _ => CallBody::PayBalancing { wait, within_ms, until_ms, transfers, details, price, up_to, alone },
         }
     }
 }

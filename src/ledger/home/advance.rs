@@ -63,11 +63,12 @@ impl Home {
     ) -> bool {
         let IncomingRequest { ticket, request, accounts, .. } = *incoming;
         let Request { id, from, to, .. } = *request;
-        let is_sale = !up_to.manner.pays_part
+        let is_sale = !up_to.may_pay_less()
+            && up_to.others.is_empty()
             && details.is_none_or(|details| details.refund_of.is_none())
             && accounts.to.is_some()
             && self.bank.purse_of(from) != self.bank.purse_of(to);
-        let loan = if up_to.may_borrow && is_sale { self.find_advance(request) } else { None };
+        let loan = if up_to.allowance.may_borrow && is_sale { self.find_advance(request) } else { None };
         let Some((float, missing)) = loan else { return false };
         // The share may have to be opened, and the group follows.
         if self.book.len() + 2 + usize::from(accounts.from.is_none()) > self.limits.log_entries_max {

@@ -55,7 +55,8 @@ impl Site {
     fn sale(&mut self, from: &str, amount: u64) -> UpTo {
         let payment = described(self.request(from, "shop@A", amount), Details::default());
         let manner = Manner { pays_part: false, is_alone: true };
-        UpTo { payment, manner, is_last_try: true, may_borrow: true }
+        let allowance = crate::ledger::Allowance { may_borrow: true, ..Default::default() };
+        UpTo { is_last_try: true, allowance, ..UpTo::new(payment, manner) }
     }
 
     fn approves(&mut self, sale: &UpTo) -> bool {
@@ -163,7 +164,7 @@ fn a5_only_the_missing_amount_is_advanced_within_limit_float_and_money_elsewhere
 #[test]
 fn a5_nothing_but_a_plain_sale_of_an_open_customer_gets_an_advance() {
     let changes: [fn(&mut Site, &mut UpTo); 8] = [
-        |_, sale| sale.may_borrow = false,
+        |_, sale| sale.allowance.may_borrow = false,
         |_, sale| sale.manner.pays_part = true,
         |_, sale| sale.payment.request.to = account("ann@B"),
         |_, sale| sale.payment.request.to = account("nobody@B"),

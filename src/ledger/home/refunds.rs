@@ -8,7 +8,7 @@ use crate::types::{AccountId, Amount, Height, TransferId};
 impl Home {
     /// Returns the payments that a refund names: those in the index, and those that this home has approved since.
     pub(super) fn find_refundable(&self, Described { request, details, past, .. }: &Described) -> Option<Paid> {
-        let (id, payer) = (details.refund_of?, self.bank.purse_of(request.to));
+        let (id, payer) = (details.refund_of?, self.bank.purse_of(details.refunded_payer(request.to)));
         let indexed = past.paid.filter(|paid| self.bank.purse_of(paid.by) == payer);
         let own = self.usable_parts(payer).filter(|(part, _)| self.is_home_of(*part));
         let recent = sum(own.filter_map(|(part, _)| self.paid_above(past.reached, (id, part), request.from)));

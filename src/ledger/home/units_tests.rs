@@ -143,10 +143,7 @@ fn u2_a_payment_up_to_a_price_keeps_to_its_unit() {
     let mut home = home_with_points();
     let mut pay_up_to = |id, to| {
         let payment = described(request(id, "pts-shop@A", to, 5_000), Details::default());
-        home.pay_up_to(
-            ticket(0),
-            &UpTo { payment, manner: crate::ledger::Manner::UP_TO, is_last_try: true, may_borrow: false },
-        )
+        home.pay_up_to(ticket(0), &UpTo { is_last_try: true, ..UpTo::new(payment, crate::ledger::Manner::UP_TO) })
     };
     assert_eq!(causes(&pay_up_to(1, "shop@A")), [Cause::OtherUnit]);
     assert_eq!(causes(&pay_up_to(2, "pts-bob@B")), []);

@@ -1,8 +1,8 @@
-//! Payments of as much as the payer has, up to a price (L14), and payments that a site decides alone (A2).
-//! Both wait only briefly for money from other sites.
+//! *Balancing* payments, whose amounts the home chooses (L14 to L18), and payments that a site decides alone (A2). Both
+//! wait only briefly for money from other sites.
 //!
-//! The home chooses the amount and approves it in one step. The entry is an ordinary transfer, so logs and blocks do
-//! not have the price.
+//! The entries are ordinary transfers, so logs and blocks do not have the price. This file recognizes a request that was
+//! decided before. `balancing.rs` decides new payments, and `split_refunds.rs` their refunds.
 //!
 //! A *site* is a node at which an account or one of its shares can be spent. A *collection* gets the unsettled logs of
 //! all nodes for the next block.
@@ -10,16 +10,18 @@
 use std::collections::BTreeSet;
 
 use super::decide::IncomingRequest;
-use super::rules::missing_accounts;
-use super::{Described, Home, HomeAction, Step, TransferAccounts};
+use super::purse::sum;
+use super::references::ReferenceJudgement;
+use super::{Described, Home, HomeAction, Step};
 use crate::ledger::effect::Effect;
-use crate::ledger::{Action, Answer, Cause, Details, Grounds, Reason, Request, Ticket, Wait};
-use crate::types::{Amount, NodeId};
+use crate::ledger::outcome::Lookup;
+use crate::ledger::{Action, Answer, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT, PaymentPart, Price, Request, Ticket};
+use crate::types::{AccountId, Amount, NodeId, TransferId};
 
 /// The way in which a site decides a payment that lacks money. By default, the site waits for the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Manner {
-    /// The amount is a price, and the payer pays as much of it as it has.
+    /// The payers pay as much of the price as they have.
     pub pays_part: bool,
     /// The site decides without the others if it does not reach them.
     pub is_alone: bool,
@@ -30,149 +32,200 @@ impl Manner {
     pub const UP_TO: Self = Self { pays_part: true, is_alone: false };
 }
 
-/// A payment up to a price, or one that its site decides alone.
+/// The rights of a client that only the home can apply, because they depend on balances and states.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Allowance {
+    /// The largest sum that the client may pay at a time.
+    pub most: Option<Amount>,
+    /// The payers that the client may empty although they are frozen (L18).
+    pub may_empty: BTreeSet<AccountId>,
+    /// True if the client has the right to advances (A5).
+    pub may_borrow: bool,
+}
+
+/// A balancing payment, or one that its site decides alone.
 ///
 /// It is never pending. If more money may arrive, the answer is [`Answer::Pending`], and the sender tries again after a
 /// collection, whose result it adds to the `past` of the payment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpTo {
-    /// The payment. Its details concern no hold and no group. The answer does not wait for a settlement.
+    /// The payment. Its details concern no hold and no group.
     pub payment: Described,
-    /// At least one of its two fields is set.
+    /// The same payment out of each further payer, or the same refund to each further payer.
+    pub others: Vec<Described>,
+    /// The meaning of the amount.
+    pub price: Price,
+    /// The decision if money is missing.
     pub manner: Manner,
+    /// The rights of the client.
+    pub allowance: Allowance,
+    /// The nodes to which this one has no link. The answer to a retry reports the money there.
+    pub unlinked: BTreeSet<NodeId>,
     /// True if the sender waits no longer for money from other nodes.
     pub is_last_try: bool,
-    /// True if the client has the right to advances (A5).
-    pub may_borrow: bool,
+}
+
+impl UpTo {
+    /// Returns the first try of a payment with one payer and a fixed price.
+    pub fn new(payment: Described, manner: Manner) -> Self {
+        let (others, price, allowance, unlinked) = Default::default();
+        Self { payment, others, price, manner, allowance, unlinked, is_last_try: false }
+    }
+
+    /// Returns the payment for each account of the list, in its order.
+    pub(crate) fn payments(&self) -> impl DoubleEndedIterator<Item = &Described> {
+        std::iter::once(&self.payment).chain(&self.others)
+    }
+
+    /// Returns the format level that the entries need, apart from their texts and names.
+    pub(crate) fn level(&self) -> u8 {
+        match self.may_pay_nothing() {
+            true => LEVEL_FIFTH,
+            false if self.others.is_empty() => LEVEL_FIRST,
+            false => LEVEL_WITH_UNIT,
+        }
+    }
+
+    /// Returns true if the entry may have the amount 0. With a fixed price of 0, it only records a reference.
+    pub(super) fn may_pay_nothing(&self) -> bool {
+        let Described { request, details, .. } = &self.payment;
+        let is_plain = self.manner == Manner::default() && self.others.is_empty() && details.refund_of.is_none();
+        !self.price.is_fixed() || request.amount == Amount::ZERO && details.reference.is_some() && is_plain
+    }
+
+    /// Returns true if less than the amount of the request may be paid.
+    pub(crate) fn may_pay_less(&self) -> bool {
+        self.manner.pays_part || !self.price.is_fixed()
+    }
+
+    pub(super) fn is_split_refund(&self) -> bool {
+        self.payment.details.refund_of.is_some() && !self.others.is_empty()
+    }
 }
 
 impl Home {
-    /// Decides a payment up to a price. The answers have the paid amount if that is less than the price.
+    /// Decides a balancing payment. The answers have the paid sum if that is less than the amount of the request.
     pub fn pay_up_to(&mut self, ticket: Ticket, up_to: &UpTo) -> Vec<Effect<HomeAction>> {
         let mut step = Step::default();
         if !self.is_halted() {
             self.end_holds(&mut step);
-            let mut payment = up_to.payment.clone();
-            // With the amount that was paid, a repetition is recognized like that of any other payment.
-            payment.request.amount = self.paid_in_part(up_to).unwrap_or(payment.request.amount);
-            payment.request.wait = Wait::Local;
-            let Described { request, until: deadline, details, .. } = &payment;
-            let accounts = self.find_accounts(request.from, request.to);
-            // Without details, the payment needs no format level.
-            let described = Some(&payment).filter(|_| !details.is_empty());
-            let (deadline, price) = (*deadline, Some(up_to));
-            self.decide(&mut step, &IncomingRequest { ticket, deadline, request, accounts, described, up_to: price });
-            // Another request may have paid the order while this one waited for money.
-            if self.earlier_use(&payment).is_some() {
-                self.pending.end_claim(request.from, request.id);
-            }
-            if let Some(paid) = self.paid_in_part(up_to) {
-                step.actions.report_paid(ticket, paid);
+            // A try that goes on waiting claims the money again.
+            up_to.payments().for_each(|one| self.pending.end_claim(one.request.from, one.request.id));
+            let earlier = match up_to.is_split_refund() {
+                _ if !self.is_ready() || self.level() < up_to.level() => Err(Answer::NotReady),
+                true => self.find_earlier_refund(up_to),
+                false => self.find_earlier_payment(up_to),
+            };
+            match earlier {
+                Ok(parts) if parts.is_empty() => self.decide_as(&mut step, ticket, up_to, self.choose_lead(up_to)),
+                Ok(parts) => self.repeat_parts(&mut step, ticket, up_to, parts),
+                Err(answer) => step.actions.reply(ticket, answer),
             }
             self.refuse_late(&mut step);
         }
         self.finish(step)
     }
 
-    /// Returns the amount that the payee got under the id of this payment, or under its reference if the id is unknown.
-    /// `None` unless that amount is less than the price.
-    fn paid_in_part(&self, UpTo { payment, manner, .. }: &UpTo) -> Option<Amount> {
-        let Request { id, from, to, amount: price, .. } = payment.request;
-        let (payee, paid) = match self.memory.find_own(self.bank.balances(), (id, from)) {
-            Some((content, outcome)) => match (content.action(from), outcome.seq()) {
-                (Action::Transfer { to, amount, .. }, Some(_)) => (to, amount),
-                _ => return None,
-            },
-            None => self.earlier_use(payment).map(|used| (used.to, used.amount))?,
-        };
-        (manner.pays_part && payee == to && paid < price).then_some(paid)
+    /// Applies the rules for ids, deadlines and references to one payment of the list, as to any other payment. If it
+    /// is new, [`Home::decide`] goes on with the whole list.
+    fn decide_as(&mut self, step: &mut Step, ticket: Ticket, up_to: &UpTo, mut payment: Described) {
+        if up_to.is_split_refund() {
+            // The limit of a refund applies to each of its entries.
+            payment.details.refund_of = None;
+            payment.details.replaces = None;
+        }
+        let Described { request, until: deadline, details, .. } = &payment;
+        let accounts = self.find_accounts(request.from, request.to);
+        // Without details, the payment needs no format level.
+        let described = Some(&payment).filter(|_| !details.is_empty());
+        let (deadline, up_to) = (*deadline, Some(up_to));
+        self.decide(step, &IncomingRequest { ticket, deadline, request, accounts, described, up_to });
     }
 
-    /// Decides a new payment that this site cannot pay in full.
-    pub(super) fn pay_part(
-        &mut self,
-        step: &mut Step,
-        incoming: &IncomingRequest<'_>,
-        details: Option<&Details>,
-        up_to: &UpTo,
-    ) {
-        let IncomingRequest { ticket, request, accounts, .. } = *incoming;
-        let has_sites = self.opens_share(request, accounts) || self.is_shared(request.from);
-        if has_sites && self.is_draining() {
-            // The other sites have the money, and this one must not take it back.
-            return step.actions.reply(ticket, Answer::NotReady);
-        }
-        let has = self.spendable(request.from).unwrap_or_default();
-        let least = if up_to.manner.pays_part { Amount::new(1) } else { request.amount };
-        // Only a collection that began after the request arrived shows that there is no more money (R9).
-        let not_heard = up_to.payment.past.not_heard.as_ref().filter(|not_heard| match accounts.from {
-            Some(_) if accounts.to.is_none() || !has_sites => true,
-            Some(_) => {
-                let reached = self.purse_spendable(request.from, not_heard);
-                reached <= has || reached < least
-            }
-            None => self.bank.share_of(request.from).is_none(),
-        });
-        let can_pay = has >= least && accounts.to.is_some();
-        if can_pay && (not_heard.is_some() || up_to.is_last_try) {
-            let part = Request { amount: has, ..*request };
-            return self.approve(step, (&part, details), accounts, &[(ticket, request.wait)]);
-        }
-        let is_cut_off = up_to.manner.is_alone && not_heard.map_or(up_to.is_last_try, |silent| !silent.is_empty());
-        if is_cut_off && self.advance(step, incoming, details, up_to) {
-            return;
-        }
-        let grounds = match (not_heard, missing_accounts(request, accounts).next()) {
-            _ if is_cut_off => self.grounds_alone(request, accounts, not_heard),
-            (Some(_), Some(account)) => self.unknown_account(request, account).into(),
-            (Some(not_heard), None) => self.insufficient_funds(request, not_heard).into(),
-            (None, _) => {
-                self.gather_funds(step, (request, least), up_to.payment.past.not_heard.is_none());
-                return step.actions.reply(ticket, Answer::Pending);
-            }
+    /// Returns the payment that stands for the list: the first whose answer does not depend on money, or else the first.
+    /// So a refused, cancelled or expired id of any payer stops all of them.
+    fn choose_lead(&self, up_to: &UpTo) -> Described {
+        let is_new = |payment: &&Described| {
+            let Described { request, details, .. } = payment;
+            self.check_form(&Request { amount: Amount::new(1), ..*request }, Some(details)).is_ok()
+                && self.pending.find(request.from, request.id).is_none()
+                && self.look_up_plain(request) == Lookup::New
+                && matches!(self.judge_references(payment), Ok(ReferenceJudgement::New))
         };
-        self.refuse_transfer(step, (request, details), [ticket], grounds);
+        let is_list = !up_to.others.is_empty() && !up_to.is_split_refund();
+        let lead = up_to.payments().filter(|_| is_list).find(|payment| !is_new(payment));
+        let mut lead = lead.unwrap_or(&up_to.payment).clone();
+        let Request { id, from, amount, .. } = lead.request;
+        // A refusal is remembered with an amount, and its retry must have the same.
+        let remembered = self.memory.find_own(self.bank.balances(), (id, from)).map(|(content, _)| content.amount());
+        lead.request.amount = match up_to.price {
+            Price::Fixed => amount,
+            Price::FillTo => amount.max(Amount::new(1)),
+            Price::All => remembered.unwrap_or_else(|| self.purse_spendable(from, &[].into()).max(Amount::new(1))),
+        };
+        lead
     }
 
-    /// Returns the grounds of a refusal by a site that has not heard all others (A2). `not_heard` is the result of a
-    /// collection, if one has ended.
-    fn grounds_alone(
-        &self,
-        request: &Request,
-        accounts: TransferAccounts,
-        not_heard: Option<&BTreeSet<NodeId>>,
-    ) -> Grounds {
-        let purse = self.bank.purse_of(request.from);
-        let missing = [purse].into_iter().find(|purse| self.usable_place(*purse).is_none());
-        // This site has opened the payee's share, unless the account of that share is missing (A4).
-        let payee = if self.is_home_of(request.to) { request.to.purse() } else { request.to };
-        if let Some(account) = missing.or(accounts.to.is_none().then_some(payee)) {
-            return self.unknown_account(request, account).into();
-        }
-        let others = || self.bank.nodes().filter(|node| *node != self.me).collect();
-        let reason = Reason::InsufficientFunds {
-            height: self.bank.height(),
-            spendable: self.spendable(request.from).unwrap_or_default(),
-            not_heard: not_heard.cloned().unwrap_or_else(others),
+    /// Answers a request that was paid before. With the amount of its first entry, the retry is recognized like that of
+    /// any other payment.
+    fn repeat_parts(&mut self, step: &mut Step, ticket: Ticket, up_to: &UpTo, parts: Vec<PaymentPart>) {
+        let is_for =
+            |request: &Request, part: &PaymentPart| (request.from.purse(), request.to) == (part.from.purse(), part.to);
+        let payment_of = |part: &PaymentPart| up_to.payments().find(|payment| is_for(&payment.request, part));
+        let Some(first) = payment_of(&parts[0]).filter(|_| parts.iter().all(|part| payment_of(part).is_some())) else {
+            return step.actions.reply(ticket, Answer::Conflict);
         };
-        Grounds { reason, cause: Some(Cause::CutOff(self.purse_spendable(purse, &BTreeSet::new()))) }
+        let request = Request { amount: parts[0].amount, ..first.request };
+        self.decide_as(step, ticket, up_to, Described { request, ..first.clone() });
+        let is_short = sum(parts.iter().map(|part| part.amount)) < first.request.amount && up_to.price != Price::FillTo;
+        let payers = up_to.payments().filter(|_| is_short).map(|payment| payment.request.from);
+        step.actions.report_out_of_reach(ticket, self.out_of_reach(up_to, payers, Some(&up_to.unlinked)));
+        step.actions.report_parts(ticket, up_to, parts);
     }
 
-    /// Asks the other sites for what the payer lacks of the price, or opens its share at this site. Asks for nothing if
-    /// the purse has less than `least`.
-    fn gather_funds(&mut self, step: &mut Step, (request, least): (&Request, Amount), is_first_try: bool) {
-        let Request { id, from, amount: price, .. } = *request;
-        let Some(has) = self.spendable(from) else {
-            self.open_share(step, id, from);
-            return;
-        };
-        let wanted = price.min(self.purse_spendable(from, &[].into()));
-        let helps = |lacks: &Amount| *lacks > Amount::ZERO && wanted >= least && self.is_shared(from);
-        if let Some(lacks) = wanted.checked_sub(has).filter(helps) {
-            // The claim keeps this site from giving its money to a later payment at another site.
-            self.pending.claim(from, id, wanted, self.clock.now());
-            self.request_from_parts(step, (from, has), (id, lacks), is_first_try);
+    /// Returns the entries that were made under the id of this payment, or under its reference if the id is unknown.
+    ///
+    /// # Errors
+    /// The answer to the client, if these entries are another payment, or if the home may not know all of them.
+    fn find_earlier_payment(&self, up_to: &UpTo) -> Result<Vec<PaymentPart>, Answer> {
+        let requests = || up_to.payments().map(|payment| &payment.request);
+        let (price, paid) =
+            (up_to.payment.request.amount, |parts: &[PaymentPart]| sum(parts.iter().map(|part| part.amount)));
+        let mut parts: Vec<_> = requests().filter_map(|request| self.approved_part(request.id, request.from)).collect();
+        let is_known =
+            |request: &Request| self.memory.find_own(self.bank.balances(), (request.id, request.from)).is_some();
+        // Each account forgets its ids at its own pace.
+        let may_have_more = !parts.is_empty()
+            && paid(&parts) < price
+            && requests().any(|request| self.look_up_plain(request) == Lookup::Expired);
+        if may_have_more || !requests().any(is_known) {
+            parts = self.parts_with_reference(up_to)?;
         }
+        match paid(&parts) {
+            _ if parts.is_empty() && may_have_more => Err(Answer::Expired),
+            paid if parts.is_empty() || paid == price || paid < price && up_to.may_pay_less() => Ok(parts),
+            _ => Err(Answer::Conflict),
+        }
+    }
+
+    /// Returns the entries of the first payment for which one of the payers has used the reference.
+    fn parts_with_reference(&self, up_to: &UpTo) -> Result<Vec<PaymentPart>, Answer> {
+        let uses = up_to.payments().filter(|payment| self.has_used_reference(payment));
+        let uses: Vec<_> =
+            uses.map(|payment| self.earlier_use(payment).ok_or(Answer::NotReady)).collect::<Result<_, _>>()?;
+        let parts = uses.iter().filter(|used| used.id == uses[0].id);
+        Ok(parts.map(|used| PaymentPart::new(used.from, used.to, used.amount)).collect())
+    }
+
+    /// Returns the transfer that was approved under this id, if the home remembers one.
+    pub(super) fn approved_part(&self, id: TransferId, from: AccountId) -> Option<PaymentPart> {
+        let (content, outcome) = self.memory.find_own(self.bank.balances(), (id, from))?;
+        let Action::Transfer { to, amount, .. } = content.action(from) else { return None };
+        outcome.seq().map(|_| PaymentPart::new(from, to, amount))
+    }
+
+    fn look_up_plain(&self, request: &Request) -> Lookup {
+        self.look_up(request, None, self.find_accounts(request.from, request.to))
     }
 }
 

@@ -5,8 +5,8 @@ use super::super::tests::{answer, approved, node, start, ticket};
 use super::*;
 use crate::ledger::home::{HomeLimits, HomeStart, Lack, Past, Used};
 use crate::ledger::{
-    AccountState, Bank, Block, Candidate, Cause, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs, Memory,
-    Operation, Reason, Value,
+    AccountState, Bank, Block, Candidate, Cause, Change, Deadline, Details, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs,
+    Memory, Operation, Reason, Value, Wait,
 };
 use crate::types::{AccountId, Height, Seq};
 
@@ -108,7 +108,7 @@ fn up_to(id: u128, from: &str, price: u64) -> UpTo {
     let (from, to, amount) = (account(from), account("shop@A"), Amount::new(price));
     let request = Request { id: id.into(), from, to, amount, wait: Wait::Local };
     let payment = Described { request, until: Deadline::NEVER, details: Details::default(), past: Past::default() };
-    UpTo { payment, manner: Manner::UP_TO, is_last_try: false, may_borrow: false }
+    UpTo::new(payment, Manner::UP_TO)
 }
 
 impl UpTo {
@@ -334,4 +334,40 @@ fn a2_a_part_that_was_paid_is_not_taken_for_the_whole_price() {
     let mut till = Till::new();
     assert_eq!(till.pay(&up_to(1, "card@A", 50).last()).1, Some(30));
     assert_eq!(till.pay(&up_to(1, "card@A", 50).alone()), (Answer::Conflict, None));
+}
+
+/// Returns the first try of a payment of the whole price, out of the card and then alice's account.
+fn card_and_alice(id: u128, price: u64) -> UpTo {
+    UpTo { others: vec![up_to(id, "alice@A", price).payment], manner: Manner::default(), ..up_to(id, "card@A", price) }
+}
+
+#[test]
+fn l15_a_retry_gets_no_parts_once_a_payer_has_forgotten_its_own() {
+    let mut till = Till::with_terms();
+    till.home = ready(HomeStart { bank: till.home.bank().clone(), memory: Memory::new(16), ..start() });
+    let order = UpTo { manner: Manner::UP_TO, ..card_and_alice(1, 35) };
+    assert_eq!(till.pay(&order), (approved(1, None), None));
+    assert_eq!((till.has("card@A"), till.has("alice@A"), till.pay(&order).1), (0, 35, None));
+    (2..30).for_each(|id| assert!(is_approved(&till.pay(&up_to(id, "alice@A", 1)).0)));
+    till.settle(&[("B", "card@A", 50)]);
+    assert_eq!(till.pay(&order), (Answer::Expired, None));
+    assert_eq!(till.has("card@A"), 50);
+}
+
+#[test]
+fn l15_an_id_that_is_cancelled_for_one_payer_is_paid_by_none() {
+    let mut till = Till::with_terms();
+    drop(till.home.cancel(ticket(0), account("alice@A"), 1.into()));
+    assert!(matches!(till.pay(&card_and_alice(1, 5)), (Answer::Refused(_), None)));
+    assert_eq!(till.has("card@A"), 30);
+}
+
+#[test]
+fn l15_a_payer_fetches_its_money_from_other_sites_before_the_next_one_pays() {
+    let mut till = Till::with_terms();
+    let order = UpTo { others: vec![up_to(1, "card@A", 60).payment], ..up_to(1, "alice@A", 60) };
+    assert_eq!(till.pay(&order), (Answer::Pending, None));
+    till.settle(&[("alice..A@B", "alice@A", 50)]);
+    assert_eq!(till.pay(&order.collected(&[])), (approved(1, None), None));
+    assert_eq!((till.has("card@A"), till.has("alice@A")), (30, 30));
 }

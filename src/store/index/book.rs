@@ -129,10 +129,16 @@ impl ChainIndex {
     /// Links a transfer with details into the hash chains of references and refunds. Its rows end before `end`.
     fn link_details(&mut self, rows: &mut Vec<Row>, end: u64) {
         if let [Row::Transfer { sides, .. }, details_part @ ..] = &rows[..]
-            && let Some((_, details)) = decode_details(details_part)
+            && let Some((row, details)) = decode_details(details_part)
             && let Some((payer, _)) = self.accounts.nth(sides[0].account as usize)
         {
             self.chain_ends.add(end - rows.len() as u64, (sides[0].account, payer), &details);
+            if row.replaces
+                && row.refund_of.is_none()
+                && let Some((payee, _)) = self.accounts.nth(sides[1].account as usize)
+            {
+                self.chain_ends.replacements.add(payer, payee);
+            }
         }
         rows.clear();
     }
@@ -320,6 +326,9 @@ impl ChainIndex {
             let before = self.chain_ends.add(position, (debit.account, from), details);
             for row in details_rows(details, seq, before) {
                 self.push(&row);
+            }
+            if details.replaces.is_some() && details.refund_of.is_none() {
+                self.chain_ends.replacements.add(from, to);
             }
             self.check_paid_twice(id, from, details)?;
         }

@@ -58,8 +58,9 @@ impl<'a> PaymentFilter<'a> {
         let (from, to) = (whole_of(debited), whole_of(credited));
         let is =
             |wanted: Option<AccountId>, parties: &[AccountId]| wanted.is_none_or(|wanted| parties.contains(&wanted));
-        // Sites move money between the parts of an account without a payment.
+        // Sites move money between the parts of an account without a payment. An entry of 0 only records a request.
         let is_wanted = from != to
+            && amount > Amount::ZERO
             && is(self.query.account, &[from, debited, to, credited])
             && is(self.query.payer, &[from, debited])
             && is(self.query.payee, &[to, credited])

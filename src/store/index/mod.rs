@@ -22,6 +22,7 @@ mod names;
 mod past;
 mod payments;
 mod references;
+mod replacements;
 mod row;
 mod rows;
 #[cfg(test)]

@@ -55,6 +55,11 @@ impl FoundEntry {
     }
 }
 
+/// Returns true for a transfer of 0, which only records a request (L17). Statements leave it out.
+pub(super) fn is_payment_of_nothing(entry: &StatementEntry) -> bool {
+    entry.other.is_some() && entry.credit == Amount::ZERO && entry.debit == Amount::ZERO
+}
+
 /// A balance that is being computed.
 pub(super) struct BalanceScan {
     /// The height and the newest entries at the beginning. Later blocks do not count.
@@ -225,7 +230,10 @@ impl ChainIndex {
                 continue;
             }
             at = found.previous;
-            if found.entry.number < before && (query.from_ms..query.to_ms).contains(&found.time_ms()) {
+            if found.entry.number < before
+                && (query.from_ms..query.to_ms).contains(&found.time_ms())
+                && !is_payment_of_nothing(&found.entry)
+            {
                 page.entries.push(found.entry);
             }
         }

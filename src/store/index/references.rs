@@ -11,6 +11,7 @@ use highway::{HighwayHash as _, HighwayHasher, Key};
 
 use super::book::ChainIndex;
 use super::past::PAGE_READS;
+use super::replacements::Replacements;
 use super::row::{DETAILS_ROWS_MAX, DetailsRow, Row, Side, decode_details};
 use crate::ledger::details::canonical;
 use crate::ledger::home::sum;
@@ -20,6 +21,9 @@ use crate::wire::client::Referred;
 
 /// Number of chains of each kind. With ten million references, a chain has about ten payments.
 const CHAINS: usize = 1 << 20;
+
+/// Number of replaced accounts in which the payment of a refund is searched.
+const REPLACED_SEARCHED_MAX: usize = 16;
 
 /// A key by which payments are found.
 #[derive(Clone, Copy)]
@@ -73,6 +77,7 @@ pub(super) struct ChainEnds {
     positions: [Vec<u64>; 3],
     /// The accounts whose shares have used references. A search for any other account needs only one chain.
     paid_by_shares: BTreeSet<AccountId>,
+    pub(super) replacements: Replacements,
 }
 
 /// Two payments of different sites for which an account has used the same reference (S11).
@@ -217,7 +222,12 @@ impl ChainIndex {
             self.purse_accounts(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
         self.follow(SearchKey::Refund(account, payment), |entry| {
             let [from, to] = entry.sides.map(|side| side.account);
-            if from == account && payers.contains(&to) && entry.details.refund_of == Some(payment) {
+            let has_replaced = |(new, _)| self.chain_ends.replacements.replaced_by(new).contains(&payer.purse());
+            let is_for_payer = || match entry.row.replaces {
+                true => self.accounts.nth(to as usize).is_some_and(has_replaced),
+                false => payers.contains(&to),
+            };
+            if from == account && entry.details.refund_of == Some(payment) && is_for_payer() {
                 sum = sum.checked_add(entry.amount).unwrap_or(Amount::new(u64::MAX));
                 by_this |= entry.id == id;
             }
@@ -233,7 +243,8 @@ impl ChainIndex {
         Ok(sum(sums.collect::<io::Result<Vec<_>>>()?))
     }
 
-    /// Returns the payments that an account got from `payer` under one id, and the sum of its refunds.
+    /// Returns the payments that an account got from `payer` under one id, and the sum of its refunds. If there are
+    /// none, returns those of an account that `payer` has replaced.
     ///
     /// There is more than one payment if several sites (nodes with a share of the payer) approved the same id.
     pub(super) fn find_payment(
@@ -243,12 +254,15 @@ impl ChainIndex {
         refund: TransferId,
     ) -> io::Result<Option<Paid>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
-        let amount = self.amount_paid(payer, account, payment)?;
-        if amount == Amount::ZERO {
-            return Ok(None);
+        let replaced = self.chain_ends.replacements.replaced_by(payer).into_iter().take(REPLACED_SEARCHED_MAX);
+        for by in std::iter::once(payer).chain(replaced) {
+            let amount = self.amount_paid(by, account, payment)?;
+            if amount > Amount::ZERO {
+                let (refunded, by_this) = self.refunded(number, (by, payment), refund)?;
+                return Ok(Some(Paid { by, amount, refunded, by_this }));
+            }
         }
-        let (refunded, by_this) = self.refunded(number, (payer, payment), refund)?;
-        Ok(Some(Paid { by: payer, amount, refunded, by_this }))
+        Ok(None)
     }
 
     /// Returns the payments of all accounts with a reference, the newest first.

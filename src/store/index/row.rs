@@ -91,6 +91,8 @@ pub(super) struct DetailsRow {
     pub(super) seq: Seq,
     pub(super) refund_of: Option<TransferId>,
     debt: Option<DebtMark>,
+    /// True if the payee takes the place of a frozen account (L18).
+    pub(super) replaces: bool,
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
     text: [u8; FIRST_TEXT_BYTES],
@@ -128,7 +130,15 @@ pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec
         text[..chunk.len()].copy_from_slice(chunk);
         Row::Text(text)
     });
-    let head = DetailsRow { before, seq, refund_of: details.refund_of, debt: details.debt, lengths, text };
+    let head = DetailsRow {
+        before,
+        seq,
+        refund_of: details.refund_of,
+        debt: details.debt,
+        replaces: details.replaces.is_some(),
+        lengths,
+        text,
+    };
     std::iter::once(Row::Details(head)).chain(more).collect()
 }
 
@@ -159,6 +169,7 @@ const NAME: u64 = 9;
 const IS_REFUND: u64 = 1;
 const IS_ADVANCE: u64 = 2;
 const IS_REPAYMENT: u64 = 4;
+const REPLACES: u64 = 8;
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -202,12 +213,12 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { before, seq, refund_of, debt, lengths, text }) => {
+            Self::Details(DetailsRow { before, seq, refund_of, debt, replaces, lengths, text }) => {
                 to.number::<1>(DETAILS);
                 before.iter().for_each(|before| to.number::<5>(*before));
                 to.number::<8>(seq.0);
                 let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
-                to.number::<1>(mark | refund_of.map_or(0, |_| IS_REFUND));
+                to.number::<1>(mark | refund_of.map_or(0, |_| IS_REFUND) | if *replaces { REPLACES } else { 0 });
                 to.bytes(&refund_of.unwrap_or(0.into()).to_bytes());
                 to.bytes(lengths);
                 to.bytes(text);
@@ -265,12 +276,21 @@ impl Row {
                 let before = [(); 3].map(|()| from.number::<5>());
                 let (seq, flags, refunded) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
                 let refund_of = (flags & IS_REFUND != 0).then_some(refunded);
-                let debt = match flags & !IS_REFUND {
+                let replaces = flags & REPLACES != 0;
+                let debt = match flags & !(IS_REFUND | REPLACES) {
                     IS_ADVANCE => Some(DebtMark::Advance),
                     IS_REPAYMENT => Some(DebtMark::Repayment),
                     _ => None,
                 };
-                Self::Details(DetailsRow { before, seq, refund_of, debt, lengths: from.bytes(), text: from.bytes() })
+                Self::Details(DetailsRow {
+                    before,
+                    seq,
+                    refund_of,
+                    debt,
+                    replaces,
+                    lengths: from.bytes(),
+                    text: from.bytes(),
+                })
             }
             TEXT => Self::Text(from.bytes()),
             SPAN_KIND => Self::Span(Span {

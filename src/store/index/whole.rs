@@ -102,11 +102,11 @@ fn entry_count(cursors: &[Cursor]) -> u64 {
     cursors.iter().map(|cursor| cursor.at.number).sum()
 }
 
-/// Returns true if an entry of `part` is a transfer between parts, or the opening of an empty share. The first of
+/// Returns true if an entry of `part` is a transfer between parts or of 0, or the opening of an empty share. The first of
 /// `parts` is the account itself.
 fn is_internal(entry: &StatementEntry, part: AccountId, parts: &[AccountId]) -> bool {
     match entry.other {
-        Some(other) => parts.contains(&other),
+        Some(other) => parts.contains(&other) || super::past::is_payment_of_nothing(entry),
         None => parts.first() != Some(&part) && entry.credit == Amount::ZERO,
     }
 }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use self::accounts::Accounts;
 use self::accounts::any_covers;
 pub use self::denial::Denial;
+use crate::ledger::Price;
 use crate::types::{AccountId, Amount, ClientName};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::ordinary::OrdinaryAccounts;
@@ -168,7 +169,16 @@ impl Grants {
                 };
                 let allow = |(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index));
                 transfers.iter().enumerate().try_for_each(allow)?;
-                self.allow_amounts(ordinary, transfers)
+                match ask {
+                    // The amount reveals the balance of the payee. Only the home can compare it with the limit.
+                    CallBody::PayBalancing { price: Price::FillTo, .. } => {
+                        transfers.iter().try_for_each(|Transfer(_, _, to, _)| {
+                            unless(self.may_read_in(ordinary, *to), Denial::Read(*to))
+                        })
+                    }
+                    CallBody::PayBalancing { price: Price::All, .. } => Ok(()),
+                    _ => self.allow_amounts(ordinary, transfers),
+                }
             }
             // The answer reveals what the account can spend.
             Right::Cancel(account) => unless(any_covers(&self.debit, account, ordinary), Denial::Cancel(account)),

@@ -192,7 +192,7 @@ pub fn nodes() -> impl Strategy<Value = BTreeSet<NodeId>> {
 
 /// Generates a cause, which explains a refusal further than its reason.
 pub fn cause() -> impl Strategy<Value = Cause> {
-    prop::sample::select(vec![Cause::TooLate, Cause::Cancelled, Cause::Other("over_limit".into())])
+    prop::sample::select(vec![Cause::TooLate, Cause::Cancelled, Cause::Other("over_quota".into())])
 }
 
 /// Generates the reason of a refused transfer or opening.

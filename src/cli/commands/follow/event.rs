@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::client::json::{self, EntryJson};
 use crate::ledger::{Action, Details, Entry};
-use crate::types::{AccountId, Height};
+use crate::types::{AccountId, Amount, Height};
 
 /// Returns the event for an entry of the block at `height`, if that is a payment of one of these accounts. No accounts
 /// stand for all.
@@ -13,11 +13,11 @@ pub(super) fn payment_event(
     height: Height,
     (entry, time_ms, details): (Entry, Option<u64>, Option<&Details>),
 ) -> Option<Value> {
-    let Action::Transfer { from, to, .. } = entry.operation.action else { return None };
+    let Action::Transfer { from, to, amount } = entry.operation.action else { return None };
     let (from, to) = (from.purse(), to.purse());
     let is_wanted = accounts.is_empty() || accounts.iter().any(|account| [from, to].contains(&account.purse()));
-    // Money that moves between the sites of one account is no payment. Nor are advances and repayments (A6).
-    if from == to || details.is_some_and(|details| details.debt.is_some()) || !is_wanted {
+    // Money that moves between the sites of one account is no payment. Nor are advances, repayments (A6) and entries of 0.
+    if from == to || amount == Amount::ZERO || details.is_some_and(|details| details.debt.is_some()) || !is_wanted {
         return None;
     }
     let mut data = json::value(&EntryJson::new(&entry, time_ms, details));

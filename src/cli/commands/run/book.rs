@@ -43,7 +43,7 @@ impl HistoryWriter {
             End::Refused(Grounds { cause: Some(_), .. }) => asked.told(ret, Told::Unknown),
             End::Refused(Grounds { reason, .. }) => asked.refused(ret, reason),
             // A line that was paid before has no entry of its own.
-            End::PaidBefore(..) | End::Unknown(_) | End::UnderWay => asked.told(ret, Told::Unknown),
+            End::PaidBefore(..) | End::Chosen(_) | End::Unknown(_) | End::UnderWay => asked.told(ret, Told::Unknown),
             End::NotSent(open) if open.is_conflict() => asked.told(ret, Told::Conflict),
             End::NotSent(_) => asked.told(ret, Told::NotSent),
         };

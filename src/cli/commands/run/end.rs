@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::cli::commands::transfer::sentence;
 use crate::client::json::{self, OutcomeCode, ReasonJson};
-use crate::client::render::transfer_text;
-use crate::client::{ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
+use crate::client::render::{request_text_of, transfer_text};
+use crate::client::{BalancingPayment, ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
 use crate::ledger::{Approval, Cause, Grounds};
 use crate::types::{AccountId, NodeId, Unit};
 use crate::wire::client::FailureCode;
@@ -20,6 +20,8 @@ pub(super) enum End {
     /// the id of that payment, and its refunds.
     PaidBefore(Box<Receipt>),
     Refused(Grounds),
+    /// The decision about a line whose amounts the home has chosen.
+    Chosen(Box<Receipt>),
     /// The home may have received the line, and may approve or refuse it now or later.
     Unknown(UndecidedReason),
     /// The home does not have the line, or will never pay it.
@@ -93,6 +95,14 @@ impl End {
         Self::NotSent(UndecidedReason { code: "clock", why, is_home_down: false })
     }
 
+    /// Converts the answer of the client library about a balancing payment.
+    pub(super) fn of_balancing(result: Result<Receipt, ClientError>) -> Self {
+        match result {
+            Ok(receipt) if !matches!(receipt.outcome, Outcome::Unknown(_)) => Self::Chosen(receipt.into()),
+            result => Self::of(result),
+        }
+    }
+
     /// Converts the answer of the client library.
     pub(super) fn of(result: Result<Receipt, ClientError>) -> Self {
         let open = |code, why: String, is_home_down| UndecidedReason { code, why, is_home_down };
@@ -136,44 +146,49 @@ impl End {
 
     pub(super) fn is_decided(&self) -> bool {
         match self {
-            Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) => true,
+            Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) | Self::Chosen(_) => true,
             Self::NotSent(open) => open.is_final(),
             Self::UnderWay | Self::Unknown(_) | Self::Held(_) => false,
         }
     }
 
     /// Formats the result for people.
-    pub(super) fn text(&self, transfer: Transfer) -> String {
+    pub(super) fn text(&self, transfer: Transfer, order: Option<&BalancingPayment>) -> String {
         let Transfer(id, from, to, amount) = transfer;
         let text = match self {
             Self::UnderWay => format!("unknown: {}; id {id}", Why::Interrupted),
-            Self::Approved(_) | Self::PaidBefore(_) | Self::Refused(_) => sentence(&self.outcome(transfer)),
+            Self::Approved(_) | Self::PaidBefore(_) | Self::Refused(_) | Self::Chosen(_) => {
+                sentence(&self.outcome(transfer, order))
+            }
             Self::Unknown(open) => format!("unknown: {}; id {id}", open.why),
             Self::NotSent(open) => format!("not sent: {}", open.why),
             Self::Held(held) => format!("not sent: {}", held.why()),
         };
-        format!("{:<16}  {text}", transfer_text(from, to, amount))
+        let what =
+            order.map_or_else(|| transfer_text(from, to, amount), |order| request_text_of(order, &order.action()));
+        format!("{what:<16}  {text}")
     }
 
     /// Formats the result for programs.
-    pub(super) fn json(&self, transfer: Transfer) -> Value {
-        let mut json = json::value(&self.outcome(transfer));
+    pub(super) fn json(&self, transfer: Transfer, order: Option<&BalancingPayment>) -> Value {
+        let outcome = self.outcome(transfer, order);
+        let mut json = json::value(&outcome);
         // Scripts write lines into new files, which count in the unit.
         let unit = Unit::of(transfer.1);
-        if !unit.is_none() {
-            json["amount_in_unit"] = unit.digits(transfer.3).to_string().into();
+        if let Some(amount) = outcome.amount.filter(|_| !unit.is_none()) {
+            json["amount_in_unit"] = unit.digits(amount).to_string().into();
         }
         json
     }
 
-    fn outcome(&self, Transfer(id, from, to, amount): Transfer) -> json::OutcomeJson {
+    fn outcome(&self, Transfer(id, from, to, amount): Transfer, order: Option<&BalancingPayment>) -> json::OutcomeJson {
         let open =
             |kind, code, why: String| json::OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why)));
         let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from);
         let outcome = match self {
             Self::UnderWay => open(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
             Self::Approved(approval) => of(&Outcome::Approved(*approval).into()),
-            Self::PaidBefore(receipt) => of(receipt),
+            Self::PaidBefore(receipt) | Self::Chosen(receipt) => of(receipt),
             Self::Refused(Grounds { reason, cause }) => {
                 of(&Receipt::new(Outcome::Refused(reason.clone()), cause.clone()))
             }
@@ -183,7 +198,8 @@ impl End {
                 open(OutcomeCode::NotSent, "not_sent", format!("it was not sent, because {}", held.why()))
             }
         };
-        outcome.moving(from, to, amount)
+        let amount = outcome.amount.unwrap_or(amount);
+        order.into_iter().fold(outcome.moving(from, to, amount), json::OutcomeJson::of_balancing)
     }
 }
 

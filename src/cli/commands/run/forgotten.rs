@@ -23,7 +23,7 @@ use super::ids::Ids;
 use super::lines::TransferLine;
 use super::paid::PaidLine;
 use super::past::{EarlierPayments, SearchError};
-use crate::client::{Client, Outcome, Transfer, Unknown, Why};
+use crate::client::{Client, ClientError, Outcome, Transfer, Unknown, Why};
 use crate::ledger::{Approval, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
@@ -68,8 +68,9 @@ impl ForgottenPayments {
 
     /// Returns the approval of a line that was already paid, or else its first id that is not known to have expired.
     pub(super) fn next(&self, line: &TransferLine) -> Result<Next, SearchError> {
-        let from = line.triplet.from;
-        let step = self.expired.borrow().get(&from).map_or(0, |expired| self.ids.step_above(line.key, *expired));
+        // A home executes no payment whose id has expired for one of its payers.
+        let expired = line.triplets().filter_map(|triplet| self.expired.borrow().get(&triplet.from).copied()).max();
+        let step = expired.map_or(0, |expired| self.ids.step_above(line.key, expired));
         self.at(step, line)
     }
 
@@ -98,6 +99,34 @@ impl ForgottenPayments {
     /// Records the approval of a line, which needs no search from now on.
     pub(super) fn record_approval(&self, approval: Approval) {
         self.past.record_approval(approval);
+    }
+
+    /// Like [`Self::learn`], for the ids of lines. Of several payers, it asks the home for which the id has expired.
+    pub(super) async fn learn_of_lines(
+        &self,
+        lines: impl Iterator<Item = (&TransferLine, TransferId)>,
+    ) -> Result<BTreeSet<AccountId>, SearchError> {
+        let (mut expired, mut probes) = (Vec::new(), Vec::new());
+        for (line, id) in lines {
+            match line.triplets().all(|triplet| triplet.from == line.triplet.from) {
+                true => expired.push((line.triplet.from, id)),
+                false => probes.extend(line.triplets().map(|triplet| (triplet.from, id))),
+            }
+        }
+        if !probes.is_empty() {
+            let nobody = self.nobody().await?;
+            let transfers: Vec<_> =
+                probes.iter().map(|(from, id)| Transfer(*id, *from, nobody, Amount::new(1))).collect();
+            let replies = self.client.transfers(&transfers, Wait::Local, self.within).await;
+            for (probe, reply) in probes.into_iter().zip(replies) {
+                match reply {
+                    Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) => expired.push(probe),
+                    Ok(Outcome::Refused(_)) | Err(ClientError::Conflict(_)) => {}
+                    other => return Err(format!("{} cannot be asked about: {other:?}", probe.0).into()),
+                }
+            }
+        }
+        self.learn(expired.into_iter()).await
     }
 
     /// Finds out how to go on after homes have answered that these ids have expired. [`Self::next`] then returns the

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tempfile::SpooledTempFile;
 
+use super::balancing::LineFlags;
 use super::ids::{Ids, LineKey, content};
 use super::references::{LineReferences, use_of};
 use super::repeats::{LineNumbers, Repeats};
@@ -16,7 +17,7 @@ use super::rounded::DoubtfulPayment;
 use crate::cli::files::table::{RoundNumber, TableOptions};
 use crate::cli::files::triplets::{Reader, Triplet, TripletError, TripletFault};
 use crate::cli::{Failure, remark};
-use crate::client::Client;
+use crate::client::{BalancingPayment, Client, Transfer};
 use crate::ledger::block::NODES_EVER_MAX;
 use crate::ledger::level::program_for;
 use crate::ledger::{Details, DetailsError, LEVEL_WITH_EXTRAS};
@@ -43,6 +44,7 @@ pub(super) struct Checked {
     references: LineReferences,
     /// The first payments whose references a spreadsheet may have rounded.
     doubtful: Vec<(RoundNumber, Triplet)>,
+    flags: LineFlags,
 }
 
 /// Checked lines, to be sent in their order.
@@ -53,6 +55,7 @@ pub(super) struct TransferLines {
     ids: Ids,
     /// True if the chain has room for references and notes.
     records_details: bool,
+    flags: LineFlags,
 }
 
 /// A checked line with the key of its ids.
@@ -61,25 +64,42 @@ pub(super) struct TransferLine {
     pub(super) triplet: Triplet,
     pub(super) details: Details,
     pub(super) key: LineKey,
+    /// The payment without its id, if the home chooses the amounts. `triplet` has its first accounts.
+    pub(super) balancing: Option<Box<BalancingPayment>>,
+}
+
+impl TransferLine {
+    /// Returns the transfer for each account of the line's list, or the line's only one.
+    pub(super) fn triplets(&self) -> impl Iterator<Item = Triplet> {
+        let others = self.balancing.iter().flat_map(|order| order.transfers().skip(1));
+        std::iter::once(self.triplet).chain(others.map(|Transfer(_, from, to, amount)| Triplet { from, to, amount }))
+    }
 }
 
 impl Checked {
     /// Reads and checks a whole file. Error messages call it `shown`.
-    pub(super) fn read(input: impl Read, shown: &str, options: TableOptions) -> Result<Self, Failure> {
+    pub(super) fn read(
+        input: impl Read,
+        shown: &str,
+        options: TableOptions,
+        flags: LineFlags,
+    ) -> Result<Self, Failure> {
         let (kept, repeats) = (BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX)), Repeats::new());
         let (homes, unfit, refund, references, doubtful) = Default::default();
-        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful };
+        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful, flags };
         let (input, options) = options
             .look_ahead(input, |input| Reader::with_options(input, options.clone()).find_decimal_marks())
             .map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
         let mut reader = Reader::with_options(input, options);
         while let Some(line) = reader.next() {
-            let line = line.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+            let mut line = line.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
+            let others = checked.flags.complete(&mut line);
+            let others = others.map_err(|why| Failure::usage(format!("{shown}, line {}: {why}", line.number)))?;
             let details = line.details.unwrap_or_else(|error| {
                 checked.unfit.get_or_insert((line.number, error));
                 Details::default()
             });
-            checked.keep(line.number, &line.triplet, &details).map_err(|error| temp_file_error(&error))?;
+            checked.keep(line.number, &line.triplet, &details, &others).map_err(|error| temp_file_error(&error))?;
             if let Some(number) = reader.doubtful().last().filter(|number| number.line == line.number) {
                 checked.doubtful.push((number.clone(), line.triplet));
             }
@@ -104,9 +124,9 @@ impl Checked {
         Ok(())
     }
 
-    fn keep(&mut self, number: u64, triplet: &Triplet, details: &Details) -> io::Result<()> {
+    fn keep(&mut self, number: u64, triplet: &Triplet, details: &Details, others: &[AccountId]) -> io::Result<()> {
         let Triplet { from, to, amount } = triplet;
-        for account in [from, to] {
+        for account in [from, to].into_iter().chain(others) {
             if self.homes.len() <= NODES_EVER_MAX {
                 self.homes.entry(account.home()).or_insert((number, *account));
             }
@@ -117,7 +137,7 @@ impl Checked {
         }
         self.repeats.add(content(triplet))?;
         self.references.add(number, *from, details)?;
-        rmp_serde::encode::write(&mut self.kept, &(number, from, to, amount, details)).map_err(io::Error::other)
+        rmp_serde::encode::write(&mut self.kept, &(number, from, to, amount, details, others)).map_err(io::Error::other)
     }
 
     /// Fails if the chain cannot record the details of all lines.
@@ -187,7 +207,7 @@ impl Checked {
         let mut kept = BufReader::new(self.kept.get_mut());
         kept.rewind()?;
         for _ in 0..self.count {
-            let (number, Triplet { from, .. }, details) = stored(&mut kept)?;
+            let (number, Triplet { from, .. }, details, _) = stored(&mut kept)?;
             if predicate(from, &details)? {
                 return Ok(Some((number, from, details)));
             }
@@ -219,15 +239,15 @@ impl Checked {
             let mut kept = self.kept.into_inner().map_err(io::IntoInnerError::into_error)?;
             kept.rewind()?;
             let (kept, numbers) = (BufReader::new(kept), self.repeats.count()?);
-            Ok(TransferLines { kept, left: self.count, numbers, ids, records_details })
+            Ok(TransferLines { kept, left: self.count, numbers, ids, records_details, flags: self.flags })
         };
         lines().map_err(|error: io::Error| temp_file_error(&error))
     }
 }
 
-fn stored(kept: &mut impl Read) -> io::Result<(u64, Triplet, Details)> {
-    let (number, from, to, amount, details) = rmp_serde::decode::from_read(kept).map_err(io::Error::other)?;
-    Ok((number, Triplet { from, to, amount }, details))
+fn stored(kept: &mut impl Read) -> io::Result<(u64, Triplet, Details, Vec<AccountId>)> {
+    let (number, from, to, amount, details, others) = rmp_serde::decode::from_read(kept).map_err(io::Error::other)?;
+    Ok((number, Triplet { from, to, amount }, details, others))
 }
 
 fn temp_file_error(error: &io::Error) -> Failure {
@@ -240,12 +260,13 @@ fn temp_file_error(error: &io::Error) -> Failure {
 
 impl TransferLines {
     fn read(&mut self) -> io::Result<TransferLine> {
-        let (_, triplet, stored_details) = stored(&mut self.kept)?;
+        let (_, triplet, stored_details, others) = stored(&mut self.kept)?;
         let number = self.numbers.next(content(&triplet))?;
         // The details are not part of the id, because the level of the chain may be raised between two runs.
         let key = self.ids.line(&triplet, number);
         let details = if self.records_details { stored_details } else { Details::default() };
-        Ok(TransferLine { triplet, details, key })
+        let balancing = self.flags.balancing(triplet, &details, others);
+        Ok(TransferLine { triplet, details, key, balancing })
     }
 }
 
@@ -264,8 +285,10 @@ mod tests {
 
     fn keys(text: &str) -> Vec<LineKey> {
         let ids = Ids::new("01ARZ3NDEKTSV4RRFFQ69G5FAV".parse().unwrap());
-        let lines =
-            Checked::read(text.as_bytes(), "it", TableOptions::default()).unwrap().into_lines(ids, true).unwrap();
+        let lines = Checked::read(text.as_bytes(), "it", TableOptions::default(), LineFlags::default())
+            .unwrap()
+            .into_lines(ids, true)
+            .unwrap();
         lines.map(|line| line.unwrap().key).collect()
     }
 
@@ -285,7 +308,7 @@ mod tests {
     #[test]
     fn duplicate_and_unrecordable_references_are_reported_with_their_lines() {
         let refused = |text: &str, level_2| {
-            let checked = Checked::read(text.as_bytes(), "it", TableOptions::default())
+            let checked = Checked::read(text.as_bytes(), "it", TableOptions::default(), LineFlags::default())
                 .and_then(|mut checked| checked.check_recordable(level_2, "it"));
             checked.err().map(|failure| failure.message)
         };
@@ -315,6 +338,7 @@ mod tests {
             format!("(A, B, 1)\n(A, y@Z, 1)\n(A, x@Q, 1)\n{many}").as_bytes(),
             "it",
             TableOptions::default(),
+            LineFlags::default(),
         )
         .unwrap();
         let nodes: BTreeMap<NodeId, ()> = ["A", "B"].map(|node| (node.parse().unwrap(), ())).into();

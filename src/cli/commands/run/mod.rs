@@ -3,6 +3,7 @@
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
 //! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so does [`DoubtfulPayment`]
 
+mod balancing;
 mod book;
 mod corrected;
 mod end;
@@ -38,6 +39,7 @@ use crate::client::{Client, ClockLead};
 use crate::ledger::LEVEL_WITH_EXTRAS;
 use crate::types::{Height, TransferId};
 use crate::wire::wall_clock_ms;
+use balancing::LineFlags;
 use book::HistoryWriter;
 use forgotten::ForgottenPayments;
 use ids::Ids;
@@ -55,6 +57,8 @@ const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt --run-id RUN_ID     resume with the id of the first run: sends nothing twice
   paxbank run invoices.csv --column reference=Invoice --ignore-column Date --amounts-in EUR
   paxbank run order.csv --together              an order that two cards pay: both, or none
+  paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
+  paxbank run promotions.csv --all              empties each payer; the columns are from and to
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
@@ -69,6 +73,8 @@ forgotten is decided anew.
 In a table, the columns reference, note and for mean what they mean for paxbank transfer. An account uses a reference
 once: so a file in which every line has one pays nothing twice, also without --run-id. The chain of a bank that an
 older version began may have no room for references: such a file is not begun then (paxbank upgrade).
+
+A cell may list several payers, as for paxbank transfer: \"promo-ann@A,ann@A\" in quotes, or between blanks.
 
 If a home decides nothing within --deadline, its lines are not sent, nor are lines out of accounts that an undecided
 line would fill or debit. All other lines are sent.
@@ -98,6 +104,8 @@ pub(in crate::cli) struct RunFile {
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     #[command(flatten)]
+    flags: LineFlags,
+    #[command(flatten)]
     table: TableOptions,
     /// How long to try for each transfer before giving up: 500ms, 10s, 2m.
     #[command(flatten)]
@@ -120,7 +128,8 @@ impl RunFile {
         kept.as_ref().map_or(Ok(()), |kept| kept.check_can_begin(self.run_id))?;
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
-        let mut checked = Checked::read(opened(&self.file)?, &shown, self.table)?;
+        let options = self.flags.table_options(self.table, !self.together && self.history.is_none());
+        let mut checked = Checked::read(opened(&self.file)?, &shown, options, self.flags)?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));

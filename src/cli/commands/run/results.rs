@@ -11,7 +11,8 @@ use super::end::{End, HeldBackReason};
 use super::kept_id::KeptId;
 use super::sender::ResultSink;
 use crate::cli::{Finished, Output, Printed, Report, conclude, print};
-use crate::client::Transfer;
+use crate::client::{BalancingPayment, Transfer};
+use crate::ledger::Cause;
 use crate::types::TransferId;
 
 /// Approximate size of the pieces in which JSON is written, in bytes.
@@ -33,6 +34,8 @@ pub(super) struct Results {
     not_sent: u64,
     /// Number of lines in `not_sent` that will never be sent.
     conflicts: u64,
+    /// Number of lines for which money was at sites that could not be reached.
+    out_of_reach: u64,
     kept: Option<KeptId>,
 }
 
@@ -60,6 +63,7 @@ impl Results {
             unknown,
             not_sent,
             conflicts,
+            out_of_reach: 0,
             kept,
         }
     }
@@ -108,6 +112,9 @@ impl Results {
         };
         let mut human =
             format!("{approved} approved{before}, {refused} refused, {unknown} unknown{unsent} in {seconds:.3} s");
+        if self.out_of_reach > 0 {
+            human.push_str(&format!("\nMoney was out of reach for {} of them.", self.out_of_reach));
+        }
         if !is_over {
             human.push_str(&format!("\nTo go on, run the same file with --run-id {run}: nothing is sent twice."));
         }
@@ -116,7 +123,7 @@ impl Results {
 }
 
 impl ResultSink for Results {
-    fn record(&mut self, transfer: Transfer, end: &End, times: (u64, u64)) {
+    fn record(&mut self, (transfer, order): (Transfer, Option<&BalancingPayment>), end: &End, times: (u64, u64)) {
         if let Some(history) = &mut self.history {
             history.write(transfer, end, times);
         }
@@ -124,7 +131,7 @@ impl ResultSink for Results {
             Output::Json => {
                 let comma = if self.result_count() == 0 { "" } else { "," };
                 self.buffer.push_str(comma);
-                self.buffer.push_str(&end.json(transfer).to_string());
+                self.buffer.push_str(&end.json(transfer, order).to_string());
                 if self.buffer.len() >= BUFFER_BYTES {
                     self.flush_buffer();
                 }
@@ -132,17 +139,22 @@ impl ResultSink for Results {
             // People only see the number of these lines.
             Output::Human if *end == End::Held(HeldBackReason::Interrupt) => {}
             Output::Human if self.printed == Printed::Yes => {
-                self.printed = self.bar.suspend(|| conclude(&end.text(transfer)));
+                self.printed = self.bar.suspend(|| conclude(&end.text(transfer, order)));
             }
             Output::Human => {}
         }
+        self.out_of_reach += u64::from(matches!(end, End::Chosen(receipt) if !receipt.out_of_reach.is_empty()));
         *match end {
             End::Approved(_) => &mut self.approved,
             End::PaidBefore(..) => {
                 self.paid_before += 1;
                 &mut self.approved
             }
-            End::Refused(_) => &mut self.refused,
+            End::Chosen(receipt) if receipt.is_approved() => {
+                self.paid_before += u64::from(matches!(receipt.cause, Some(Cause::PaidBefore(_))));
+                &mut self.approved
+            }
+            End::Refused(_) | End::Chosen(_) => &mut self.refused,
             End::Unknown(_) | End::UnderWay => &mut self.unknown,
             End::NotSent(_) | End::Held(_) => {
                 self.conflicts += u64::from(end.is_conflict());

@@ -17,7 +17,7 @@ use super::slice::{Homes, Slice};
 use super::unsent::Unsent;
 use crate::cli::files::triplets::Triplet;
 use crate::cli::signals::Signals;
-use crate::client::Transfer;
+use crate::client::{BalancingPayment, Transfer};
 use crate::types::NodeId;
 
 /// Maximum number of lines in progress, even if the user asks for more: more make no home faster.
@@ -27,7 +27,7 @@ const SLICE_MAX: usize = 1_024;
 
 /// Receives the result of each line, in the order of the file, with the times of call and return in nanoseconds.
 pub(super) trait ResultSink {
-    fn record(&mut self, transfer: Transfer, end: &End, times: (u64, u64));
+    fn record(&mut self, line: (Transfer, Option<&BalancingPayment>), end: &End, times: (u64, u64));
 }
 
 pub(super) struct Sender<'a> {
@@ -101,7 +101,11 @@ impl<'a> Sender<'a> {
         let rest = self.next.take().map(Ok).into_iter().chain(self.lines);
         for line in rest {
             let line = line?;
-            sink.record(transfer(self.ids, &line), &End::Held(HeldBackReason::Interrupt), (0, 0));
+            sink.record(
+                (transfer(self.ids, &line), line.balancing.as_deref()),
+                &End::Held(HeldBackReason::Interrupt),
+                (0, 0),
+            );
         }
         Ok(())
     }
@@ -114,14 +118,14 @@ impl<'a> Sender<'a> {
         let mut lines = Vec::new();
         while lines.len() < slice_max {
             let Some(line) = self.next.take().map(Ok).or_else(|| self.lines.next()).transpose()? else { break };
-            let held = self.unsent.reason_to_wait(&line.triplet);
+            let held = line.triplets().find_map(|triplet| self.unsent.reason_to_wait(&triplet));
             let is_first = held.is_none() && !self.responsive_homes.contains(&line.triplet.from.home());
             if is_first && !(nothing_is_under_way && lines.is_empty()) {
                 self.next = Some(line);
                 break;
             }
             if held.is_some() {
-                self.unsent.add(&line.triplet);
+                line.triplets().for_each(|triplet| self.unsent.add(&triplet));
             }
             let id = self.ids.id(line.key, 0);
             lines.push((line, id, held));
@@ -135,17 +139,17 @@ impl<'a> Sender<'a> {
     /// Passes the results of a slice to `sink`, and records which homes respond and which lines stay undecided.
     fn report(&mut self, slice: &Slice, sink: &mut impl ResultSink) {
         let times = (slice.call, self.now());
-        for (transfer, end) in slice.results() {
-            let Transfer(_, from, to, amount) = transfer;
+        for ((transfer, end), line) in slice.results().into_iter().zip(&slice.lines) {
+            let from = line.triplet.from;
             match &end {
-                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) => {
+                End::Approved(_) | End::PaidBefore(..) | End::Refused(_) | End::Chosen(_) => {
                     self.responsive_homes.insert(from.home());
                 }
                 // The line is not paid, and changes no balance.
                 End::NotSent(open) if open.is_final() => drop(self.responsive_homes.insert(from.home())),
                 End::Held(_) | End::UnderWay => {}
                 End::Unknown(open) | End::NotSent(open) => {
-                    self.unsent.add(&Triplet { from, to, amount });
+                    line.triplets().for_each(|triplet| self.unsent.add(&triplet));
                     if open.is_home_down {
                         self.unsent.mark_home_down(from.home());
                     } else {
@@ -153,7 +157,7 @@ impl<'a> Sender<'a> {
                     }
                 }
             }
-            sink.record(transfer, &end, times);
+            sink.record((transfer, line.balancing.as_deref()), &end, times);
         }
     }
 

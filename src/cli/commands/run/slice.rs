@@ -6,13 +6,18 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, stream};
+
 use super::end::{End, HeldBackReason};
 use super::forgotten::{ForgottenPayments, Next};
 use super::lines::TransferLine;
 use crate::cli::files::triplets::Triplet;
-use crate::client::{Client, Outcome, Payment, Transfer, Unknown, Why};
+use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Transfer, Unknown, Why};
 use crate::ledger::Wait;
 use crate::types::{NodeId, TransferId};
+
+/// Maximum number of balancing lines of a slice that are in progress. Those that wait share their settlements.
+const BALANCING_MAX: usize = 64;
 
 /// Consecutive lines of a file, and their current results.
 pub(super) struct Slice {
@@ -77,8 +82,7 @@ impl Homes {
         let (mut sent, mut conflicts) = (BTreeSet::new(), Vec::new());
         while !open.is_empty() {
             open.iter().for_each(|index| slice.end(*index, End::UnderWay));
-            let payments: Vec<_> = open.iter().map(|index| slice.payment(*index)).collect();
-            let replies = self.client.pay_without_deadline(&payments, Wait::Local, self.within).await;
+            let replies = self.send(slice, &open).await;
             // `expired` and `late` are lines that need a new id, or are undecided. `deciding` are the homes that made
             // progress in this round.
             let (mut expired, mut late, mut deciding) = (Vec::new(), Vec::new(), BTreeSet::new());
@@ -90,7 +94,8 @@ impl Homes {
                     expired.push(index);
                     continue;
                 }
-                let mut end = End::of(result);
+                let is_balancing = slice.lines[index].balancing.is_some();
+                let mut end = if is_balancing { End::of_balancing(result) } else { End::of(result) };
                 if sent.contains(&index) {
                     end = end.after_another_call();
                 }
@@ -99,7 +104,7 @@ impl Homes {
                 }
                 match end {
                     End::Approved(approval) => self.forgotten.record_approval(approval),
-                    _ if end.is_conflict() => conflicts.push(index),
+                    _ if end.is_conflict() && !is_balancing => conflicts.push(index),
                     _ => {}
                 }
                 if end.is_decided() {
@@ -122,15 +127,31 @@ impl Homes {
         }
     }
 
+    /// Sends these lines once: the ordinary ones together, and each balancing one in a call of its own.
+    async fn send(&self, slice: &Slice, open: &[usize]) -> Vec<Result<Receipt, ClientError>> {
+        let is_ordinary = |index: usize| slice.lines[index].balancing.is_none();
+        let payments: Vec<_> =
+            open.iter().filter(|index| is_ordinary(**index)).map(|index| slice.payment(*index)).collect();
+        let mut ordinary = self.client.pay_without_deadline(&payments, Wait::Local, self.within).await.into_iter();
+        let orders = open.iter().filter_map(|index| {
+            let line = &slice.lines[*index];
+            let order = line.balancing.as_ref()?.with_id(slice.transfer(*index).0);
+            let is_made = matches!(self.forgotten.next(line), Ok(Next::Paid(..)));
+            Some(async move { self.client.pay_balancing_without_deadline(&order, is_made, self.within).await })
+        });
+        let mut balancing = stream::iter(orders).buffered(BALANCING_MAX).collect::<Vec<_>>().await.into_iter();
+        open.iter().filter_map(|index| if is_ordinary(*index) { ordinary.next() } else { balancing.next() }).collect()
+    }
+
     /// Finds the next ids of lines whose ids have expired. Only lines that must be sent again stay in `expired`.
     async fn renew_expired_ids(&self, slice: &Slice, expired: &mut Vec<usize>) {
-        let ids: Vec<_> = expired.iter().map(|index| slice.transfer(*index)).collect();
-        let learned = self.forgotten.learn(ids.iter().map(|Transfer(id, from, ..)| (*from, *id))).await;
+        let ids = expired.iter().map(|index| (&slice.lines[*index], slice.transfer(*index).0));
+        let learned = self.forgotten.learn_of_lines(ids).await;
         match learned {
             Ok(ahead) => {
                 expired.retain(|index| {
                     let from = slice.lines[*index].triplet.from;
-                    let is_ahead = ahead.contains(&from);
+                    let is_ahead = slice.lines[*index].triplets().any(|triplet| ahead.contains(&triplet.from));
                     if is_ahead {
                         slice.end(*index, End::without_id(from.home()));
                     }
@@ -151,6 +172,8 @@ impl Homes {
         open.retain(|index| {
             let (id, end) = match self.forgotten.next(&slice.lines[*index]) {
                 Ok(Next::Ask(id)) => (id, End::UnderWay),
+                // The client looks up the amounts.
+                Ok(Next::Paid(id, _)) if slice.lines[*index].balancing.is_some() => (id, End::UnderWay),
                 Ok(Next::Paid(id, approval)) => (id, End::Approved(approval)),
                 Err(trouble) => (slice.transfer(*index).0, End::forgotten(&trouble.to_string())),
             };

@@ -82,7 +82,7 @@ pub(super) async fn send(
     };
     let are_refused = ends.iter().any(|end| matches!(end, End::Refused(_)));
     for ((TransferLine { triplet: Triplet { from, to, amount }, .. }, id), end) in lines.iter().zip(ids).zip(&ends) {
-        results.record(Transfer(id, *from, *to, *amount), end, (0, 0));
+        results.record((Transfer(id, *from, *to, *amount), None), end, (0, 0));
     }
     Ok(!are_refused)
 }

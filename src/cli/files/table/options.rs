@@ -19,6 +19,12 @@ pub(crate) struct TableOptions {
     /// The decimal marks of the tables in the file, if it was read before.
     #[arg(skip)]
     pub decimal_marks: Vec<ProvenMark>,
+    /// True if a cell of a transfer may have a list of accounts.
+    #[arg(skip)]
+    pub allows_lists: bool,
+    /// True if transfers have no amounts, because a flag replaces them.
+    #[arg(skip)]
+    pub lacks_amounts: bool,
 }
 
 /// A column that the user has named.

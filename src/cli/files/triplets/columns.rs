@@ -19,7 +19,16 @@ pub(super) enum TransferColumnKind {
 /// An unknown column is an error. It may hold the references, without which an invoice is paid at each run.
 pub(super) static LAYOUT: Layout<TransferColumnKind> = Layout { columns: &COLUMNS, allows_others: false };
 
-static COLUMNS: [Column<TransferColumnKind>; 9] = [
+/// The layout of a table whose amounts a flag replaces. A column of amounts is an error, because it would be ignored.
+pub(super) static WITHOUT_AMOUNTS: Layout<TransferColumnKind> = Layout {
+    columns: &{
+        let [from, to, _, _, reference, note, _, at, remark] = COLUMNS;
+        [from, to, reference, note, at, remark]
+    },
+    allows_others: false,
+};
+
+const COLUMNS: [Column<TransferColumnKind>; 9] = [
     Column {
         kind: TransferColumnKind::From,
         names: &["from", "fromaccount", "debit", "debitaccount", "sender", "payer", "source"],

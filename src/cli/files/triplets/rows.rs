@@ -1,15 +1,16 @@
 //! Reads the rows of a file of transfers, each by the header above it.
 
-use super::columns::{LAYOUT, TransferColumnKind};
+use super::columns::{LAYOUT, TransferColumnKind, WITHOUT_AMOUNTS};
 use super::{Triplet, TripletFault, read_without_header, shown};
 use crate::cli::files::table::{
-    Amounts, ColumnUses, Header, Identifiers, TableOptions, is_empty, note_without_mark, without_mark,
+    Amounts, ColumnUses, Header, Identifiers, Separator, TableOptions, cells, is_empty, note_without_mark, without_mark,
 };
+use crate::client::Choice;
 use crate::ledger::{Details, DetailsError};
-use crate::types::{Amount, Unit};
+use crate::types::{AccountList, Amount, ListError, Unit};
 
-/// A transfer and its details.
-type Row = (Triplet, Result<Details, DetailsError>);
+/// A transfer, its details, and its lists of accounts if it has any.
+type Row = (Triplet, Result<Details, DetailsError>, Option<Box<Choice>>);
 
 /// The facts about a file that its earlier rows have shown.
 #[derive(Debug)]
@@ -35,13 +36,18 @@ impl Table {
         if self.header.is_none() && self.hides_header(row) {
             return Err(TripletFault::Form("this header is a comment; delete the # before it".to_owned()));
         }
+        let layout = if self.options.lacks_amounts { &WITHOUT_AMOUNTS } else { &LAYOUT };
         let read = match self.header {
+            // Without an amount, the titles of a header could be the names of accounts.
+            _ if self.options.lacks_amounts && Header::read(row, layout, &self.options).is_some() => Err(no_pair(row)),
             Some(_) => self.read_below_header(line, row),
+            None if self.options.lacks_amounts => self.read_lists(line, row).unwrap_or_else(|| Err(no_pair(row))),
             None => read_without_header(row, &mut |unit, text| read_amount(&mut self.amounts, line, unit, (text, "")))
-                .map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default())))),
+                .map(|triplet| triplet.map(|triplet| (triplet, Ok(Details::default()), None)))
+                .or_else(|fault| self.read_lists(line, row).unwrap_or(Err(fault))),
         };
         // A header cannot be a transfer, because it has no amount. A file that was joined from others has several.
-        read.or_else(|fault| match Header::read(row, &LAYOUT, &self.options) {
+        read.or_else(|fault| match Header::read(row, layout, &self.options) {
             Some(header) => {
                 let header = header.map_err(|what| TripletFault::Form(what + advice_on_holds(row)))?;
                 self.amounts.next_table(header.denomination()).map_err(TripletFault::Form)?;
@@ -67,6 +73,58 @@ impl Table {
         matches!(header, Some(Ok(header)) if usual.map(|kind| header.position(kind)) != [Some(0), Some(1), Some(2)])
     }
 
+    /// Reads a row without a header that has a list of payers, or no amount. Returns `None` if it has another form.
+    fn read_lists(&mut self, line: u64, row: &str) -> Option<Result<Option<Row>, TripletFault>> {
+        let content = row.split('#').next().unwrap_or_default().trim();
+        let content = content.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(content);
+        let is_name = |text: &str| !text.is_empty() && !text.ends_with(',');
+        [Separator::Blanks, Separator::of(content)].into_iter().find_map(|separator| {
+            let cells = cells(content, separator, |_| false).ok()?;
+            let texts: Vec<_> = cells.iter().map(|cell| &*cell.text).collect();
+            let [from, to, amount] = match texts[..] {
+                [from, to] if self.options.lacks_amounts => [from, to, ""],
+                [from, to, amount]
+                    if self.options.allows_lists && !self.options.lacks_amounts && from.contains(',') =>
+                {
+                    [from, to, amount]
+                }
+                _ => return None,
+            };
+            // In `A, B, 4` and `A,B 4`, commas separate cells.
+            let is_row = is_name(from)
+                && is_name(to)
+                && !to.contains(',')
+                && !from.contains(char::is_whitespace)
+                && !to.contains(' ');
+            is_row.then(|| {
+                let (triplet, lists) = self.read_transfer(line, [from, to, amount], "")?;
+                Ok(Some((triplet, Ok(Details::default()), lists)))
+            })
+        })
+    }
+
+    /// Reads the cells of a transfer. The triplet has the first account of each list, and 0 for a missing amount.
+    fn read_transfer(
+        &mut self,
+        line: u64,
+        [from, to, amount]: [&str; 3],
+        currency: &str,
+    ) -> Result<(Triplet, Option<Box<Choice>>), TripletFault> {
+        let has_lists = self.options.allows_lists && (from.contains(',') || to.contains(','));
+        let names =
+            [from, to].map(|list| if has_lists { list.split(',').next().unwrap_or_default().trim() } else { list });
+        let triplet =
+            Triplet::read([names[0], names[1], amount], &mut |unit, text| match self.options.lacks_amounts {
+                true => Ok(Amount::ZERO),
+                false => read_amount(&mut self.amounts, line, unit, (text, currency)),
+            })?;
+        let list = |text: &str| {
+            let list: Result<AccountList, _> = text.trim_start_matches('\'').parse();
+            list.map_err(|error: ListError| TripletFault::Form(error.to_string()))
+        };
+        Ok((triplet, if has_lists { Some(Choice::between(list(from)?, list(to)?).into()) } else { None }))
+    }
+
     fn read_below_header(&mut self, line: u64, row: &str) -> Result<Option<Row>, TripletFault> {
         let Some(header) = &self.header else { return Ok(None) };
         let form = |what: String| TripletFault::Form(what);
@@ -83,33 +141,41 @@ impl Table {
             text => Ok(text),
         };
         let (from, to) = (needed(TransferColumnKind::From, "from")?, needed(TransferColumnKind::To, "to")?);
-        let (amount, currency) = (needed(TransferColumnKind::Amount, "amount")?, text(TransferColumnKind::Currency));
-        let triplet = Triplet::read([from, to, amount], &mut |unit, text| {
-            read_amount(&mut self.amounts, line, unit, (text, currency))
-        })?;
-        let refund_of = match text(TransferColumnKind::Refund) {
+        let amount = if self.options.lacks_amounts { "" } else { needed(TransferColumnKind::Amount, "amount")? };
+        let [currency, refund_of, reference, note, site] = {
+            use TransferColumnKind::{At, Currency, Note, Reference, Refund};
+            [Currency, Refund, Reference, Note, At].map(text)
+        };
+        let (triplet, mut lists) = self.read_transfer(line, [from, to, amount], currency)?;
+        let refund_of = match refund_of {
             "" => None,
             id => {
                 Some(id.parse().map_err(|error| form(format!("the cell in the column \"for\" is invalid: {error}")))?)
             }
         };
-        let reference = text(TransferColumnKind::Reference);
         self.references.add(line, reference).map_err(form)?;
-        let details =
-            Details::new(without_mark(reference), note_without_mark(text(TransferColumnKind::Note)), refund_of);
-        match (text(TransferColumnKind::At), &details) {
-            ("", _) | (_, Err(_)) => Ok(Some((triplet, details))),
+        let details = Details::new(without_mark(reference), note_without_mark(note), refund_of);
+        match (site, &details) {
+            ("", _) | (_, Err(_)) => Ok(Some((triplet, details, lists))),
             (_, Ok(Details { reference: Some(_), .. })) => Err(form(
                 "in a file, the account's own node pays a reference; leave out the reference, or the site".to_owned(),
             )),
             (site, Ok(parsed)) => {
-                let from = parsed
-                    .payer_at(triplet.from, triplet.to, site.parse()?)
-                    .map_err(|error| form(error.to_string()))?;
-                Ok(Some((Triplet { from, ..triplet }, details)))
+                let site = site.parse()?;
+                let from = parsed.payer_at(triplet.from, triplet.to, site).map_err(|error| form(error.to_string()))?;
+                lists.iter_mut().for_each(|lists| lists.at = Some(site));
+                Ok(Some((Triplet { from, ..triplet }, details, lists)))
             }
         }
     }
+}
+
+/// Returns the error for a row that is not just two accounts, in a file whose amounts a flag replaces.
+fn no_pair(row: &str) -> TripletFault {
+    TripletFault::Form(format!(
+        "{:?} is not FROM and TO; with --all or --fill-to TOTAL, a line has no amount",
+        shown(row.trim())
+    ))
 }
 
 /// Reads the amount of a row, whose currency may be empty.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Denial, Grants};
 use crate::types::number::DecimalMark;
-use crate::types::{Amount, SumError, Unit, UnitTable};
+use crate::types::{AccountId, Amount, SumError, Unit, UnitTable};
 use crate::wire::access::ordinary::OrdinaryAccounts;
 use crate::wire::client::Transfer;
 
@@ -33,6 +33,11 @@ impl Grants {
             written.trim_matches(|c: char| !c.is_ascii_alphabetic()).eq_ignore_ascii_case(unit.name())
         });
         self.most.map(|_| naming.filter_map(|written| read_limit(unit, written).ok()).min().unwrap_or_default())
+    }
+
+    /// Returns the largest amount of one transfer out of an account.
+    pub fn most_out_of(&self, units: &UnitTable, account: AccountId) -> Option<Amount> {
+        units.further_of(account).map_or_else(|| self.most_in(units.own()), |unit| self.most_in_further(unit))
     }
 
     /// Checks that no transfer is larger than the limit in its unit.

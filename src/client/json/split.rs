@@ -1,0 +1,59 @@
+//! The parts of a payment with several payers, and the money that was out of a payment's reach.
+
+use serde::Serialize;
+
+use super::Digits;
+use crate::client::{PaymentPart, Receipt};
+use crate::ledger::home::sum;
+use crate::types::{AccountId, Amount, NodeId};
+
+/// The result of a payment whose amounts the payer's home has chosen.
+#[derive(Clone, Debug, Default, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Split))]
+pub(crate) struct SplitJson {
+    /// The entries of a payment that named several payers, or of a refund to them. Each is an ordinary payment.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) parts: Vec<PartJson>,
+    /// Money that would have counted, at sites that could not be reached: that of the payers, and that of an account
+    /// to fill. After a retry, the money at the sites that are down now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) out_of_reach: Option<Amount>,
+    /// `out_of_reach` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    out_of_reach_text: Option<Digits>,
+    /// The sites that have this money.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) out_of_reach_at: Vec<NodeId>,
+}
+
+/// One entry of a payment.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = PaymentPart))]
+pub(crate) struct PartJson {
+    /// The account that pays.
+    pub(crate) from: AccountId,
+    /// The account that is paid.
+    pub(crate) to: AccountId,
+    /// The amount of the entry.
+    pub(crate) amount: Amount,
+    /// `amount` as a text.
+    amount_text: Digits,
+}
+
+impl SplitJson {
+    pub(super) fn of(Receipt { parts, out_of_reach: by_site, .. }: &Receipt) -> Self {
+        let part = |&PaymentPart { from, to, amount }: &PaymentPart| PartJson {
+            from,
+            to,
+            amount,
+            amount_text: Digits(amount),
+        };
+        let out_of_reach = (!by_site.is_empty()).then(|| sum(by_site.values().copied()));
+        Self {
+            parts: parts.iter().map(part).collect(),
+            out_of_reach,
+            out_of_reach_text: out_of_reach.map(Digits),
+            out_of_reach_at: by_site.keys().copied().collect(),
+        }
+    }
+}

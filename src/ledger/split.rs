@@ -1,0 +1,68 @@
+//! The terms and the result of a *balancing* payment, whose amounts the payer's home chooses (L14 to L18).
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
+
+/// The meaning of a payment's amount.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Price {
+    /// The amount is the price.
+    #[default]
+    Fixed,
+    /// The amount is a total. The price is what the payee lacks of it, at all sites.
+    FillTo,
+    /// The payers pay all that they have. The amount is the largest possible one.
+    All,
+}
+
+impl Price {
+    /// Returns true if the request has the price.
+    pub fn is_fixed(&self) -> bool {
+        *self == Self::Fixed
+    }
+}
+
+/// One entry of a payment that has several payers, or of its refund.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PaymentPart {
+    /// The debit account.
+    pub from: AccountId,
+    /// The credit account.
+    pub to: AccountId,
+    /// The amount.
+    pub amount: Amount,
+}
+
+impl PaymentPart {
+    /// Creates a part.
+    pub fn new(from: AccountId, to: AccountId, amount: Amount) -> Self {
+        Self { from, to, amount }
+    }
+}
+
+/// The facts that a home adds to its decision about a balancing payment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Split {
+    /// The entries, if the request named several accounts.
+    pub parts: Vec<PaymentPart>,
+    /// Money that would have counted, by the site that could not be reached.
+    pub out_of_reach: BTreeMap<NodeId, Amount>,
+}
+
+/// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.
+///
+/// The other ids are a millisecond later, so a home never forgets them before the first.
+pub(crate) fn refund_part_id(first: TransferId, index: usize) -> TransferId {
+    if index == 0 {
+        return first;
+    }
+    let hash = Hasher::new("paxbank refund part").bytes(&first.to_bytes()).number(index as u64).finish();
+    let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
+    TransferId::from_parts(first.unix_ms() + 1, random)
+}
