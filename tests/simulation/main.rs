@@ -23,6 +23,7 @@ mod answers;
 mod cards;
 mod chaos;
 mod clients;
+mod credits;
 mod customers;
 mod deadlines;
 mod disk;

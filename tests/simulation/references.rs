@@ -52,9 +52,13 @@ pub fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past
         Some(Used { id: entry.operation.id, from: request.from, to, amount, seq: entry.seq, height: Some(height) })
     });
     let paid = details.refund_of.and_then(|payment| {
-        let to_sender = |entry: &Entry| entry.operation.id == payment && entry.operation.parts().1 == request.from;
+        let to_sender = |entry: &Entry| {
+            let (from, to, _) = entry.operation.parts();
+            entry.operation.id == payment && to == request.from && from.purse() == request.to.purse()
+        };
         let (by, _, amount) = entries(blocks).map(|(entry, ..)| entry).find(to_sender)?.operation.parts();
         let refunds = || own().filter(|(_, details, _)| details.refund_of == Some(payment)).map(|(entry, ..)| entry);
+        let refunds = || refunds().filter(|entry| entry.operation.parts().1.purse() == by.purse());
         let refunded = Amount::new(refunds().map(|entry| entry.operation.parts().2.units()).sum());
         Some(Paid { by, amount, refunded, by_this: refunds().any(|entry| entry.operation.id == request.id) })
     });
