@@ -50,6 +50,8 @@ pub(super) struct BankSettings<'a> {
     pub(super) serves_http: bool,
     /// Time that a message from one node to another and back takes at least.
     pub(super) round_trip: Duration,
+    /// The limit up to which each node advances money out of its [`float`].
+    pub(super) advance: Option<u64>,
 }
 
 /// A node: its arguments, and its process while it runs.
@@ -65,8 +67,8 @@ pub(super) struct LocalBank {
     members: Vec<NodeProcess>,
     /// Two ports for each node, and one for HTTP.
     _ports: Vec<Port>,
-    /// Connections with a delay between the nodes, if there is to be one.
-    _wires: Vec<TcpProxy>,
+    /// Connections with a delay between the nodes, if there is to be one, each with the indexes of its two nodes.
+    wires: Vec<([usize; 2], TcpProxy)>,
     /// The Redis server, if the nodes keep their data in one.
     redis: Option<Redis>,
     /// The callers' certificate, if the nodes require one.
@@ -95,7 +97,7 @@ impl LocalBank {
             true => Some(certs::make(&directory.path().join(KEYS), &ids, CALLER).map_err(Failure::usage)?),
             false => None,
         };
-        let mut bank = Self { members: Vec::new(), _ports: ports, _wires: Vec::new(), redis, identity, directory };
+        let mut bank = Self { members: Vec::new(), _ports: ports, wires: Vec::new(), redis, identity, directory };
         for index in 0..ids.len() {
             let member = bank.new_member(&settings, &ids, index).await?;
             bank.members.push(member);
@@ -133,12 +135,15 @@ impl LocalBank {
                 let there = address.parse().map_err(|error| no_port(std::io::Error::other(error)))?;
                 let wire = TcpProxy::new(listener, there, settings.round_trip / 2).map_err(no_port)?;
                 address = wire.address().to_string();
-                self._wires.push(wire);
+                self.wires.push(([index, other], wire));
             }
             flag("peer", format!("{peer}={address}"));
         }
         if let Some(http) = addresses.get(2 * ids.len()).filter(|_| index == 0) {
             flag("http-listen", http.clone());
+        }
+        if let Some(limit) = settings.advance {
+            flag("advance", format!("{}={limit}", float(id)));
         }
         if settings.is_secured {
             flag("identity", keys.join(format!("{id}.pem")).display().to_string());
@@ -233,6 +238,11 @@ impl LocalBank {
         Ok(())
     }
 
+    /// Closes the delayed connections of a node and rejects new ones, or accepts them again.
+    pub(super) fn cut_off(&self, index: usize, is_cut: bool) {
+        self.wires.iter().filter(|(nodes, _)| nodes.contains(&index)).for_each(|(_, wire)| wire.cut(is_cut));
+    }
+
     /// Kills the process of a node.
     pub(super) fn kill(&mut self, index: usize) {
         if let Some(mut process) = self.members[index].process.take() {
@@ -313,6 +323,11 @@ impl Drop for LocalBank {
 /// Returns the accounts at `home` that are used by a load.
 pub(super) fn accounts(home: NodeId, count: usize) -> Vec<AccountId> {
     (0..count).filter_map(|number| AccountId::new(&format!("u{number}"), home).ok()).collect()
+}
+
+/// Returns the account out of which a node advances money: the first of its [`accounts`].
+pub(super) fn float(home: NodeId) -> AccountId {
+    accounts(home, 1)[0]
 }
 
 /// Returns the genesis file. Each home also has its own account, and one without money.

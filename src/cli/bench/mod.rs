@@ -9,6 +9,7 @@ mod frames;
 #[cfg(feature = "http")]
 mod http;
 mod load;
+mod outage;
 mod report;
 mod shared;
 mod target;
@@ -37,6 +38,7 @@ const EXAMPLES: &str = "Examples:
   paxbank bench settled --everywhere                     all three homes settle at the same time
   paxbank bench shortage takeover                        each transfer needs a Paxos run
   paxbank bench shared --processes 5 --seconds 20        how often does a payment need another site?
+  paxbank bench outage --seconds 20                      does a site that is cut off serve every customer?
   paxbank bench restart catch-up growth --transfers 10000000
   paxbank bench growth --store archive                   a Redis whose settled blocks move to an archive
   paxbank bench local --nodes 127.0.0.1:8001             running nodes; moves real money, one unit per transfer
@@ -78,7 +80,7 @@ pub(super) struct RunBench {
     /// Give nodes and callers certificates, and encrypt all connections.
     #[arg(long, conflicts_with = "nodes")]
     tls: bool,
-    /// Number of nodes: 1, 3 or 5 [default: 1 for local and restart, 3 for the others].
+    /// Number of nodes: 1, 3 or 5 [default: 1 for local and restart, 3 and 5 for outage, 3 for the others].
     #[arg(long, value_name = "COUNT", value_parser = processes)]
     processes: Option<usize>,
     /// Number of funded accounts at each node.
@@ -129,6 +131,9 @@ enum Workload {
     Takeover,
     /// Customers who shop at all sites, 40 ms apart. Shows how often a site approves alone.
     Shared,
+    /// Customers who shop at 3 and at 5 sites, with advances and without. One site is cut off for --seconds, a third
+    /// of the run.
+    Outage,
     /// The restart of one node after --transfers transfers.
     Restart,
     /// The return of a node that was away for --transfers transfers.
@@ -148,6 +153,7 @@ impl Workload {
             Self::Shortage => "shortage",
             Self::Takeover => "takeover",
             Self::Shared => "shared",
+            Self::Outage => "outage",
             Self::Restart => "restart",
             Self::CatchUp => "catch-up",
             Self::Growth => "growth",
@@ -228,6 +234,7 @@ impl RunBench {
                 Workload::Local | Workload::Settled => workloads::load(&self, *workload, &mut report).await?,
                 Workload::Shortage | Workload::Takeover => coin::rounds(&self, *workload, &mut report).await?,
                 Workload::Shared => shared::customers(&self, &mut report).await?,
+                Workload::Outage => outage::compare(&self, &mut report).await?,
                 Workload::Restart => workloads::restart(&self, &mut report).await?,
                 Workload::CatchUp => workloads::catch_up(&self, &mut report).await?,
                 Workload::Growth => workloads::growth(&self, &mut report).await?,

@@ -30,7 +30,7 @@ use crate::ledger::{Opening, Wait};
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount};
 
-const ROUND_TRIP: Duration = Duration::from_millis(40);
+pub(super) const ROUND_TRIP: Duration = Duration::from_millis(40);
 const CUSTOMERS: usize = 300;
 /// Pause between two payments of a customer. It represents some hours, and leaves time for transfers between sites.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -40,7 +40,7 @@ const WAGE: u64 = 3_000;
 /// Average number of consecutive payments at the first site, and then at another one.
 const STAYS_AT_HOME: f64 = 30.0;
 const STAYS_AWAY: f64 = 5.0;
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The system that decides payments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,7 +214,7 @@ fn redis_failure(error: std::io::Error) -> Failure {
 }
 
 #[allow(clippy::cast_precision_loss, reason = "a random number for a load")]
-fn fraction(entropy: &mut Entropy) -> f64 {
+pub(super) fn fraction(entropy: &mut Entropy) -> f64 {
     (entropy.below(1 << 52) + 1) as f64 / (1_u64 << 52) as f64
 }
 
@@ -224,7 +224,7 @@ fn exponential(entropy: &mut Entropy, mean: f64) -> f64 {
 
 /// Returns a random price. Most prices are small and a few are large: log-normal with an average of 60.
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a price")]
-fn price(entropy: &mut Entropy) -> u64 {
+pub(super) fn price(entropy: &mut Entropy) -> u64 {
     let normal = (-2.0 * fraction(entropy).ln()).sqrt() * (TAU * fraction(entropy)).cos();
     (3.6 + normal).exp().max(1.0) as u64
 }

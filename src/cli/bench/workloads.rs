@@ -69,6 +69,7 @@ impl RunBench {
             is_secured: self.tls,
             serves_http: false,
             round_trip: Duration::ZERO,
+            advance: None,
         }
     }
 

@@ -234,8 +234,9 @@ impl Folder {
     /// Writes an access file in which one client has all rights.
     pub(super) fn grant_all(&self, client: ClientName) -> Result<(), String> {
         let all = "[\"*@*\"]";
-        let text =
-            format!("[client.{client}]\nread = {all}\ndebit = {all}\nopen = {all}\nmay = [\"settle\", \"members\"]\n");
+        let text = format!(
+            "[client.{client}]\nread = {all}\ndebit = {all}\nopen = {all}\nmay = [\"settle\", \"members\", \"advance\"]\n"
+        );
         write(&self.access(), &text, 0o644)
     }
 

@@ -42,7 +42,7 @@ impl TcpProxy {
     }
 
     /// Closes all connections and rejects new ones, or accepts them again.
-    pub(super) fn cut(&self, cut: bool) {
+    pub(crate) fn cut(&self, cut: bool) {
         self.cut.send_replace(cut);
     }
 }
