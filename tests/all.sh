@@ -23,7 +23,7 @@ tests/need openssl openssl
 tests/need curl curl
 # Reads JSON in commands of the manual, and cargo's list of test programs.
 tests/need jq jq
-# Compares the manual with the help and the OpenAPI document.
+# Compares the manual with the help and the OpenAPI document, and runs the recipe of a till.
 tests/need python3 python3
 # For the recipes of the feed. Debian keeps initdb out of PATH, and starts a service on port 5432, which no test uses.
 compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || tests/need initdb postgresql

@@ -30,7 +30,7 @@ pub(super) struct NewAccount {
 /// Opens an account with the balance 0.
 ///
 /// By default the request waits until a block has settled the opening, because all nodes know the account then. With
-/// `wait=local`, it needs only the account's own node, which can use the account at once.
+/// `wait=local`, it needs only the account's home, which can use the account at once.
 #[utoipa::path(
     tag = "accounts",
     params(SettleParams, ManyKey),

@@ -25,7 +25,7 @@ pub(super) struct NewPayment {
     pub(super) at: Option<NodeId>,
     /// The payee. A refund of a payment with several payers has their list, and goes to the last one first.
     pub(super) to: AccountList,
-    /// The site at which the payee gets the money, for a top-up or a refund [default: the payee's own node]. Name the
+    /// The site at which the payee gets the money, for a top-up or a refund [default: the payee's home]. Name the
     /// site that pays: the payee can spend the money there at once, even while it is cut off.
     #[serde(default)]
     pub(super) to_at: Option<NodeId>,
@@ -68,8 +68,8 @@ pub(super) struct NewPayment {
     #[serde(default)]
     pub(super) up_to: bool,
     /// The site `at` decides, whatever the reference or the key, and does not wait for a line that is down. If it has
-    /// too little then, the reason is `cut_off`. Send retries to the same site. For a refund, `at` is the payer's own
-    /// node. Not out of holds, or in batches.
+    /// too little then, the reason is `cut_off`. Send retries to the same site. For a refund, `at` is the payer's
+    /// home. Not out of holds, or in batches.
     #[serde(default)]
     pub(super) alone: bool,
 }

@@ -1,10 +1,14 @@
 //! Tests of payments that one site decides alone (A1 to A4).
 
 use serde_json::{Value, json};
+use tokio::process::Command;
+use tokio::time::timeout;
 
-use crate::bank::Bank;
+use crate::bank::{Bank, NAMES, Stores};
 use crate::http::{Http, bank};
+use crate::process::PATIENCE;
 use crate::proxy::Way;
+use crate::recipes::blocks;
 use crate::shares::run_json;
 
 const KEY: &str = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
@@ -147,5 +151,49 @@ async fn a3_a4_a_cut_off_site_opens_loads_sells_tops_up_and_refunds_each_once() 
         }
     }
     assert_eq!(ends(&bank, 0, "balance ann@A").await["total"], 56);
+    ends(&bank, 0, "verify").await;
+}
+
+/// Runs the code of the recipe against the node C, and checks that all its orders are approved.
+async fn run_the_recipe(bank: &Bank) {
+    let code: String = blocks("A till").filter(|(language, _)| *language == "python").map(|(_, code)| code).collect();
+    let code = code.replace("127.0.0.1:8080", Http::of(bank, "C").await.at.trim_start_matches("http://"));
+    let mut python = Command::new("python3");
+    let output = timeout(2 * PATIENCE, python.args(["-c", &code]).kill_on_drop(true).output()).await.unwrap().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), ["approved"; 5].join(" "), "{output:?}");
+}
+
+#[tokio::test]
+async fn the_recipe_of_a_till_pays_each_order_once_through_an_outage_and_a_crash() {
+    let mut bank = Bank::prepared(Stores::Redb, 0).await;
+    let accounts = [("alice@A", 5_000), ("shop@C", 10_000), ("float@C", 10_000)];
+    let with_till = |bank: &Bank, name: &'static str| {
+        let more = ["--advance=float@C=2000", "--http-listen=127.0.0.1:0"].map(str::to_owned);
+        let mut arguments = bank.arguments_with(name, &accounts);
+        arguments.extend(more.into_iter().filter(|_| name == "C"));
+        arguments
+    };
+    for name in NAMES {
+        let arguments = with_till(&bank, name);
+        bank.run_with(name, &arguments).await;
+    }
+    bank.all_ready().await;
+    bank.until("C", |status| status.levels.as_ref().is_some_and(|levels| levels.chain >= 5)).await;
+    bank.set_around("C", Way::Cut);
+    run_the_recipe(&bank).await;
+
+    bank.kill("C").await;
+    let arguments = with_till(&bank, "C");
+    bank.run_with("C", &arguments).await;
+    run_the_recipe(&bank).await;
+
+    bank.set_around("C", Way::Open);
+    bank.all_ready().await;
+    bank.until("C", |status| status.peers_up.len() == 2).await;
+    bank.settled().await;
+    run_the_recipe(&bank).await;
+    for (account, total) in [("card7@C", 3_500), ("alice@A", 6_800), ("shop@C", 4_700), ("float@C", 10_000)] {
+        assert_eq!(ends(&bank, 0, &format!("balance {account}")).await["total"], total, "{account}");
+    }
     ends(&bank, 0, "verify").await;
 }

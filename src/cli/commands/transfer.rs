@@ -86,7 +86,7 @@ pub(in crate::cli) struct MakeTransfer {
     /// The site that pays, out of what it can spend of the account [default: the account's home].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
-    /// The site at which the payee gets the money, and can spend it at once [default: the payee's own node].
+    /// The site at which the payee gets the money, and can spend it at once [default: the payee's home].
     #[arg(long, value_name = "NODE")]
     to_at: Option<NodeId>,
     /// The site of --at decides, whatever the reference, and does not wait for a line that is down.

@@ -26,7 +26,7 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::Cancelled => "it was cancelled".to_owned(),
         Cause::Expired => "its home has forgotten the id, and no block holds it".to_owned(),
         Cause::UnknownPayment => {
-            "the payer's node knows no payment with this id from the payee to the payer, which could be given back".to_owned()
+            "the payer's home knows no payment with this id from the payee to the payer, which could be given back".to_owned()
         }
         Cause::RefundTooLarge => "with it, more would be given back than was paid".to_owned(),
         Cause::PaidBefore(id) => format!("the payment {id} had this reference"),
