@@ -153,7 +153,11 @@ impl Client {
 
     /// Asks the sites for all that [`Client::route`] must know about these requests.
     pub(super) async fn survey_for(&self, requests: &[SiteRequest], patience: Duration) -> Survey {
-        let mut questions = Questions { preferred: BTreeSet::new(), ids: Vec::new(), patience };
+        let mut questions = Questions::new(BTreeSet::new(), patience);
+        if requests.iter().all(|request| matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::OrderUpTo)) {
+            let sites = requests.iter().flat_map(|request| [request.named.home(), request.account().home()]);
+            questions.named = Some(sites.map(|site| self.directory.serving_node(site)).collect());
+        }
         for request in requests {
             let hold = if let SiteRequestKind::EndOfHold(hold) = request.kind { Some(hold) } else { None };
             questions.ids.extend(request.sent_id.into_iter().chain(hold).map(|id| (id, request.account())));

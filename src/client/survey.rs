@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connection::NodeConnection;
 use super::{Client, ClientError, NodeError};
+use crate::ledger::block::NODES_MAX;
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
     CallBody, Condition, FailureCode, Known, READS_EXTENDED, RECALLED_MAX, RECALLS, ReplyBody, STANDS_IN, State,
@@ -50,6 +51,24 @@ pub(super) struct Questions {
     pub(super) ids: Vec<(TransferId, AccountId)>,
     /// Time limit for connecting with a site, and again for its answer.
     pub(super) patience: Duration,
+    /// The sites that the requests name, if all of them are payments. The survey then skips other sites without a vote
+    /// that are switched off (V8).
+    pub(super) named: Option<BTreeSet<NodeId>>,
+}
+
+impl Questions {
+    /// Creates questions without ids.
+    pub(super) fn new(preferred: BTreeSet<NodeId>, patience: Duration) -> Self {
+        Self { preferred, ids: Vec::new(), patience, named: None }
+    }
+
+    /// Returns true if the survey neither asks this site nor waits for it.
+    fn skip(&self, site: NodeId, survey: &Survey) -> bool {
+        let has_no_vote = |report: &SiteReport| !report.voters.is_empty() && !report.voters.contains(&site);
+        self.named.as_ref().is_some_and(|named| !named.contains(&site) && !self.preferred.contains(&site))
+            && survey.reports.values().any(has_no_vote)
+            && survey.is_unlinked(site)
+    }
 }
 
 /// The answer of one site.
@@ -154,7 +173,7 @@ impl Client {
 
     /// Asks all sites whether they can decide.
     pub(super) async fn survey_all(&self, deadline: Duration) -> Survey {
-        let questions = Questions { preferred: BTreeSet::new(), ids: Vec::new(), patience: self.patience(deadline) };
+        let questions = Questions::new(BTreeSet::new(), self.patience(deadline));
         self.survey(&questions, |_| false).await
     }
 
@@ -162,16 +181,17 @@ impl Client {
     pub(super) async fn able_node(&self, deadline: Duration) -> Option<NodeId> {
         let patience = self.patience(deadline);
         let connection = self.directory.connection(None, Instant::now() + patience).await.ok()?;
-        let questions = Questions { preferred: [connection.node()].into(), ids: Vec::new(), patience };
+        let questions = Questions::new([connection.node()].into(), patience);
         let survey = self.survey(&questions, |survey| survey.able_sites().next().is_some()).await;
         survey.able_sites().next().map(|site| self.directory.serving_node(site))
     }
 
     /// Asks the sites until `is_enough`, or until all have answered or count as silent.
     ///
-    /// Without ids, the preferred sites are asked first. So a healthy bank gets one call.
+    /// Without ids, the preferred sites are asked first. So a healthy bank gets one call. In a large bank they are
+    /// always first, because their answers show which sites are off.
     pub(super) async fn survey(&self, questions: &Questions, is_enough: impl Fn(&Survey) -> bool) -> Survey {
-        let Questions { preferred, ids, patience } = questions;
+        let Questions { preferred, ids, patience, .. } = questions;
         let (began, mut survey) = (Instant::now(), Survey::default());
         // The first connection tells the client which sites there are.
         if self.directory.homes().is_empty() {
@@ -181,16 +201,21 @@ impl Client {
         let mut asking: FuturesUnordered<_> = preferred.iter().copied().map(ask).collect();
         let (mut asked, mut awaited) = (preferred.clone(), preferred.clone());
         let was_silent = |site: &NodeId| self.directory.was_silent(*site);
-        let mut head_start = (ids.is_empty() && !preferred.iter().any(was_silent)).then(|| began + HEAD_START);
+        let are_first = ids.is_empty() || self.directory.homes().len() > NODES_MAX;
+        let mut head_start = (are_first && !preferred.iter().any(was_silent)).then(|| began + HEAD_START);
         let last = Instant::now() + *patience * 2;
         let mut end = last;
         while !is_enough(&survey) {
+            let is_skipped = |site: &NodeId| questions.skip(self.directory.serving_node(*site), &survey);
             head_start = head_start.filter(|_| !awaited.is_empty());
             if head_start.is_none() {
-                for site in self.sites(&survey).into_iter().filter(|site| asked.insert(*site)) {
+                for site in self.sites(&survey).into_iter().filter(|site| !is_skipped(site) && asked.insert(*site)) {
                     awaited.insert(site);
                     asking.push(ask(site));
                 }
+            }
+            if awaited.iter().all(is_skipped) {
+                return survey;
             }
             let are_unlinked = awaited.iter().all(|site| survey.is_unlinked(self.directory.serving_node(*site)));
             let grace = if awaited.iter().all(was_silent) { LINGER } else { UNLINKED_WITHIN + began.elapsed() };
@@ -222,7 +247,7 @@ impl Client {
 
     /// Asks one site. Asks again while it is busy, or while a preferred site is starting.
     async fn ask_site(&self, site: NodeId, questions: &Questions) -> Result<SiteReport, ClientError> {
-        let Questions { preferred, ids, patience } = questions;
+        let Questions { preferred, ids, patience, .. } = questions;
         let connection = self.directory.connection(Some(site), Instant::now() + *patience).await;
         let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
         let ids: Vec<_> = ids.iter().filter_map(|(id, account)| Some((*id, account.at(site).ok()?))).collect();

@@ -423,7 +423,7 @@ impl Reconcile {
             }
             ReconcileTimer::Retry => {
                 self.fetch = None;
-                self.request_heights()
+                self.request_heights_of(|_| true)
             }
             ReconcileTimer::GiveUp => match self.standing {
                 Standing::Baby => {
@@ -451,15 +451,24 @@ impl Reconcile {
         act(ReconcileAction::Send(peer, Message::ReconcileRequest(ReconcileRequest {})))
     }
 
-    /// Asks all connected peers for their heights. Earlier answers and failures no longer count.
+    /// Asks the connected peers for their heights.
+    ///
+    /// A node that serves clients asks sites without a vote only when it tries again. Otherwise each block that reaches
+    /// one site late would cost all others a message (V5).
     fn request_heights(&mut self) -> Effects {
+        let (voters, is_ready) = (self.voters, self.standing == Standing::Ready);
+        self.request_heights_of(|peer| !is_ready || !voters.is_site(peer))
+    }
+
+    /// Asks the connected peers that match for their heights. Earlier answers and failures no longer count.
+    fn request_heights_of(&mut self, matches: impl Fn(NodeId) -> bool) -> Effects {
         if !self.needs_answers() {
             return Vec::new();
         }
         for peer in self.peers.values_mut() {
             (peer.ack, peer.failed) = (None, false);
         }
-        let up = self.peers.iter().filter(|(_, peer)| peer.up);
+        let up = self.peers.iter().filter(|(node, peer)| peer.up && matches(**node));
         let mut effects: Effects = up.map(|(node, _)| self.request(*node)).collect();
         effects.push(act(ReconcileAction::Start(ReconcileTimer::Retry)));
         effects

@@ -152,6 +152,9 @@ impl Service {
 
     /// Returns true if this node and the peers that it has a link with are no majority.
     pub(super) async fn is_cut_off(&self) -> bool {
-        self.status().await.is_ok_and(|status| (status.peers_up.len() + 1) * 2 <= status.homes.len())
+        self.status().await.is_ok_and(|status| match status.named_voters() {
+            Some(_) => !status.are_a_majority(status.peers_up.iter().chain([&status.node])),
+            None => (status.peers_up.len() + 1) * 2 <= status.homes.len(),
+        })
     }
 }

@@ -82,3 +82,40 @@ impl Members {
         Self { voters: change.voters.clone(), voteless: None, ..self.with_known_stores(&change.known, height) }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::{Addition, Removal};
+
+    fn node(name: &str) -> NodeId {
+        name.parse().unwrap()
+    }
+
+    fn with_voters(names: &[&str]) -> Members {
+        let election = Election::new(names.iter().copied().map(node).collect(), BTreeMap::new());
+        Members::default().after_election(&election, Height(1))
+    }
+
+    fn without(members: &Members, name: &str) -> Members {
+        members.after_removal(&Removal::new(node(name), node("A"), 0.into(), BTreeMap::new()), Height(2))
+    }
+
+    #[test]
+    fn v1_additions_and_removals_give_nobody_a_vote() {
+        let addition = Addition::new(node("D"), Incarnation(4), BTreeMap::new());
+        let added = with_voters(&["A", "B", "C"]).after_addition(&addition, Height(2), 3).unwrap();
+        assert_eq!((added.voters_among(4).include(node("D")), added.voteless()), (false, None));
+        let two = without(&added, "C");
+        assert_eq!((two.voters(), two.voters_among(3).majority()), (Some(&[node("A"), node("B")].into()), 2));
+        assert!(!two.is_last_voter(node("A")) && without(&two, "B").is_last_voter(node("A")));
+    }
+
+    #[test]
+    fn v9_a_bank_has_room_for_64_nodes_and_for_255_with_those_that_left() {
+        let (unnamed, named) = (Members::default(), with_voters(&["A"]));
+        assert!(unnamed.has_room(14) && !unnamed.has_room(15) && named.has_room(63) && !named.has_room(64));
+        let worn = (0..250).fold(named, |members, number| without(&members, &format!("S{number}")));
+        assert!(worn.has_room(4) && !worn.has_room(5));
+    }
+}
