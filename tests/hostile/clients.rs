@@ -17,7 +17,7 @@ const BEHAVIOURS: [Behaviour; 2] = [Behaviour::Steady, Behaviour::Fresh];
 
 /// The maximum number of open files of a node: clients, peers that have not identified themselves yet, and its own
 /// files with connections that are being closed.
-const FILES_MAX: usize = 512 + 32 + 64;
+const FILES_MAX: usize = 512 + 128 + 64;
 
 /// The maximum memory in MiB of a node whose clients send no requests.
 const QUIET_MEMORY_MAX: u64 = 128;

@@ -40,7 +40,7 @@ async fn a_hello_is_answered_although_silent_connections_fill_the_peer_port() {
     let bank = Bank::start(Stores::Redb, OPENING).await;
     let address = &bank.nodes["B"].peer_address;
     // The node has slots for only half as many connections that have not identified themselves.
-    let held = open_connections(address, 64, &[]).await;
+    let held = open_connections(address, 256, &[]).await;
     let reason = send_to_peer_port(address, &[hello(1, Hash::ZERO)]).await.unwrap();
     assert!(reason.contains("belongs to bank"), "{reason}");
     drop(held);

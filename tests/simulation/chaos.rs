@@ -53,6 +53,11 @@ async fn run_plan(plan: Plan, seed: u64) -> RunStats {
         clients.push(tokio::task::spawn_local(client.run()));
     }
     let mut nemesis = Nemesis::new(&mut world, &plan, &context);
+    if !plan.voter_counts.is_empty() && !seed.is_multiple_of(3) {
+        // Most banks get their first voters before the faults begin. The first call raises the format level.
+        nemesis.name_voters().await;
+        nemesis.name_voters().await;
+    }
     inject_faults(&mut nemesis, &context, &plan).await;
     nemesis.heal().await;
     recover(&mut nemesis, &context, clients).await;
@@ -69,6 +74,8 @@ async fn run_plan(plan: Plan, seed: u64) -> RunStats {
         }
         let blocks = record.chain.height().0;
         record.counts.add_many("blocks", blocks);
+        let elections = record.changes.elections();
+        record.counts.add_many("blocks that name voters", elections);
     }
     world.assert_no_violation();
     check_heirs_decide(&world).await;
@@ -384,6 +391,19 @@ fn nodes_come_and_go_at_any_moment() {
     let back = counts.get("nodes that had left and came back");
     println!("{} runs, {added} nodes added, {left} left, {back} came back, {replaced} stores replaced", seeds.len());
     assert!(seeds.len() < 10 || added >= seeds.len() as u64, "only {added} nodes were added");
+}
+
+#[test]
+fn the_voters_change_and_sites_join_at_any_moment() {
+    // These runs have up to eight nodes that restart often, so the campaign takes a sixth of the seeds.
+    let mut seeds = crate::seeds(180);
+    seeds.truncate(seeds.len().div_ceil(6));
+    let mut counts = Counts::default();
+    let run = |seed| simulate(run_plan(Plan::of_voters(seed), seed));
+    crate::campaign("voters_change", &seeds, run, |stats| counts.merge(&stats.counts));
+    let (named, added) = (counts.get("blocks that name voters"), counts.get("nodes added"));
+    println!("{} runs, voters named {named} times, {added} nodes added", seeds.len());
+    assert!(seeds.len() < 10 || 2 * named.min(added) >= seeds.len() as u64, "too little happened");
 }
 
 /// Environment variable that makes the test below print one trace, in a process of its own.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use paxos_banking::actors::message::AdminCommand;
-use paxos_banking::ledger::LEVEL_NEWEST;
+use paxos_banking::ledger::{Addition, Change, LEVEL_NEWEST};
 use paxos_banking::store::memory::Image;
 use paxos_banking::types::{Height, NodeId};
 use tokio::time::sleep;
@@ -18,6 +18,7 @@ use crate::network::{Direction, NetworkQuality, Set};
 use crate::plan::Plan;
 use crate::properties;
 use crate::record::Excuse;
+use crate::sites::address_for_block;
 use crate::world::World;
 
 /// A fault, or the end of faults.
@@ -52,6 +53,8 @@ pub enum Fault {
     StoreReplaced,
     /// Adds a node, or removes one if the plan has a node leave. Not in `ALL`, because it needs such a plan.
     NodeAdded,
+    /// Names random voters. Not in `ALL`, because it needs a plan that allows it.
+    VotersNamed,
     ClocksJump,
 }
 
@@ -127,7 +130,7 @@ impl<'a> Nemesis<'a> {
         Self { world, plan, context, cut, clogged, copy, lost, leaves }
     }
 
-    fn below(&mut self, bound: u64) -> u64 {
+    pub fn below(&mut self, bound: u64) -> u64 {
         self.world.entropy.below(bound)
     }
 
@@ -135,7 +138,7 @@ impl<'a> Nemesis<'a> {
         Duration::from_millis(self.below(bound))
     }
 
-    fn shuffled(&mut self) -> Vec<NodeId> {
+    pub fn shuffled(&mut self) -> Vec<NodeId> {
         let mut nodes = self.world.nodes();
         for index in (1..nodes.len()).rev() {
             nodes.swap(index, usize::try_from(self.below(index as u64 + 1)).unwrap());
@@ -211,6 +214,7 @@ impl<'a> Nemesis<'a> {
             Fault::StoreReplaced => self.replace_stores().await,
             Fault::NodeAdded if self.plan.leaves && self.below(2) == 0 => self.remove_node().await,
             Fault::NodeAdded => self.add_node().await,
+            Fault::VotersNamed => self.name_voters().await,
             Fault::ClocksJump => {
                 let jumped = 500_000_000 + self.below(1_000_000_000);
                 self.context.clocks_off_ms.set(jumped);
@@ -392,7 +396,10 @@ impl<'a> Nemesis<'a> {
     /// In one of three calls, empties the store of a node and restarts the node, if a majority of the stores is left.
     async fn lose_store(&mut self, node: NodeId) {
         let lost = self.world.record.borrow().emptied.len();
-        let spare = self.world.genesis.nodes().len() - self.world.genesis.majority();
+        let spare = match self.plan.voter_counts {
+            [] => self.world.genesis.nodes().len() - self.world.genesis.majority(),
+            _ => 1,
+        };
         if lost >= spare || self.below(3) > 0 {
             return;
         }
@@ -451,13 +458,13 @@ impl<'a> Nemesis<'a> {
         let stores = others.iter().copied().filter(sound).filter_map(|node| Some((node, known(self.world, node)?)));
         let is_newest_level = self.world.record.borrow().chain.tip().level() == LEVEL_NEWEST;
         let command = match is_newest_level {
-            true => AdminCommand::Node { node, incarnation, known: stores.collect() },
-            false => AdminCommand::Level(LEVEL_NEWEST),
+            true => Change::Add(Addition::new(node, incarnation, stores.collect()).at(address_for_block(self.world))),
+            false => Change::Level(LEVEL_NEWEST),
         };
         // Two operators may send the command at the same time.
         for agent in others.into_iter().filter_map(|agent| self.world.node(agent)).take(2) {
             let command = command.clone();
-            tokio::task::spawn_local(async move { agent.change(command, Duration::from_secs(4)).await });
+            tokio::task::spawn_local(async move { agent.propose(command, Duration::from_secs(4)).await });
         }
         let time_limit = self.ms(3_000);
         self.wait(time_limit).await;

@@ -44,6 +44,7 @@ mod round_trips;
 mod shares;
 mod shoppers;
 mod shown;
+mod sites;
 mod summary;
 mod tills;
 mod voters;

@@ -70,6 +70,8 @@ pub struct Plan {
     pub late: &'static [&'static str],
     /// True if one of the first nodes leaves the bank.
     pub leaves: bool,
+    /// The numbers of voters that an operator may name. Empty if the voters are never named.
+    pub voter_counts: &'static [usize],
 }
 
 impl Plan {
@@ -114,6 +116,7 @@ impl Plan {
             upgrade: (entropy.below(2) == 0).then(|| Duration::from_secs(entropy.below(20))),
             late: &[],
             leaves: false,
+            voter_counts: &[],
         }
     }
 }
@@ -147,6 +150,22 @@ impl Plan {
         plan.faults.extend([NodeAdded; 5]);
         // A node that leaves is off for good, like one with a lost store. A majority must be left.
         plan.leaves = plan.size > 1 && !loses_stores && entropy.below(2) == 0;
+        plan
+    }
+
+    /// Returns a plan in which the voters change and sites are added, under all faults of [`Plan::of`].
+    pub fn of_voters(seed: u64) -> Self {
+        let mut plan = Self::of(seed);
+        let mut entropy = Entropy::from_seed(seed ^ 0x707e);
+        (plan.size, plan.upgrade) = (if entropy.below(4) == 0 { 5 } else { 3 }, Some(Duration::ZERO));
+        (plan.has_early_faults, plan.disaster) = (false, false);
+        plan.late = [&["F"][..], &["F", "G"], &["F", "0", "G"]][usize::try_from(entropy.below(3)).unwrap()];
+        plan.faults = Fault::ALL.iter().copied().filter(|_| entropy.below(3) > 0).collect();
+        plan.faults.extend([Fault::VotersNamed, Fault::NodeAdded, Fault::Revive].into_iter().cycle().take(13));
+        let loses_stores = plan.faults.contains(&Fault::StoreLost);
+        plan.leaves = !loses_stores && entropy.below(3) == 0;
+        // A single voter must never lose its store.
+        plan.voter_counts = if loses_stores || plan.leaves { &[3, 3, 5] } else { &[1, 3, 3, 5, 7] };
         plan
     }
 }

@@ -410,6 +410,8 @@ impl Record {
             Happened::Applied(block) => {
                 let before = std::mem::replace(&mut seen.height, block.height());
                 self.add_to_trace(|hasher| (node, Block::hash(&block)).hash(hasher));
+                // The block may be new here, if the store of this node is damaged and was not read.
+                self.changes.add(&block);
                 let result = properties::blocks(self, node, before, &block);
                 self.report(result);
             }

@@ -8,13 +8,13 @@ mod observe;
 mod rules;
 mod scope;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use indexmap::IndexMap;
-use paxos_banking::ledger::{Genesis, Request, Wait};
+use paxos_banking::ledger::{Change, Election, Genesis, LEVEL_NEWEST, Request, Wait};
 use paxos_banking::paxos::Message;
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use stateright::Property;
@@ -85,6 +85,10 @@ pub enum Ask {
     Transfer(&'static str, u64),
     /// Like `Transfer`, for a client that waits for the settlement.
     Settled(&'static str, u64),
+    /// Raises the chain to the newest format level.
+    Upgrade,
+    /// Names the voters.
+    Voters(&'static [&'static str]),
 }
 
 /// Events at a node.
@@ -94,7 +98,7 @@ pub enum Input {
     Deliver(Arc<Shared<Sent>>),
     /// The node's writes become durable.
     Flush,
-    /// The node crashes and restarts.
+    /// The node crashes and restarts, or restarts because the voters have changed.
     Crash,
     /// A timer of the node expires.
     Fire(Timer),
@@ -214,6 +218,11 @@ impl Model {
     fn ask(&self, local: &mut Local, index: usize) {
         match self.scope.ask(index) {
             (_, Ask::Settle) => local.node.settle(),
+            (_, Ask::Upgrade) => local.node.change(Change::Level(LEVEL_NEWEST)),
+            (_, Ask::Voters(names)) => {
+                let voters = names.iter().map(|name| name.parse().unwrap()).collect();
+                local.node.change(Change::Voters(Election::new(voters, BTreeMap::new())));
+            }
             (_, Ask::Greet) => local.node.greet(),
             (from, Ask::Transfer(to, amount)) => transfer(&mut local.node, index, from, to, amount, Wait::Local),
             (from, Ask::Settled(to, amount)) => transfer(&mut local.node, index, from, to, amount, Wait::Settled),
@@ -227,7 +236,7 @@ impl Model {
         let State { mut asked, mut crashes, mut timers, .. } = *state;
         let is_old = |message: &Arc<Shared<Sent>>| state.sent.binary_search_by_key(&message.id, |old| old.id).is_ok();
         match step.input {
-            Input::Crash => crashes += 1,
+            Input::Crash => crashes += u8::from(!state.nodes[step.node].value.node.is_outdated),
             Input::Fire(timer) if is_limited(timer) => timers += 1,
             Input::Ask(index) => asked |= 1 << index,
             _ if local == &state.nodes[step.node] && sent.iter().all(is_old) => return None,
@@ -298,7 +307,7 @@ impl stateright::Model for Model {
                 steps.push(Step { node, input: Input::Flush });
             }
             let crashing = self.scope.crashing.contains(&self.names[node].as_str());
-            if crashing && state.crashes < self.scope.crashes {
+            if local.value.node.is_outdated || crashing && state.crashes < self.scope.crashes {
                 steps.push(Step { node, input: Input::Crash });
             }
         }

@@ -165,6 +165,24 @@ fn slow_blocks() -> Scope {
     }
 }
 
+/// A is the only voter. C, which has no vote, names B in its place, while A settles an entry. So the majorities before
+/// and after the change have no node in common. Each node restarts at any time after it has the block.
+fn other_voters() -> Scope {
+    Scope {
+        before: &[
+            Before::Ask("A", Ask::Upgrade),
+            Before::Ask("A", Ask::Voters(&["A"])),
+            Before::Ask("A", Ask::Transfer("B", 30)),
+        ],
+        asks: &[("C", Ask::Voters(&["B"])), ("A", Ask::Settle)],
+        crashes: 0,
+        rounds: 3,
+        last_height: Height(4),
+        reaches: &[Reached::VotersChangedBySite],
+        ..two_proposers()
+    }
+}
+
 /// Explores all states of a scope, and checks their number.
 fn explore(name: &str, scope: Scope, states: usize) {
     let model = Model::new(scope);
@@ -263,6 +281,19 @@ fn a_kept_ballot_settles_what_is_approved_between_its_rounds() {
         let asks = &[("A", Ask::Settle), ("A", Ask::Settle), ("B", Ask::Transfer("C", 20)), ("B", Ask::Settle)];
         explore("kept ballot, with a rival", Scope { asks, ..kept_ballot() }, 345_627);
     }
+}
+
+#[test]
+fn a_proposer_without_a_vote_changes_the_voters() {
+    explore("other voters", Scope { rounds: 2, ..other_voters() }, 83_983);
+    // A further round lets the old voter propose after the change. Fewer messages keep that search small.
+    let loses = |message: &Message| {
+        let brings_block = matches!(message, Message::Commit(commit) if commit.block.is_some());
+        reconciliation(message) || brings_block || matches!(message, Message::Nack(_) | Message::Idle(_))
+    };
+    explore("other voters, and a further round", Scope { loses, ..other_voters() }, 4_114);
+    let asks = &[("C", Ask::Voters(&["B"]))];
+    explore("other voters, and a crash", Scope { asks, crashing: &["C"], crashes: 1, ..other_voters() }, 8_442);
 }
 
 /// Checks the reduction that makes the other scopes small enough. It removes messages and timers without effect, and

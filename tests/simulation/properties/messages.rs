@@ -19,7 +19,21 @@ pub fn messages(record: &mut Record, outgoing: &Outgoing) -> CheckResult {
     r3_no_ballot_is_used_by_two_processes(record, outgoing)?;
     r6_one_block_per_ballot_and_height(record, outgoing)?;
     r4_a_block_is_bounded_and_shared(record, outgoing)?;
-    r6_a_majority_has_answered_the_last_collection(record, outgoing)
+    r6_a_majority_has_answered_the_last_collection(record, outgoing)?;
+    v1_most_new_voters_have_promised(record, outgoing)
+}
+
+/// V1: a block that names voters is built only after a majority of them has answered the collection.
+fn v1_most_new_voters_have_promised(record: &Record, Outgoing { from, epoch, message, .. }: &Outgoing) -> CheckResult {
+    let Message::Accept(accept) = message else { return Ok(()) };
+    let Some(Change::Voters(Election { voters, .. })) = accept.block.change() else { return Ok(()) };
+    let (ballot, height, hash) = (accept.ballot, accept.block.height(), accept.block.hash());
+    let has_earlier_vote = record.votes.get(&(height, hash)).is_some_and(|votes| votes.keys().any(|at| *at < ballot));
+    let is_adopted = has_earlier_vote || record.voted_for.contains(&hash);
+    let last = record.collections.get(&(*from, *epoch)).filter(|last| (last.asked.0, last.asked.1) == (ballot, height));
+    let Some(Collection { promised, .. }) = last.filter(|_| !is_adopted) else { return Ok(()) };
+    let present = voters.iter().filter(|voter| *voter == from || promised.contains(voter)).count();
+    ensure(2 * present > voters.len(), || format!("V1: {from} names {voters:?}; only {promised:?} have promised"))
 }
 
 /// R3, R7: a message only reports what is durable at its sender.
@@ -282,7 +296,8 @@ fn known_incarnations(record: &Record, node: NodeId, peer: NodeId) -> Vec<Incarn
             Some(
                 Change::Replace(Replacement { known: reported, .. })
                 | Change::Add(Addition { known: reported, .. })
-                | Change::Remove(Removal { known: reported, .. }),
+                | Change::Remove(Removal { known: reported, .. })
+                | Change::Voters(Election { known: reported, .. }),
             ) => known.splice(..0, reported.get(&peer).copied()).for_each(drop),
             _ => {}
         }

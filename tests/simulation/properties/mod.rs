@@ -11,7 +11,7 @@ use paxos_banking::effect::HaltReason;
 use paxos_banking::history::{Chain, History, Settled, content, identity};
 use paxos_banking::ledger::entry::OPERATION_BYTES_MAX;
 use paxos_banking::ledger::{
-    Action, Addition, Answer, Approval, Block, Change, Found, Removal, Replacement, Request, Verdict,
+    Action, Addition, Answer, Approval, Block, Change, Election, Found, Removal, Replacement, Request, Verdict,
 };
 use paxos_banking::paxos::{Message, NackKind};
 use paxos_banking::store::record::{self, Horizon, Kind, Peer};

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use paxos_banking::ledger::Change;
 use paxos_banking::paxos::Message;
-use paxos_banking::types::{Ballot, Hash, Height};
+use paxos_banking::types::{Ballot, Hash, Height, NodeId};
 use stateright::Property;
 
 use super::observe::Vote;
@@ -28,6 +29,8 @@ pub enum Reached {
     Offered,
     /// A node sends a PROMISE before it has written the block below the promised height.
     PromiseBeforeBlock,
+    /// A node without a vote composes a block that names other voters, and the block is applied.
+    VotersChangedBySite,
 }
 
 /// The name of the most important property.
@@ -62,6 +65,9 @@ pub(super) fn properties(scope: &Scope) -> Vec<Property<Model>> {
         Reached::BallotKept => Property::sometimes("one ballot settles two blocks", |_, state| ballot_kept(state)),
         Reached::Offered => Property::sometimes("what was offered is chosen", |_, state| offered(state)),
         Reached::PromiseBeforeBlock => Property::sometimes("a promise overtakes a block", promise_before_block),
+        Reached::VotersChangedBySite => {
+            Property::sometimes("a site without a vote changes the voters", |_, state| voters_changed_by_site(state))
+        }
     }));
     properties
 }
@@ -95,11 +101,33 @@ fn votes(state: &State) -> impl Iterator<Item = &Vote> {
     state.nodes.iter().flat_map(|local| &local.value.votes)
 }
 
-/// Returns the blocks with durable votes of a majority under the same ballot, at any time.
+/// Returns the voters that the blocks below this height have named last. `None` if all three nodes vote.
+fn named_voters(state: &State, height: Height) -> Option<&BTreeSet<NodeId>> {
+    let longest = state.nodes.iter().map(|local| &local.value.node.disk.chain).max_by_key(|chain| chain.len())?;
+    longest.iter().rev().filter(|block| block.height() < height).find_map(|block| match block.change() {
+        Some(Change::Voters(election)) => Some(&election.voters),
+        _ => None,
+    })
+}
+
+/// Returns the blocks with durable votes of a majority of their voters under the same ballot, at any time.
 fn chosen(state: &State) -> BTreeSet<(Height, Hash)> {
     let mut counts: BTreeMap<&Vote, usize> = BTreeMap::new();
-    votes(state).for_each(|vote| *counts.entry(vote).or_default() += 1);
-    counts.into_iter().filter(|(_, count)| *count >= 2).map(|(vote, _)| (vote.height, vote.hash)).collect()
+    for local in state.nodes.iter().map(|local| &local.value) {
+        let has_vote = |vote: &&Vote| named_voters(state, vote.height).is_none_or(|named| named.contains(&local.me));
+        local.votes.iter().filter(has_vote).for_each(|vote| *counts.entry(vote).or_default() += 1);
+    }
+    counts.retain(|vote, count| 2 * *count > named_voters(state, vote.height).map_or(3, BTreeSet::len));
+    counts.into_keys().map(|vote| (vote.height, vote.hash)).collect()
+}
+
+fn voters_changed_by_site(state: &State) -> bool {
+    let chosen = chosen(state);
+    votes(state).any(|Vote { height, ballot, hash }| {
+        let [before, after] = [*height, height.next()].map(|height| named_voters(state, height));
+        let is_site = before.is_some_and(|voters| !voters.contains(&ballot.node));
+        is_site && before != after && chosen.contains(&(*height, *hash))
+    })
 }
 
 fn one_chosen(state: &State) -> bool {

@@ -141,6 +141,9 @@ impl Start<'_> {
                 }
             }
             for node in self.model.names {
+                if self.nodes[self.model.index(node)].value.node.is_outdated {
+                    self.input(node, Input::Crash);
+                }
                 for timer in [Timer::Proposer(ProposerTimer::Grace), Timer::Reconcile(ReconcileTimer::GiveUp)] {
                     if self.nodes[self.model.index(node)].value.node.timers().contains(&timer) {
                         self.input(node, Input::Fire(timer));
