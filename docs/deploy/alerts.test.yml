@@ -6,6 +6,13 @@ tests:
     input_series:
       - series: 'up{job="paxbank", instance="a"}'
         values: "1 1 0x10"
+      - series: 'paxbank_may_be_off{instance="a"}'
+        values: "0 0"
+      # A site without a vote that is switched off raises no alert.
+      - series: 'up{job="paxbank", instance="shop"}'
+        values: "1 1 0x10"
+      - series: 'paxbank_may_be_off{instance="shop"}'
+        values: "1 1 stale"
       - series: 'paxbank_state{state="ready", instance="b"}'
         values: "1 0x10"
       - series: 'paxbank_state{state="ready", instance="d"}'

@@ -3,7 +3,8 @@ groups:
   - name: paxbank
     rules:
       - alert: PaxbankNodeDown
-        expr: up{job="paxbank"} == 0
+        # A site without a vote may be off for any time. Prometheus knows that for as long as it keeps the site's metrics.
+        expr: up{job="paxbank"} == 0 unless on (instance) last_over_time(paxbank_may_be_off[30d]) == 1
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, State, Status};
+use paxos_banking::types::TransferId;
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, Reply, ReplyBody};
 use paxos_banking::wire::{FrameLimits, read_frame, write_frame};
 use serde_json::{Value, json};
@@ -13,6 +14,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::bank::node;
 use crate::process::{NodeProcess, PATIENCE};
+use crate::recipes::{blocks_of, shell};
+
+const PAGE: &str = include_str!("../../docs/members.md");
 
 /// A bank that A has founded. Each other node is only told where A is.
 struct Shops {
@@ -64,6 +68,10 @@ impl Shops {
         command.args(["--deadline", "50s"].iter().filter(|_| waits && !line.contains("--deadline")));
         let output = timeout(PATIENCE, command.output()).await.expect("it ends in bounded time").unwrap();
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    fn new_id(&self) -> TransferId {
+        Client::new([&self.at["A"][1]], ClientOptions::default()).unwrap().new_id()
     }
 
     async fn ok(&self, line: &str) -> String {
@@ -123,6 +131,12 @@ async fn v1_the_voters_settle_while_most_sites_are_off() {
     bank.ok("transfer A till@B 10 --at S").await;
     let (status, log) = bank.nodes.remove("S").unwrap().terminate().await;
     assert!(status.success() && log.contains("drained: the money"), "{log}");
+    // An order whose id may have been sent before is paid while a site hangs.
+    bank.nodes["T"].signal("-STOP");
+    for voter in ["A", "B", "C"] {
+        bank.until(voter, |status| status.peers_up.len() == 2).await;
+    }
+    bank.ok(&format!("transfer A till@B 1 --at A --reference order-1 --id {}", bank.new_id())).await;
     bank.kill(&["T"]).await;
     bank.all_ready().await;
     let status = bank.ends("status", 0, "voters: A, B, C; sites without a vote: 0 on, 2 off (S, T)").await;
@@ -131,7 +145,7 @@ async fn v1_the_voters_settle_while_most_sites_are_off() {
     assert!(doctor.contains("add --no-new-bank") && doctor.contains("problems: 0, warnings: 1"), "{doctor}");
     bank.ends("members voters A S T --deadline 2s", 3, "most of the new voters do not answer (S, T)").await;
     bank.kill(&["C"]).await;
-    bank.ok("transfer A till@B 90 --wait settled").await;
+    bank.ok("transfer A till@B 89 --wait settled").await;
 
     bank.ends("chain", 0, "the voters are A, B, C from here on").await;
     bank.ok("export chain.jsonl").await;
@@ -186,6 +200,31 @@ async fn v9_the_sixteenth_node_needs_a_confirmation_and_earlier_clients_are_told
     bank.ends("status", 0, "1 on, 14 off").await;
     let reply = greet_as_release_0_1(&bank).await;
     assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.code == FailureCode::Version), "{reply:?}");
+}
+
+/// Starts three nodes with certificates, as `docs/access.md` does.
+const THREE_NODES: &str = r#"set -e
+trap 'kill -9 $(jobs -p)' EXIT
+paxbank certs new keys A=10.0.0.1 B=10.0.0.2 C=10.0.0.3 --client admin
+printf '[client.admin]\nread = ["*@*"]\ndebit = ["A"]\nopen = ["*@*"]\nmay = ["settle", "members"]\n' > keys/access.toml
+for node in A=10.0.0.1 B=10.0.0.2 C=10.0.0.3; do
+    peers=$(printf '%s:7001\n' A=10.0.0.1 B=10.0.0.2 C=10.0.0.3 | grep -v "$node" | paste -sd,)
+    paxbank node --id "${node%=*}" --peer-listen "${node#*=}:7001" --client-listen "${node#*=}:8001" --peer "$peers" \
+        --identity "keys/${node%=*}.pem" --access keys/access.toml &
+done
+export PAXBANK_NODES=10.0.0.1:8001 PAXBANK_IDENTITY=keys/admin.pem
+until paxbank settle; do sleep 0.1; done
+"#;
+
+#[tokio::test]
+async fn the_recipe_of_a_shop_that_is_off_at_night() {
+    let recipe: String = blocks_of(PAGE, "A shop that is off at night").map(|(_, block)| block).collect();
+    let script = format!("{THREE_NODES}{recipe}").replace("10.0.0.", "127.0.88.");
+    let directory = tempfile::tempdir().unwrap();
+    let output = shell(&script, directory.path(), &[]).await;
+    let [reply, log] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    assert!(output.status.success() && log.contains("drained: the money"), "{reply}\n{log}");
+    assert!(reply.contains("0 on, 1 off (shop1)"), "{reply}");
 }
 
 async fn greet_as_release_0_1(bank: &Shops) -> ReplyBody {

@@ -10,7 +10,7 @@ use paxos_banking::actors::listener::CLIENTS_MAX;
 use paxos_banking::actors::network::{NetworkTiming, PEER_FRAME_BYTES_MAX};
 use paxos_banking::handshake::ROUND_MAX;
 use paxos_banking::ledger::HomeLimits;
-use paxos_banking::ledger::block::NODES_MAX;
+use paxos_banking::ledger::block::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use paxos_banking::ledger::entry::OPERATION_BYTES_MAX;
 use paxos_banking::node::Timing;
 use paxos_banking::types::{ACCOUNT_NAME_BYTES_MAX, NODE_NAME_BYTES_MAX};
@@ -57,6 +57,8 @@ fn public_constants() -> BTreeMap<&'static str, String> {
         ("NODE_NAME_BYTES_MAX", format_count(NODE_NAME_BYTES_MAX)),
         ("ACCOUNT_NAME_BYTES_MAX", format_count(ACCOUNT_NAME_BYTES_MAX)),
         ("NODES_MAX", format_count(NODES_MAX)),
+        ("SITES_MAX", format_count(SITES_MAX)),
+        ("NODES_EVER_MAX", format_count(NODES_EVER_MAX)),
         ("OPERATION_BYTES_MAX", format_count(OPERATION_BYTES_MAX)),
         ("PEER_FRAME_BYTES_MAX", format_count(PEER_FRAME_BYTES_MAX)),
         ("NetworkTiming::connect", format_time(network.connect)),
