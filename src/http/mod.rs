@@ -96,6 +96,7 @@ impl Http {
     pub(crate) fn start(listeners: Vec<std::net::TcpListener>, front: Front) -> io::Result<Self> {
         let address = listeners.first().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()?;
         let Front { clients_at, access, monitor, disks, demo } = front;
+        let site = monitor().node();
         let server_state = web::Data::new(ServerState {
             clients: Clients::new(
                 clients_at.into_iter().map(|at| local_address(at).to_string()).collect(),
@@ -113,7 +114,7 @@ impl Http {
                 .into_utoipa_app()
                 .configure(routes)
                 .into_app()
-                .configure(|config| page::routes(config, demo.is_some()))
+                .configure(|config| page::routes(config, site, demo.is_some()))
                 .configure(|config| demo.iter().for_each(|orders| demo::routes(config, orders.clone())))
                 .app_data(server_state.clone())
                 .app_data(guard.clone())

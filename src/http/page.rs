@@ -8,24 +8,38 @@ use super::ServerState;
 use super::answer::Problem;
 use super::clients::HttpCaller;
 use super::guard::HasAccountData;
+use crate::types::NodeId;
 
 /// Name, media type and content of each file. The first one is served at `/`.
-const FILES: [(&str, &str, &str); 15] = [
+const FILES: &[(&str, &str, &str)] = &[
     ("index.html", "text/html; charset=utf-8", include_str!("page/index.html")),
     ("page.css", "text/css; charset=utf-8", include_str!("page/page.css")),
     ("page.js", SCRIPT, include_str!("page/page.js")),
     ("ask.js", SCRIPT, include_str!("page/ask.js")),
     ("bank.js", SCRIPT, include_str!("page/bank.js")),
     ("dom.js", SCRIPT, include_str!("page/dom.js")),
-    ("scene.js", SCRIPT, include_str!("page/scene.js")),
-    ("watch.js", SCRIPT, include_str!("page/watch.js")),
-    ("rounds.js", SCRIPT, include_str!("page/rounds.js")),
-    ("tour.js", SCRIPT, include_str!("page/tour.js")),
-    ("pay.js", SCRIPT, include_str!("page/pay.js")),
+    ("days.js", SCRIPT, include_str!("page/days.js")),
+    ("rights.js", SCRIPT, include_str!("page/rights.js")),
+    ("refusal.js", SCRIPT, include_str!("page/refusal.js")),
+    ("forms.js", SCRIPT, include_str!("page/forms.js")),
+    ("list.js", SCRIPT, include_str!("page/list.js")),
+    ("today.js", SCRIPT, include_str!("page/today.js")),
+    ("sites.js", SCRIPT, include_str!("page/sites.js")),
+    ("counter.js", SCRIPT, include_str!("page/counter.js")),
+    ("accounts.js", SCRIPT, include_str!("page/accounts.js")),
     ("account.js", SCRIPT, include_str!("page/account.js")),
     ("holds.js", SCRIPT, include_str!("page/holds.js")),
+    ("payments.js", SCRIPT, include_str!("page/payments.js")),
     ("payment.js", SCRIPT, include_str!("page/payment.js")),
     ("refund.js", SCRIPT, include_str!("page/refund.js")),
+    ("report.js", SCRIPT, include_str!("page/report.js")),
+    ("advances.js", SCRIPT, include_str!("page/advances.js")),
+    ("watch.js", SCRIPT, include_str!("page/watch.js")),
+    ("scene.js", SCRIPT, include_str!("page/scene.js")),
+    ("rounds.js", SCRIPT, include_str!("page/rounds.js")),
+    ("pay.js", SCRIPT, include_str!("page/pay.js")),
+    ("outage.js", SCRIPT, include_str!("page/outage.js")),
+    ("tour.js", SCRIPT, include_str!("page/tour.js")),
 ];
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
@@ -34,12 +48,14 @@ const SCRIPT: &str = "text/javascript; charset=utf-8";
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Adds the routes of the page. With `in_demo`, visitors can also kill nodes and cut links.
-pub(super) fn routes(config: &mut ServiceConfig, in_demo: bool) {
-    for (name, kind, text) in FILES {
-        let text = match in_demo && name == "index.html" {
-            true => text.replacen("<body>", "<body data-demo>", 1).into(),
-            false => web::Bytes::from_static(text.as_bytes()),
+/// Adds the routes of the page that `site` serves. With `in_demo`, visitors can also kill nodes and cut links.
+pub(super) fn routes(config: &mut ServiceConfig, site: NodeId, in_demo: bool) {
+    // The name of a node has no character that means anything in HTML.
+    let body = format!("<body data-site=\"{site}\"{}>", if in_demo { " data-demo" } else { "" });
+    for &(name, kind, text) in FILES {
+        let text = match name {
+            "index.html" => text.replacen("<body>", &body, 1).into(),
+            _ => web::Bytes::from_static(text.as_bytes()),
         };
         let serve = move || {
             let mut response = HttpResponse::Ok();

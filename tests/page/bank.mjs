@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -43,13 +44,35 @@ export function directory(test) {
     return made;
 }
 
-/** A node with these arguments. It ends with the test. */
+/** A node with these arguments: where it serves the page, its peers and its clients. It ends with the test. */
 export async function node(test, ...words) {
-    const child = spawn(PAXBANK, ['node', '--log-format', 'json', '--http-listen', '127.0.0.1:0', ...words], { stdio: ['ignore', 'ignore', 'pipe'] });
+    const listens = ['http', 'peer', 'client'].flatMap((kind) => [`--${kind}-listen`, '127.0.0.1:0']);
+    const child = spawn(PAXBANK, ['node', '--log-format', 'json', ...listens, ...words], { stdio: ['ignore', 'ignore', 'pipe'] });
     const ended = new Promise((done) => { child.once('exit', done); });
-    test.after(() => { child.kill(); return ended; });
-    const line = await firstLine(child.stderr, (text) => text.includes('HTTP is served at'));
-    return JSON.parse(line).message.split(' ').pop();
+    test.after(() => { child.kill('SIGKILL'); return ended; });
+    const logged = async (text) => JSON.parse(await firstLine(child.stderr, (one) => one.includes(text)));
+    const [{ message }, { peers, clients }] = await Promise.all([logged('HTTP is served at'), logged('"message":"listening"')]);
+    return { at: message.split(' ').pop(), peers, clients };
+}
+
+/** A line to a port that is named later. It can be cut, and ends with the test. */
+export async function line(test) {
+    const [state, sockets] = [{ to: 0, isCut: false }, new Set()];
+    const server = createServer((one) => {
+        if (state.isCut || !state.to) return one.destroy();
+        const other = connect(state.to, '127.0.0.1');
+        for (const [from, to] of [[one, other], [other, one]]) {
+            sockets.add(from.setNoDelay());
+            from.on('error', () => {}).on('close', () => sockets.delete(from) && to.destroy()).pipe(to);
+        }
+    });
+    await new Promise((listening) => { server.listen(0, '127.0.0.1', listening); });
+    const set = (change) => {
+        Object.assign(state, change);
+        sockets.forEach((socket) => socket.destroy());
+    };
+    test.after(() => set({ isCut: true }) ?? server.close());
+    return { address: `127.0.0.1:${server.address().port}`, set };
 }
 
 let browser;
@@ -74,6 +97,10 @@ export async function open(test, url, options = {}) {
     await page.goto(url);
     return page;
 }
+
+export const says = (locator, text) => locator.filter({ hasText: text }).first().waitFor();
+export const get = async (at, path) => (await fetch(at + path)).json();
+export const post = async (at, path, body) => (await fetch(at + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).json();
 
 export const close = () => browser?.close();
 

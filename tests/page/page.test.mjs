@@ -1,15 +1,12 @@
 import assert from 'node:assert/strict';
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { close, demo, directory, node, open, paxbank, shoot } from './bank.mjs';
+import { close, demo, directory, get, node, open, paxbank, post, says, shoot } from './bank.mjs';
 
 after(close);
 
 const home = (page, name) => page.locator('.home', { has: page.getByRole('heading', { name: new RegExp(`^${name}`) }) });
-const says = (locator, text) => locator.filter({ hasText: text }).first().waitFor();
-const get = async (at, path) => (await fetch(at + path)).json();
-const post = async (at, path, body) => (await fetch(at + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).json();
 
 async function pay(page, from, to, amount) {
     await page.getByLabel('From').fill(from);
@@ -91,6 +88,21 @@ test('a site that is cut off pays alone, and what it paid is settled once the ne
     assert.deepEqual(Object.values(nodes).map((one) => one.peers_up.length), [2, 2, 2]);
 });
 
+test('a newcomer cuts a line, sees a stranger pay, and sees the debt repaid', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    const before = (await get(at, '/v1/accounts/float@C')).total;
+    await page.getByRole('button', { name: 'Cut the line of shop C' }).click();
+    await page.getByRole('button', { name: 'Let the stranger pay at C' }).click();
+    await page.getByRole('link', { name: 'owes 5' }).waitFor();
+    await says(home(page, 'C'), /It hears nothing of A and B.*\(advance\)/);
+    await shoot(page, 'stranger');
+    await page.getByRole('button', { name: 'Repair the line' }).click();
+    await page.getByText('The card owes nothing.').waitFor();
+    const total = async (account) => (await get(at, `/v1/accounts/${account}?read=fresh`)).total;
+    assert.deepEqual([await total('C'), await total('float@C')], [105, before]);
+});
+
 test('a payment that is refused for its deadline does not blame money that is there', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, at);
@@ -118,8 +130,9 @@ test('a customer shops at all sites, also while one is cut off, and the last uni
     await shop('C', left);
     await page.getByText('Site C approved it').waitFor();
     await shoot(page, 'shops');
-    await shop('C', 1);
-    await page.getByText(/Not paid/).waitFor();
+    // More than the site advances.
+    await shop('C', 21);
+    await page.getByText(/Not paid: site C cannot reach A and B/).waitFor();
     await shop('', 80 - left);
     await page.getByText('Its home, A, approved it').waitFor();
     for (const other of ['A', 'B']) await page.getByRole('button', { name: `Heal the link between ${other} and C` }).click();
@@ -150,7 +163,7 @@ test('points are typed and shown as points, and money as money', async (test) =>
 test('a customer with a UUID pays fractions of a cent out of a balance above 2^53, and no doubtful amount', async (test) => {
     const { at, nodes } = await demo(test);
     const customer = 'customer:01563e3a-b5d3-d676-4c61-efb99302bd5b@A';
-    for (const command of ['unit USD:9 --yes', `open ${customer}`, `supply 10000000.0000003 --at ${customer}`]) {
+    for (const command of ['unit USD:9 --yes', `open ${customer}`, `supply 10000000.00000065 --at ${customer}`]) {
         await paxbank(...command.split(' '), '--nodes', nodes);
     }
     const page = await open(test, at);
@@ -244,7 +257,7 @@ test('a payment is refunded in parts, once for each click, and not beyond its am
     await amount.fill('10');
     await shoot(page, 'refund');
     // The first answer is lost, and the reader clicks again.
-    await page.route('**/v1/transfers?wait*', async (route) => {
+    await page.route('**/v1/transfers?within*', async (route) => {
         await route.fetch();
         await route.abort();
     }, { times: 1 });
@@ -262,7 +275,7 @@ test('a payment is refunded in parts, once for each click, and not beyond its am
     await page.getByText('30 of it came back.').waitFor();
     await shoot(page, 'refunded');
     assert.equal(await page.getByText('Give money back').count(), 0, 'nothing is left to give back');
-    assert.equal((await get(at, '/v1/accounts/A')).settled, 100);
+    assert.equal((await get(at, '/v1/accounts/A?read=fresh')).spendable, 100);
 });
 
 test('on a phone the payment form is at the top, and stays there', async (test) => {
@@ -343,9 +356,8 @@ test('a token shows and lets do what it grants, and no more', async (test) => {
         return token;
     };
     const [clerk, reader] = [await drawn({ name: 'clerk', text: 'debit = ["A"]' }), await drawn({ name: 'reader', text: 'read = ["*@*"]' })];
-    const at = await node(test, '--id', 'A', '--store', `redb:${keys}/store`, '--opening', '100', '--peer-listen', '127.0.0.1:0',
-        '--client-listen', '127.0.0.1:0', '--identity', `${keys}/A.pem`, '--access', `${keys}/access.toml`);
-    const page = await open(test, at);
+    const { at } = await node(test, '--id', 'A', '--store', `redb:${keys}/store`, '--opening', '100', '--identity', `${keys}/A.pem`, '--access', `${keys}/access.toml`);
+    const page = await open(test, `${at}/#/watch`);
     const signIn = async (token) => {
         await page.getByLabel('Your token for this bank').fill(token);
         await page.getByRole('button', { name: 'Sign in' }).click();
@@ -364,6 +376,14 @@ test('a token shows and lets do what it grants, and no more', async (test) => {
     await page.getByRole('button', { name: 'Pay', exact: true }).waitFor();
     assert.equal(await page.locator('.chain li').count(), 0, 'who may not read all sees no payments of others');
     await shoot(page, 'clerk');
+    await page.getByRole('link', { name: 'Accounts' }).click();
+    const saved = page.waitForEvent('download');
+    await page.getByRole('button', { name: 'Download CSV' }).click();
+    assert.match(readFileSync(await (await saved).path(), 'utf8'), /^"?A(@A)?\W/m);
+    assert.equal(await page.getByRole('button', { name: 'New card' }).or(page.getByRole('link', { name: 'Report' })).count(), 0);
+    await page.getByRole('link', { name: 'A', exact: true }).click();
+    await page.getByRole('button', { name: 'Pay out' }).waitFor();
+    assert.equal(await page.getByRole('button', { name: /Replace|Freeze/ }).count(), 0);
 });
 
 test('the writing direction of a reference or a note has no effect on other text', async (test) => {

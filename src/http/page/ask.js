@@ -8,10 +8,11 @@ export const token = {
     set: (value) => (value ? sessionStorage.setItem(TOKEN, value) : sessionStorage.removeItem(TOKEN)),
 };
 
-/** Why there is no answer. `status` is 0 where nobody was reached. */
+/** Why there is no answer. `status` is 0 where nobody was reached. A refusal has its `code`. */
 export class Failed extends Error {
-    constructor(status, message) {
+    constructor(status, message, code = '') {
         super(message);
+        this.code = code;
         this.status = status;
     }
 }
@@ -19,21 +20,37 @@ export class Failed extends Error {
 /** The longest that an answer may take: more than any question here gives the bank. */
 const PATIENCE_MS = 15_000;
 
+const authorization = () => (token.get() ? { Authorization: `Bearer ${token.get()}` } : {});
+
 /** Asks, or sends `body`. A payment that is refused is an answer too. */
-export async function ask(path, body) {
-    const headers = {};
-    if (token.get()) headers.Authorization = `Bearer ${token.get()}`;
+export async function ask(path, body, patience_ms = PATIENCE_MS) {
+    const headers = authorization();
     if (body !== undefined) headers['Content-Type'] = 'application/json';
     let response, told;
     try {
         const method = body === undefined ? 'GET' : 'POST';
-        response = await fetch(path, { method, headers, body: JSON.stringify(body), signal: AbortSignal.timeout(PATIENCE_MS) });
+        response = await fetch(path, { method, headers, body: JSON.stringify(body), signal: AbortSignal.timeout(patience_ms) });
         told = await response.json();
     } catch {
         throw new Failed(0, 'This node does not answer.');
     }
     if (told.error) throw new Failed(response.status, told.error.message);
     return told;
+}
+
+/** Saves an answer as a file, once all of it has arrived. A plain link could not send the token. */
+export async function download(path, name) {
+    let response, content;
+    try {
+        response = await fetch(path, { headers: authorization() });
+        content = await (response.ok ? response.blob() : response.json());
+    } catch {
+        throw new Failed(0, 'The download broke off, and nothing was saved.');
+    }
+    if (!response.ok) throw new Failed(response.status, content.error.message);
+    const href = URL.createObjectURL(content);
+    Object.assign(document.createElement('a'), { href, download: name }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
 
 /** Has something done, and says in an element what came of it: `done`, or why not. Returns the outcome; none where nobody could say. */

@@ -116,8 +116,11 @@ export const count = (number, one, many = `${one}s`) => `${grouped(number)} ${Nu
 /** A moment, in the reader's own time zone. */
 export const moment = (ms) => new Date(ms).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 
-/** `A`, `A and B`, `A, B and C`. */
-export const list = (names) => [names.slice(0, -1).join(', '), ...names.slice(-1)].filter(Boolean).join(' and ');
+/** `A`, `A and B`, `A, B and C`. Of more than eight names, most are only counted. */
+export function list(names) {
+    const shown = names.length > 8 ? [...names.slice(0, 5), `${names.length - 5} more`] : names;
+    return [shown.slice(0, -1).join(', '), ...shown.slice(-1)].filter(Boolean).join(' and ');
+}
 
 /** An account as people call it: `alice..A@B` is what site B can spend of alice@A. */
 export function accountText(account) {
@@ -131,10 +134,13 @@ export function entryText(entry) {
     if (entry.state) return `${accountText(entry.account)} is ${entry.state}`;
     const ends = `${accountText(entry.from)} → ${accountText(entry.to)}`;
     if (entry.hold === 0) return `${ends}: a hold ends`;
-    return entry.hold ? `${ends}: ${sum(entry.hold_text, entry)} held` : `${ends} ${sum(entry.amount_text, entry)}`;
+    return entry.hold ? `${ends}: ${sum(entry.hold_text, entry)} held` : `${ends} ${sum(entry.amount_text, entry)}${entry.debt ? ` (${entry.debt})` : ''}`;
 }
 
+/** The account of which `alice..A@B` is a share. */
+export const wholeOf = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, (_, name, home) => (name === home ? home : `${name}@${home}`));
+
 /** The account's page. */
-export const accountLink = (account) => el('a', { href: `#/accounts/${encodeURIComponent(account)}` }, accountText(account));
+export const accountLink = (account) => el('a', { href: `#/accounts/${encodeURIComponent(wholeOf(account))}` }, accountText(account));
 
 export const sleep = (ms) => new Promise((done) => setTimeout(done, ms));

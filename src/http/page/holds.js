@@ -1,50 +1,16 @@
 // The holds of an account, and forms that create, charge and release them.
 
-import { ask, learnClock, newId, order } from './ask.js';
-import { accountLink, certain, digitsOf, el, isolated, moment, released, smallest, sum, typed, unitName } from './dom.js';
+import { ask, order } from './ask.js';
+import { dayOf, startOf } from './days.js';
+import { accountLink, certain, digitsOf, el, isolated, moment, released, smallest, sum, unitName } from './dom.js';
+import { amountField, once } from './forms.js';
+import { mayDebit } from './rights.js';
 
 /** How long money is held unless the reader chooses another day. */
 const USUAL_MS = 7 * 24 * 3600 * 1000;
 
-/** The day after so many milliseconds, as a field for days has it. */
-const day = (ms) => new Date(Date.now() + ms).toLocaleDateString('sv');
-
 /** The last second of a day. It is counted from the next day, because 23:59:59 comes twice if the clocks go back at midnight. */
-function lastSecondOf(day) {
-    const [year, month, date] = day.split('-').map(Number);
-    return new Date(year, month - 1, date + 1).getTime() - 1000;
-}
-
-/** `alice@A`, as grants name it: of what a site can spend, the account; of a node's own, both names. */
-const parts = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, '$1@$2').replace(/^[^@]+$/, '$&@$&').split('@');
-
-/** Whether one of these grants covers the account. */
-export function has(grants, account) {
-    const [name, home] = parts(account);
-    return grants.some((grant) => {
-        const [granted, at] = parts(grant);
-        return (at === '*' || at === home) && (granted.endsWith('*') ? name.startsWith(granted.slice(0, -1)) : name === granted);
-    });
-}
-
-/** Whether the reader may pay out of an account. */
-export const mayDebit = (rights, account) => has(rights.debit, account) && !has(rights.except, account);
-
-/** A field for an amount in the unit of an account. */
-export const amountField = (value, account) => el('label', {}, `Amount${unitName(account) && ` (${unitName(account)})`}`,
-    el('input', { name: 'amount', required: true, autocomplete: 'off', value, ...typed(account) }));
-
-/** Gives each request an id, which it keeps until it is decided: so it is done once, however often it is sent. */
-export function once() {
-    let sent = {};
-    return async (body, send) => {
-        const what = JSON.stringify(body);
-        if (sent.what !== what) sent = { what, id: newId() };
-        const outcome = await send({ id: sent.id, ...body });
-        if (outcome === 'approved' || outcome === 'refused') sent = {};
-        return outcome;
-    };
-}
+const lastSecondOf = (day) => startOf(day, 1) - 1000;
 
 /** The holds of an account, and what looks at them again. */
 export function holdsOf(account, rights) {
@@ -97,8 +63,7 @@ export function holdsOf(account, rights) {
         if (outcome !== 'approved') form.elements.amount.value = amount;
     } },
     el('label', {}, 'For', el('input', { name: 'to', required: true, autocomplete: 'off', autocapitalize: 'none' })), amountField('', account),
-    el('label', {}, 'Until the end of', el('input', { name: 'until', type: 'date', required: true, min: day(0), value: day(USUAL_MS) })),
+    el('label', {}, 'Until the end of', el('input', { name: 'until', type: 'date', required: true, min: dayOf(Date.now()), value: dayOf(Date.now() + USUAL_MS) })),
     el('button', {}, 'Hold'));
-    if (form) ask('/page/now.json').then(({ nodes }) => learnClock(nodes), () => {});
-    return { look, element: el('section', {}, title, list, form && el('details', {}, el('summary', {}, 'Hold money for somebody'), form), said) };
+    return { look, form, element: el('section', {}, said, title, list) };
 }

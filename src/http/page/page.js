@@ -2,21 +2,31 @@
 // place.
 
 import { account } from './account.js';
-import { ask, token } from './ask.js';
+import { accounts } from './accounts.js';
+import { advances } from './advances.js';
+import { ask, learnClock, token } from './ask.js';
 import { countIn, el, put } from './dom.js';
 import { payment } from './payment.js';
+import { payments } from './payments.js';
+import { report } from './report.js';
+import { readsAll } from './rights.js';
+import { today } from './today.js';
 import { tour } from './tour.js';
 import { watch } from './watch.js';
 
-const PAGES = new Map(Object.entries({ '': watch, accounts: account, payments: payment, tour }));
+const PAGES = new Map(Object.entries({ today, accounts, payments, report, advances, watch, tour }));
 
-const demo = 'demo' in document.body.dataset;
+/** The pages of one row of a list. */
+const DETAILS = new Map(Object.entries({ accounts: account, payments: payment }));
+
+const [demo, { site }] = ['demo' in document.body.dataset, document.body.dataset];
 let close = () => {};
 
 async function show() {
     close();
     close = () => {};
-    const [name, ...rest] = location.hash.replace(/^#\/?/, '').split('/');
+    const [, wanted, rest, query] = /^#?\/?([^/?]*)\/?([^?]*)(.*)$/.exec(location.hash);
+    const name = PAGES.has(wanted) ? wanted : demo ? 'watch' : 'today';
     for (const link of document.querySelectorAll('nav a')) {
         const isThis = link.getAttribute('href').replace(/^#\/?/, '') === name;
         if (isThis) link.setAttribute('aria-current', 'page');
@@ -25,13 +35,13 @@ async function show() {
     const root = el('div');
     put(document.getElementById('main'), root);
     document.getElementById('trouble').hidden = true;
-    const page = PAGES.get(name) ?? watch;
+    const page = (rest && DETAILS.get(name)) || PAGES.get(name);
     // The tour needs no rights, and its own bank counts in whole numbers.
     if (page === tour) countIn(null);
     const rights = page === tour ? null : await signedIn(root);
     if (!root.isConnected || (page !== tour && !rights)) return;
     document.title = `${document.querySelector('nav [aria-current]')?.textContent ?? 'Bank'} · PAXOS-Banking`;
-    close = page(root, { rights, demo, rest: decoded(rest.join('/')) }) ?? close;
+    close = page(root, { rights, demo, site, rest: decoded(rest), query: new URLSearchParams(query) }) ?? close;
 }
 
 /** What somebody typed behind # need not be the address of anything. */
@@ -49,6 +59,8 @@ async function signedIn(root) {
     try {
         const rights = await ask('/v1/rights');
         countIn(rights);
+        ask('/page/now.json').then(({ nodes }) => learnClock(nodes), () => {});
+        document.querySelector('nav [href="#/report"]').hidden = !readsAll(rights);
         put(who, rights.client && [`${rights.client} `, el('button', { click: () => { sessionStorage.clear(); show(); } }, 'Sign out')]);
         return rights;
     } catch (error) {
@@ -77,6 +89,7 @@ addEventListener('hashchange', async () => {
     await show();
     // Users of a keyboard or a screen reader continue at the heading.
     const title = document.querySelector('main h1');
+    scrollTo(0, 0);
     if (title) title.tabIndex = -1;
     title?.focus({ preventScroll: true });
 });

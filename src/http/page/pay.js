@@ -2,7 +2,8 @@
 
 import { ask, newId } from './ask.js';
 import { count, el, put, sleep, smallest, sum, unitName } from './dom.js';
-import { amountField } from './holds.js';
+import { amountField } from './forms.js';
+import { refusal } from './refusal.js';
 
 const KEPT = 'paxbank-payment';
 
@@ -26,7 +27,7 @@ export function payForm(names, sites, demo) {
         const { from, to, amount, at } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and makes no payment.
         form.elements.amount.value = '';
-        const paid = await send({ id: newId(), from: from.trim(), to: to.trim(), amount: smallest(amount, from.trim()), unit: unitName(from.trim()), ...(at && { at }) }, way);
+        const paid = await send({ id: newId(), from: from.trim(), to: to.trim(), amount: smallest(amount, from.trim()), unit: unitName(from.trim()), ...(at && { at, alone: true }) }, way);
         if (!paid && !form.elements.amount.value) form.elements.amount.value = amount;
     } },
     field('from', 'From', { list: 'accounts', value: names[0], input: countForPayer }),
@@ -76,15 +77,6 @@ async function look(payment, way) {
 
 function unsure(payment, way, why, what) {
     tell(payment, way, el('li', { class: 'no' }, `${why} `, el('button', { click: () => send(payment, way) }, what)));
-}
-
-/** Says why a payment is refused. Money is named as the cause only if there was too little. */
-function refusal({ from, amount, at }, { code, message = '', spendable_text: has }) {
-    const who = at ? `site ${at}` : 'its home';
-    if (code === 'insufficient_funds') return `Not paid. ${from} has only ${sum(has, from)}.`;
-    if (code !== 'too_late') return `Not paid: ${message}.`;
-    if (has != null && BigInt(has) < BigInt(amount)) return `Not paid: ${who} can spend only ${sum(has, from)} of ${from}, and did not reach the others to ask for more.`;
-    return `Not paid: ${who} did not decide in time. Please pay again.`;
 }
 
 /** Tells what its home decided, and waits for its block. */

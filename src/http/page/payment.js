@@ -1,29 +1,23 @@
 // The page with the outcome of a payment, by its id or its reference, and its refund.
 
 import { ask, timeOf } from './ask.js';
-import { accountLink, count, el, isolated, moment, put, sum } from './dom.js';
+import { accountLink, accountText, count, el, isolated, moment, put, sum } from './dom.js';
+import { isId } from './payments.js';
 import { refundForm } from './refund.js';
 
-export function payment(root, { rest: name, rights }) {
-    const form = el('form', { class: 'ask', role: 'search', submit: (event) => {
-        event.preventDefault();
-        location.hash = `#/payments/${encodeURIComponent(new FormData(form).get('payment').trim())}`;
-    } },
-    el('label', {}, 'Id or reference of a payment', el('input', { name: 'payment', value: name, required: true, autocomplete: 'off' })),
-    el('button', {}, 'Show'));
-    const [found, said] = [el('div', { role: 'status' }), el('p', { role: 'status' })];
-    root.append(el('h1', {}, 'Payments'), form, found, said);
-    if (!name) return;
-    put(found, el('p', {}, 'Asking all nodes…'));
-    const isId = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i.test(name);
-    const search = () => (isId ? ask(`/v1/transfers/${name}`).then((one) => ({ payments: [one, ...(one.others ?? [])], not_heard: [] }))
-        : ask(`/v1/transfers?reference=${encodeURIComponent(name)}`));
-    const withRefund = (one) => card(one, refundForm(one, rights, said, look));
-    const look = () => search().then(({ payments, not_heard: missing }) => put(found,
+export function payment(root, { rest: name, query, rights }) {
+    const [found, said] = [el('div', { role: 'status' }, el('p', {}, 'Asking…')), el('p', { role: 'status' })];
+    root.append(el('h1', {}, 'Payment'), found, said);
+    const search = isId(name) ? ask(`/v1/transfers/${name}?${query}`).then((one) => ({ payments: [one, ...(one.others ?? [])], not_heard: [] }))
+        : ask(`/v1/transfers?reference=${encodeURIComponent(name)}`);
+    const withRefund = (one) => {
+        const shown = card(one, refundForm(one, rights, said, (back) => shown.replaceWith(withRefund({ ...one, refunded_text: String(back) }))));
+        return shown;
+    };
+    search.then(({ payments, not_heard: missing }) => put(found,
         payments.length ? payments.map(withRefund) : el('p', {}, 'No payment with the reference ', isolated(name), ' was found.'),
         missing.length > 0 && el('p', { role: 'alert' }, `Not asked: ${missing.join(', ')}. What was approved there and is not settled may be missing.`)),
-        (error) => put(found, el('p', { role: 'alert' }, error.message)));
-    look();
+    (error) => put(found, el('p', { role: 'alert' }, error.message)));
 }
 
 function card(one, refund) {
@@ -43,7 +37,7 @@ function what(one) {
     if (one.state) return `${one.account} is to be ${one.state}`;
     if (one.hold === 0) return `End of a hold of ${one.from} for ${one.to}`;
     if (one.hold) return `${sum(one.hold_text, one)} of ${one.from} held for ${one.to}`;
-    return one.amount_text ? `${sum(one.amount_text, one)} from ${one.from} to ${one.to}` : `Payment ${one.id}`;
+    return one.amount_text ? `${sum(one.amount_text, one)} from ${accountText(one.from)} to ${accountText(one.to)}` : `Payment ${one.id}`;
 }
 
 function outcome({ from, outcome: told, height, origin, reason, open, hold, state, refunded_text: back, hold_state, charged_text }) {
@@ -53,5 +47,6 @@ function outcome({ from, outcome: told, height, origin, reason, open, hold, stat
     if (told === 'refused') return `Not ${verb}, and never will be under this id: ${reason?.message}.`;
     if (reason?.code === 'not_seen') return 'There is no payment with this id.';
     if (told === 'unknown' || told === 'not_sent') return `Not known: ${reason?.message}.`;
-    return !height ? `${done}. It is in the log of ${origin ?? 'its home'}, and waits for the next block.` : `${done}, and block ${height} has it.${back ? ` ${sum(back, from)} of it came back.` : ''}`;
+    const where = height ? `, and block ${height} has it.` : `. It is in the log of ${origin ?? 'its home'}, and waits for the next block.`;
+    return `${done}${where}${back ? ` ${sum(back, from)} of it came back.` : ''}`;
 }

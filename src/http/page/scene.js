@@ -79,7 +79,7 @@ export class Scene {
         if (drawn === this.#drawn) return;
         this.#drawn = drawn;
         const { nodes, links, blocks, subject } = state;
-        // Fifteen nodes, the maximum, also have enough room.
+        // Fifteen voters, the maximum, also have enough room.
         this.#radius = Math.min(38, 270 / nodes.length);
         nodes.forEach((node, at) => {
             const angle = (2 * Math.PI * at) / nodes.length - Math.PI / 2;

@@ -2,7 +2,7 @@
 // step by step.
 
 import { ask } from './ask.js';
-import { el, put, sum } from './dom.js';
+import { el, sum } from './dom.js';
 import { paxos, recovery } from './rounds.js';
 import { Pace, Scene } from './scene.js';
 
@@ -36,7 +36,8 @@ const STEPS = [
         'C starts again. Its log and its chain are on its disk. It asks the others for the blocks that it missed, checks each one, and takes part again.'] },
     { at: 11, title: 'A customer shops everywhere', quiet: true, text: [
         'A customer of A also shops at B and C. Each site keeps a part of her money, and serves her from that alone, even while it is cut off.',
-        'If a part runs low, the site asks the others for more. What one site has, no other site can spend. So the last ticket is sold once.'] },
+        'If a part runs low, the site asks the others for more. What one site has, no other site can spend. So the last ticket is sold once.',
+        'A site that is cut off can also advance a small sum to a stranger, out of its own float. It collects the debt when its line is back.'] },
     { at: 11, title: 'That is all', quiet: true, text: [
         'A site pays alone while its money lasts. When it is short, a majority of the sites agrees on one block of all payments. Nobody spends what is not there, and all end with the same history.'] },
 ];
@@ -49,7 +50,7 @@ export function tour(root, { rest, demo }) {
     const again = el('button', { hidden: true }, 'Play it again');
     const words = el('section', { class: 'words', tabindex: -1 },
         el('p', { class: 'hint' }, `Step ${number} of ${STEPS.length}`), el('h1', {}, title), text.map((one) => el('p', {}, one)),
-        number === STEPS.length && el('p', {}, el('a', { href: '#/' }, demo ? 'Now try it: pay, switch a site off, cut the network.' : 'See how the nodes of this bank do it.')),
+        number === STEPS.length && el('p', {}, el('a', { href: '#/watch' }, demo ? 'Now try it: pay, switch a site off, cut the network.' : 'See how the nodes of this bank do it.')),
         el('p', { class: 'actions' }, number > 1 && to(number - 1, 'Back', 'back'), number < STEPS.length && to(number + 1, 'Next', 'next'), again));
     root.append(words);
     let open = true;

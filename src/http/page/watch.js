@@ -1,24 +1,24 @@
-// The first page: the present state of the nodes, and each round of Paxos, slowly enough to follow.
+// The first page of a demo: the present state of the nodes, and each round of Paxos, slowly enough to follow.
 
 import { ask, Failed } from './ask.js';
 import { Bank } from './bank.js';
-import { count, el, list, released, sleep } from './dom.js';
+import { count, el, list, put, released, sleep } from './dom.js';
+import { outage } from './outage.js';
 import { letThemPay, payForm } from './pay.js';
+import { readsAll } from './rights.js';
 import { paxos, recovery } from './rounds.js';
 import { Pace, Scene, SHOWN_MAX } from './scene.js';
+import { isCutOff, otherSites, STATES, votersOf } from './sites.js';
 
 const LOOK_MS = 700;
 
-const states = { ready: 'ready', zombie: 'catching up', baby: 'new', stopped: 'stopped', unreachable: 'off' };
-
 /** What a node does, or waits for. */
 function doing(name, node, nodes) {
-    const others = Object.keys(nodes).length;
     if (node.state === 'unreachable') return 'Its accounts pay again when it is back. What is in its log is on its disk.';
-    const missing = Object.keys(nodes).filter((other) => other !== name && !node.peers_up.includes(other));
+    const missing = votersOf(nodes).filter((other) => other !== name && !node.peers_up.includes(other));
     if (node.state === 'stopped') return `It has stopped: ${node.reason}.`;
     if (node.state !== 'ready') return missing.length ? `It waits for ${list(missing)}.` : `It fetches what it missed${node.behind ? `: ${count(node.behind, 'block')}` : ''}.`;
-    if ((others - missing.length) * 2 <= others) return `It hears nothing of ${list(missing)}. It pays as long as its money lasts, and no block is made.`;
+    if (isCutOff(name, nodes)) return `It hears nothing of ${list(missing)}. It pays as long as its money lasts, and no block is made.`;
     if (missing.length) return `It hears nothing of ${list(missing)}.`;
     return node.reason ? `${node.reason}.` : '';
 }
@@ -26,7 +26,7 @@ function doing(name, node, nodes) {
 /** Opens the page in `root`, and returns what closes it. */
 export function watch(root, { rights, demo }) {
     const [bank, scene, pace] = [new Bank(), new Scene(), new Pace()];
-    const readsAll = rights.read.includes('*@*') && !rights.except.length;
+    const others = el('div');
     // `explained` is the last block that was explained, and `subject` the one that is being explained.
     let [open, explained, subject, standing] = [true, null, null, null];
 
@@ -40,13 +40,15 @@ export function watch(root, { rights, demo }) {
         explained ??= bank.height && bank.height - 1;
         await released();
         scene.show(state());
+        put(others, otherSites(bank.nodes));
     };
     const order = (path, body = {}) => async () => {
         if (await troubled(() => ask(path, body))) await look();
     };
 
     const state = () => {
-        const { names } = bank;
+        // Sites without a vote are too many to draw.
+        const names = votersOf(bank.nodes);
         const nodes = names.map((name) => {
             const node = bank.nodes[name];
             const up = node.state !== 'unreachable';
@@ -55,7 +57,7 @@ export function watch(root, { rights, demo }) {
                 ? { id: `power-${name}`, text: `Kill ${name}`, act: order(`/demo/nodes/${name}/kill`) }
                 : { id: `power-${name}`, text: `Bring ${name} back`, act: order(`/demo/nodes/${name}/revive`) }] : [];
             return {
-                name, up, actions, moving, state: states[node.state],
+                name, up, actions, moving, state: STATES[node.state],
                 says: bank.canSpend(name) + doing(name, node, bank.nodes),
                 log: bank.log(name).slice(0, SHOWN_MAX), waiting: node.log ?? 0,
             };
@@ -81,7 +83,7 @@ export function watch(root, { rights, demo }) {
         const { height } = bank;
         const block = bank.blocks.find((one) => one.height === height);
         const phases = paxos(bank.messages, height);
-        if (height <= explained || (readsAll && !block) || !phases.length) return;
+        if (height <= explained || (readsAll(rights) && !block) || !phases.length) return;
         const left = height - explained - 1;
         sampled.textContent = left > 0 ? `${count(left, 'block')} before this one ${left === 1 ? 'is' : 'are'} not replayed: there were too many.` : '';
         [explained, subject] = [height, block];
@@ -108,7 +110,7 @@ export function watch(root, { rights, demo }) {
                 'From time to time, or when money is short, the nodes agree on one block of all payments. ',
                 el('a', { href: '#/tour' }, 'Take the tour'), demo ? ', or pay, kill a node and cut a line: no money is lost.' : '.'),
             el('div', { class: 'watch' }, scene.stage, scene.talk),
-            scene.homes, ...(rights.debit.length ? [payForm(payers(rights, bank.names), bank.names, demo)] : []), ...(readsAll ? [scene.chain] : []));
+            ...(demo ? [outage()] : []), scene.homes, others, ...(rights.debit.length ? [payForm(payers(rights, bank.names), bank.names, demo)] : []), ...(readsAll(rights) ? [scene.chain] : []));
         again(LOOK_MS, look);
         again(100, explain);
     })();

@@ -1,0 +1,45 @@
+// @ts-check
+// The list of accounts.
+
+import { newCardForm } from './counter.js';
+import { accountLink, el, sum } from './dom.js';
+import { choice, drawer, field, valuesOf } from './forms.js';
+import { badge, pagedList, readPage, table } from './list.js';
+import { nameAndHome } from './rights.js';
+
+/** @type {Column<ListedAccount>[]} */
+const COLUMNS = [
+    { head: 'Account', role: 'title', cell: ({ account, state }) => [accountLink(account), state !== 'open' && badge(state, 'bad')] },
+    { head: 'Held', role: 'figure', cell: ({ account, held_text: held }) => held !== '0' && sum(held, account) },
+    { head: 'Balance', role: 'sum', cell: ({ account, total_text: total }) => sum(total, account) },
+];
+
+/** @type {(values: Record<string, string>) => Record<string, string>} */
+const parameters = ({ search, state }) => ({ ...(search && { contains: search }), ...(state && { state }) });
+
+/**
+ * @param {HTMLElement} root
+ * @param {Visit} visit
+ */
+export function accounts(root, visit) {
+    const { rights, query, site } = visit;
+    const { form, element } = pagedList({
+        query,
+        filters: [field('Search', 'search', { type: 'search', placeholder: 'Part of a name' }),
+            choice('State', 'state', { '': 'all', open: 'open', frozen: 'frozen', closed: 'closed' })],
+        read: (values, position) => readPage('accounts', parameters(values), position),
+        show: (/** @type {ListedAccount[]} */ rows) => table(COLUMNS, rows),
+        empty: ({ search }) => ['No account was found.',
+            search && [' A new one is listed once it is settled: try ', accountLink(search.includes('@') ? search : `${search}@${site}`), '.']].flat(),
+        csv: { name: 'accounts', parameters: async (values) => parameters(values) },
+    });
+    // A scanner types a card's number and Enter.
+    form.addEventListener('submit', async () => {
+        const { search } = valuesOf(form);
+        /** @type {Page<ListedAccount>} */
+        const { rows } = await readPage('accounts', { prefix: search.split('@')[0] }, {}, 1000).catch(() => ({ rows: [], next: null }));
+        const exact = rows.filter(({ account }) => account === search || nameAndHome(account)[0] === search);
+        if (exact.length === 1 && form.isConnected) location.hash = `#/accounts/${encodeURIComponent(exact[0].account)}`;
+    });
+    root.append(el('h1', {}, 'Accounts'), drawer({ 'New card': rights.open.length > 0 && (() => newCardForm(visit)) }), element);
+}

@@ -1,0 +1,74 @@
+// @ts-check
+// Open advances: who owes the float of a site what.
+
+import { ask } from './ask.js';
+import { accountLink, count, el, put, sum } from './dom.js';
+import { choice } from './forms.js';
+import { pagedList, readPage, ROWS, table, tile } from './list.js';
+
+/** @type {(float: string, parameters: Record<string, string>) => Promise<Debts>} */
+const debtsTo = (float, parameters) => ask(`/v1/accounts/${encodeURIComponent(float)}/debts?${new URLSearchParams({ ...parameters, within_ms: '4000' })}`);
+
+/**
+ * Returns the floats that the reader may read, first those of this site. A site that does not answer cannot name its
+ * floats, so accounts with the usual name count, too.
+ * @param {string} site
+ */
+export async function findFloats(site) {
+    /** @type {[{ nodes: Record<string, NodeStatus> }, Page<ListedAccount>]} */
+    const [{ nodes }, { rows }] = await Promise.all([ask('/v1/status'), readPage('accounts', { prefix: 'float' }, {}, 200)]);
+    const all = [...Object.values(nodes).flatMap((node) => node.floats ?? []).map((one) => one.float),
+        ...rows.map((one) => one.account).filter((account) => account.startsWith('float@'))];
+    const own = all.filter((float) => float.endsWith(`@${site}`));
+    return { own: [...new Set(own)], all: [...new Set([...own, ...all])] };
+}
+
+/**
+ * Returns a tile for each float whose debts can be read now.
+ * @param {string[]} floats
+ */
+export async function openAdvances(floats) {
+    const answers = await Promise.allSettled(floats.map((float) => debtsTo(float, { count: '1' })));
+    return answers.filter((answer) => answer.status === 'fulfilled').map(({ value: { float, owed_text: owed, debtors } }) => tile('Open advances', sum(owed, float),
+        el('a', { href: `#/advances?${new URLSearchParams({ float })}` }, count(debtors, 'customer'))));
+}
+
+/** @type {Column<Debts['debts'][number]>[]} */
+const COLUMNS = [
+    { head: 'Customer', role: 'title', cell: ({ account }) => accountLink(account) },
+    { head: 'Owes', role: 'sum', cell: ({ account, amount_text: amount }) => sum(amount, account) },
+];
+
+/** @type {(floats: string[], query: URLSearchParams) => HTMLElement} */
+function debtList(floats, query) {
+    const totals = el('div', { class: 'tiles' });
+    const { form, element } = pagedList({
+        query,
+        filters: [choice('Float', 'float', Object.fromEntries(floats.map((float) => [float, float])))],
+        read: async ({ float }, position) => {
+            put(totals);
+            const told = await debtsTo(float, { ...position, count: String(ROWS) });
+            put(totals, tile('Open advances', sum(told.owed_text, float), count(told.debtors, 'customer')),
+                tile('Left in the float', sum(told.balance_text, float), told.limit_text && `up to ${sum(told.limit_text, float)} for each customer`));
+            const warning = told.as_of == null ? undefined : `The site of ${float} did not answer. These are the debts as of block ${told.as_of}.`;
+            return { rows: told.debts, next: told.next ? { after: told.next } : null, warning };
+        },
+        show: (rows) => table(COLUMNS, rows),
+        empty: ({ float }) => `Nobody owes ${float} anything.`,
+    });
+    form.after(totals);
+    return element;
+}
+
+/**
+ * @param {HTMLElement} root
+ * @param {Visit} visit
+ */
+export function advances(root, { query, site }) {
+    root.append(el('h1', {}, 'Advances'), el('p', { class: 'hint' },
+        'A site that is cut off advances what a customer has at other sites, out of its float. It collects the debt by itself when the line is back.'));
+    findFloats(site).then(({ all: floats }) => {
+        root.append(floats.length ? debtList(floats, query)
+            : el('p', { class: 'empty' }, 'There is no float that you may read. An operator gives a node one with ', el('code', {}, `--advance float@${site}=20.00`), '.'));
+    }, (error) => root.append(el('p', { role: 'alert' }, error.message)));
+}

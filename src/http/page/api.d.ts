@@ -1,0 +1,102 @@
+// The parts of the node's answers that the page reads, for the type checker. /openapi.json describes them.
+// Amounts are digits of the unit's smallest part.
+
+interface Unit { name: string; decimals: number }
+
+interface Rights {
+    read: string[];
+    debit: string[];
+    open: string[];
+    except: string[];
+    freeze: boolean;
+    freeze_accounts: string[];
+}
+
+/** The arguments of each page. */
+interface Visit {
+    rights: Rights;
+    demo: boolean;
+    /** The node that serves the page. */
+    site: string;
+    /** The address after the page's name, and its parameters. */
+    rest: string;
+    query: URLSearchParams;
+}
+
+interface NodeStatus {
+    state: string;
+    height?: number;
+    log?: number;
+    behind?: number;
+    peers_up?: string[];
+    voters?: string[];
+    floats?: { float: string }[];
+    reason?: string;
+}
+
+interface Reason {
+    code?: string;
+    message?: string;
+    spendable_text?: string;
+    total_text?: string;
+    not_heard?: string[];
+}
+
+interface Outcome {
+    id: string;
+    outcome: string;
+    height?: number;
+    reason?: Reason;
+    amount_text?: string;
+    paid_before?: string;
+    refunded_text?: string;
+    not_heard?: string[];
+    out_of_reach_text?: string;
+    out_of_reach_at?: string[];
+}
+
+interface ListedAccount { account: string; state: string; total_text: string; held_text: string }
+
+interface ListedPayment {
+    id: string;
+    from: string;
+    to: string;
+    at?: string;
+    amount_text: string;
+    unit?: Unit;
+    height: number;
+    time_ms: number;
+    unsettled?: boolean;
+    reference?: string;
+    note?: string;
+    refund_of?: string;
+    refunded_text?: string;
+}
+
+interface ReportLine {
+    account?: string;
+    site?: string;
+    unit?: Unit;
+    before_text: string;
+    credits_text: string;
+    debits_text: string;
+    advances_text?: string;
+    after_text: string;
+}
+
+interface Debts {
+    float: string;
+    balance_text: string;
+    owed_text: string;
+    limit_text?: string;
+    debtors: number;
+    as_of?: number;
+    debts: { account: string; amount_text: string }[];
+    next: string | null;
+}
+
+/** One page of a list. `next` has the parameters that lead to the following one. */
+interface Page<Row> { rows: Row[]; next: Record<string, string> | null; warning?: string }
+
+/** A column of a table. On a phone, `title` and `sum` are the first line of a row, and the others follow below. */
+interface Column<Row> { head: string; role?: 'title' | 'sum' | 'figure'; cell: (row: Row) => unknown }

@@ -1,0 +1,138 @@
+// @ts-check
+// The work at a shop's counter: a sale, a new card, a top-up, a pay-out, and a card that was lost.
+
+import { Failed } from './ask.js';
+import { accountLink, el, list, smallest, sum, typed, unitName } from './dom.js';
+import { accountField, accountOf, amountField, field, taskForm } from './forms.js';
+import { nameAndHome } from './rights.js';
+
+/** @typedef {import('./forms.js').Step} Step */
+
+const PAY = '/v1/transfers?within_ms=6000';
+
+/** The accounts of the shop, which this browser remembers: `sales` takes payments, and `cash` loads and pays out cards. */
+export const shop = {
+    /** @param {'sales' | 'cash'} role */
+    get: (role) => localStorage.getItem(`paxbank-${role}`) ?? '',
+    /** @type {(role: 'sales' | 'cash', account: string) => void} */
+    set: (role, account) => localStorage.setItem(`paxbank-${role}`, account),
+};
+
+/** @type {(label: string, role: 'sales' | 'cash', attributes?: object) => HTMLElement[]} */
+const shopField = (label, role, attributes) => accountField(label, 'shop', { value: shop.get(role), 'data-keep': true, ...attributes });
+
+/**
+ * Returns the field for the shop's account, and one for an amount that follows the unit of that account.
+ * @type {(label: string, role: 'sales' | 'cash', isRequired?: boolean) => HTMLElement[]}
+ */
+function moneyFields(label, role, isRequired = true) {
+    const amount = amountField('', shop.get(role));
+    const input = /** @type {HTMLInputElement} */ (amount.control);
+    input.required = isRequired;
+    const change = (/** @type {{ target: HTMLInputElement }} */ { target }) => {
+        const account = target.value.trim();
+        amount.firstChild?.replaceWith(amountField('', account).firstChild ?? '');
+        for (const [name, value] of Object.entries(typed(account))) input.setAttribute(name, value);
+    };
+    return [amount, ...shopField(label, role, { change, required: isRequired })];
+}
+
+/**
+ * Returns a typed amount for a request. The node rejects it if the payer counts in another unit than the field named.
+ * @type {(text: string, account: string) => { amount: string, unit: string }}
+ */
+const money = (text, account) => ({ amount: smallest(text, account), unit: unitName(account) });
+
+/** @param {Visit} visit */
+export const saleForm = ({ site }) => taskForm('Charge the card',
+    [accountField('Card', 'card'), moneyFields('Paid to', 'sales'), field('Order number (optional)', 'order', { maxlength: 64 })],
+    async ({ card, amount, shop: payee, order }, step) => {
+        const [from, to] = await Promise.all([accountOf(card, site), accountOf(payee, site)]);
+        const sale = { from, to, ...money(amount, payee), at: site, alone: true, reference: order };
+        const { paid_before: before, refunded_text: back } = await step(PAY, sale);
+        shop.set('sales', to);
+        if (!before) return [accountLink(from), ` has paid ${sum(sale.amount, from)}.`];
+        return `This order was paid before, and nothing was charged now.${back ? ` ${sum(back, from)} of it was given back.` : ''}`;
+    });
+
+/**
+ * Loads a card. Out of an account of this site, that works while the site is cut off, and the card can pay here at once.
+ * @type {(card: string, values: Record<string, string>, site: string, step: Step) => Promise<string>}
+ */
+async function load(card, { amount, shop: payer }, site, step) {
+    const from = await accountOf(payer, site);
+    const topUp = { from, to: card, ...money(amount, payer), note: 'top-up', ...(nameAndHome(from)[1] === site && { at: site, to_at: site, alone: true }) };
+    await step(PAY, topUp);
+    shop.set('cash', from);
+    return sum(topUp.amount, card);
+}
+
+/**
+ * Returns the account of a new card: one of this site, unless the name has another one.
+ * @type {(name: string, site: string) => string}
+ */
+const newAccount = (name, site) => (name.includes('@') ? name : `${name}@${site}`);
+
+/** Waits for no block, because a site that is cut off gets none. */
+const OPEN = '/v1/accounts?wait=local&within_ms=6000';
+
+/**
+ * Returns a function that puts the steps which are done before the message of a failure, and throws it on.
+ * @param {string} done
+ */
+const after = (done) => (/** @type {Failed} */ error) => {
+    throw error instanceof Failed ? new Failed(error.status, `${done} ${error.message}`) : error;
+};
+
+/** @param {Visit} visit */
+export const newCardForm = ({ site, rights }) => taskForm('Open the card',
+    [field('Number or name', 'card', { required: true, placeholder: 'card-1001' }), rights.debit.length > 0 && moneyFields('Paid from', 'cash', false)],
+    async (values, step) => {
+        if (values.amount && !values.shop) throw new Failed(400, 'Please name the account that the money is paid from.');
+        const card = newAccount(values.card, site);
+        await step(OPEN, { account: card });
+        const loaded = values.amount && await load(card, values, site, step).catch(after(`${card} is open.`));
+        return [accountLink(card), loaded ? ` is open, and has ${loaded}.` : ' is open.'];
+    });
+
+/** @type {(card: string, visit: Visit) => HTMLElement} */
+export const topUpForm = (card, { site }) => taskForm('Load the card', moneyFields('Paid from', 'cash'),
+    async (values, step) => `${await load(card, values, site, step)} is loaded.`);
+
+/**
+ * Returns a sentence about the money that stays on a card because its site did not answer.
+ * @type {(outcome: Outcome, card: string) => string}
+ */
+const leftBehind = ({ out_of_reach_text: left, out_of_reach_at: sites = [] }, card) => (left
+    ? ` ${sum(left, card)} stays on ${card}, because ${list(sites)} did not answer. Repeat this later for the rest.` : '');
+
+/** @type {(card: string, visit: Visit) => HTMLElement} */
+export function payOutForm(card, { site }) {
+    // A second click pays nothing, and must not hide what the first one has paid.
+    let before = '';
+    return el('div', {},
+        el('p', { class: 'hint' }, 'All money of the card goes back to the shop, and you hand it out. Held money stays.'),
+        taskForm('Pay out everything', shopField('Paid to', 'cash'), async ({ shop: payee }, step) => {
+            const to = await accountOf(payee, site);
+            const paid = await step(PAY, { from: card, to, all: true, at: site, alone: true, note: 'pay-out' });
+            shop.set('cash', to);
+            if (paid.amount_text === '0') return `${before ? `${before} was paid out before. ` : ''}Nothing was paid out now.${leftBehind(paid, card)}`;
+            before = sum(paid.amount_text, card);
+            return `Hand out ${before}.${leftBehind(paid, card)}`;
+        }));
+}
+
+/** @type {(card: string, visit: Visit) => HTMLElement} */
+export const replaceForm = (card, { site }) => el('div', {},
+    el('p', { class: 'hint' }, 'This freezes the card, opens a new one, and moves the money there. The lost card stays frozen.'),
+    taskForm('Freeze and replace', [field('Number or name of the new card', 'card', { required: true })], async ({ card: name }, step) => {
+        const to = newAccount(name, site);
+        await step(`/v1/accounts/${encodeURIComponent(card)}/state?wait=local&within_ms=4000`, { state: 'frozen' });
+        await step(OPEN, { account: to }).catch((error) => {
+            // A typing error must not give the money to another customer.
+            if (error.code !== 'account_exists' || !confirm(`${to} exists already. Move the money into it all the same?`)) after(`${card} is frozen.`)(error);
+        });
+        const moved = await step(PAY, { from: card, to, all: true, at: site, alone: true, note: 'replaces a lost card' })
+            .catch(after(`${card} is frozen, and ${to} is open.`));
+        return [accountLink(to), ` replaces this card, and got ${sum(moved.amount_text, card)}.${leftBehind(moved, card)}`];
+    }));

@@ -1,0 +1,29 @@
+// @ts-check
+// Days in the reader's time zone, written as in a field for dates: 2026-11-30.
+
+/** @param {number} ms */
+export const dayOf = (ms) => new Date(ms).toLocaleDateString('sv');
+
+/**
+ * Returns the first millisecond of a day, or of the day that comes `later` days after it. Not every day has 24 hours.
+ * @param {string} day
+ */
+export function startOf(day, later = 0) {
+    const [year, month, date] = day.split('-').map(Number);
+    return new Date(year, month - 1, date + later).getTime();
+}
+
+/**
+ * Returns the parameters of a period that includes both days. An empty day leaves that end open.
+ * @type {(first?: string, last?: string) => Record<string, string>}
+ */
+export const period = (first, last) => ({
+    ...(first && { from_ms: String(Math.max(0, startOf(first))) }),
+    ...(last && { to_ms: String(Math.max(0, startOf(last, 1))) }),
+});
+
+/**
+ * Returns a short text for a moment: only the time if it is today.
+ * @param {number} ms
+ */
+export const when = (ms) => new Date(ms).toLocaleString(undefined, { timeStyle: 'short', ...(dayOf(ms) !== dayOf(Date.now()) && { dateStyle: 'medium' }) });

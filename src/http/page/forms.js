@@ -1,0 +1,155 @@
+// @ts-check
+// Fields, and forms that change the bank.
+
+import { ask, Failed, newId } from './ask.js';
+import { el, list, put, typed, unitName } from './dom.js';
+import { refusal } from './refusal.js';
+import { nameAndHome } from './rights.js';
+
+/** @type {(label: string, name: string, attributes?: object) => HTMLLabelElement} */
+export const field = (label, name, attributes = {}) => el('label', {}, label,
+    el('input', { name, autocomplete: 'off', autocapitalize: 'none', spellcheck: 'false', ...attributes }));
+
+/** @type {(label: string, name: string, options: Record<string, string>) => HTMLLabelElement} */
+export const choice = (label, name, options) => el('label', {}, label,
+    el('select', { name }, Object.entries(options).map(([value, text]) => el('option', { value }, text))));
+
+/**
+ * Returns a field for an amount in the unit of an account.
+ * @type {(value: string, account: string) => HTMLLabelElement}
+ */
+export const amountField = (value, account) => field(`Amount${unitName(account) && ` (${unitName(account)})`}`, 'amount', { required: true, value, ...typed(account) });
+
+/** @type {(prefix: string, count: number) => Promise<string[]>} */
+async function accountsWith(prefix, count) {
+    const { accounts } = await ask(`/v1/accounts?${new URLSearchParams({ prefix, count: String(count), within_ms: '4000' })}`);
+    return accounts.map((/** @type {ListedAccount} */ one) => one.account);
+}
+
+/**
+ * Returns a field for an account, which suggests names while the reader types.
+ * @type {(label: string, name: string, attributes?: object) => HTMLElement[]}
+ */
+export function accountField(label, name, attributes = {}) {
+    const suggestions = el('datalist', { id: `accounts-${newId()}` });
+    let timer = 0;
+    const input = (/** @type {{ target: HTMLInputElement }} */ { target }) => {
+        clearTimeout(timer);
+        timer = setTimeout(async () => {
+            const names = await accountsWith(target.value.trim().split('@')[0], 8).catch(() => []);
+            put(suggestions, names.map((value) => el('option', { value })));
+        }, 200);
+    };
+    return [field(label, name, { list: suggestions.id, required: true, input, ...attributes }), suggestions];
+}
+
+/**
+ * Returns the account that a text means. A card's number is enough if only one site has that name. An unknown name is
+ * one of this site, which may have opened it a moment ago.
+ * @param {string} text
+ * @param {string} site
+ */
+export async function accountOf(text, site) {
+    if (text.includes('@')) return text;
+    const found = (await accountsWith(text, 1000)).filter((account) => nameAndHome(account)[0] === text);
+    if (found.length > 1) throw new Failed(400, `${text} could be ${list(found)}. Please write which one.`);
+    return found[0] ?? `${text}@${site}`;
+}
+
+/** Gives each request an id, which it keeps until it is decided: so it is done once, however often it is sent. */
+export function once() {
+    let sent = { what: '', id: '' };
+    /** @type {(body: object, send: (body: object) => Promise<string | undefined>) => Promise<string | undefined>} */
+    return async (body, send) => {
+        const what = JSON.stringify(body);
+        if (sent.what !== what) sent = { what, id: newId() };
+        const outcome = await send({ id: sent.id, ...body });
+        if (outcome === 'approved' || outcome === 'refused') sent = { what: '', id: '' };
+        return outcome;
+    };
+}
+
+/** @typedef {(path: string, body: Record<string, unknown>) => Promise<Outcome>} Step */
+
+/**
+ * The requests of one task, such as opening a card and loading it. If the task fails midway and is repeated, each
+ * request keeps its id unless it was refused, so nothing is done twice.
+ */
+class Task {
+    /** @type {Map<string, string>} */
+    #ids = new Map();
+
+    /**
+     * Sends a request, and throws unless it is approved.
+     * @type {Step}
+     */
+    step = async (path, body) => {
+        const key = JSON.stringify([path, body]);
+        const id = this.#ids.get(key) ?? newId();
+        this.#ids.set(key, id);
+        const unsure = 'It may be done already. Press the button again: nothing is done twice.';
+        /** @type {Outcome} */
+        const told = await ask(path, { id, ...body }).catch((error) => {
+            throw error.status === 0 ? new Failed(0, `No answer came. ${unsure}`) : error;
+        });
+        if (told.outcome === 'approved') return told;
+        if (told.outcome === 'unknown') throw new Failed(504, `The outcome is not known yet. ${unsure}`);
+        this.#ids.delete(key);
+        const isPayment = typeof body.from === 'string';
+        throw new Failed(409, isPayment ? refusal(/** @type {{ from: string }} */ (body), told.reason) : `Refused: ${told.reason?.message}.`, told.reason?.code);
+    };
+}
+
+/**
+ * Returns a form that runs a task, one at a time, and shows its result or its failure. Amounts, cards and order numbers
+ * are cleared after a success, so that a second click does nothing.
+ * @param {string} button
+ * @param {unknown[]} fields
+ * @param {(values: Record<string, string>, step: Step) => Promise<unknown>} run
+ */
+export function taskForm(button, fields, run) {
+    const said = el('p', { class: 'said', role: 'status' });
+    let [task, isBusy] = [new Task(), false];
+    const form = el('form', { class: 'task', submit: async (/** @type {Event} */ event) => {
+        event.preventDefault();
+        if (isBusy) return;
+        isBusy = true;
+        said.className = 'said';
+        put(said, 'One moment…');
+        try {
+            put(said, await run(valuesOf(form), task.step));
+            said.className = 'said yes';
+            task = new Task();
+            for (const input of form.querySelectorAll('input:not([data-keep])')) input.value = '';
+        } catch (error) {
+            if (!(error instanceof Failed)) throw error;
+            put(said, error.message);
+            said.className = 'said no';
+        } finally {
+            isBusy = false;
+        }
+    } }, fields.flat(), el('button', { class: 'main' }, button));
+    return el('div', {}, form, said);
+}
+
+/** @type {(form: HTMLFormElement) => Record<string, string>} */
+export const valuesOf = (form) => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value).trim()]));
+
+/**
+ * Returns a row of buttons, each of which shows its form below. A form keeps its state while another one is shown.
+ * @param {Record<string, false | (() => HTMLElement)>} forms
+ */
+export function drawer(forms) {
+    const panel = el('div', { class: 'panel', hidden: true });
+    const buttons = Object.entries(forms).flatMap(([text, make]) => {
+        /** @type {HTMLElement | undefined} */
+        let form;
+        return !make ? [] : el('button', { 'aria-expanded': 'false', click: (/** @type {{ target: HTMLElement }} */ { target }) => {
+            panel.hidden = target.ariaExpanded === 'true';
+            for (const button of buttons) button.ariaExpanded = String(button === target && !panel.hidden);
+            panel.replaceChildren(form ??= make());
+            panel.querySelector('input')?.focus();
+        } }, text);
+    });
+    return el('div', { class: 'drawer', hidden: !buttons.length }, el('p', { class: 'actions' }, buttons), panel);
+}

@@ -1,0 +1,156 @@
+// @ts-check
+// Tables with filters, pages and a download.
+
+import { ask, download } from './ask.js';
+import { el, grouped, put } from './dom.js';
+import { valuesOf } from './forms.js';
+
+/** Number of rows on a page. */
+export const ROWS = 25;
+
+/** Pause in typing after which a list is read again. */
+const TYPING_MS = 250;
+
+/**
+ * @template Row
+ * @param {Column<Row>[]} columns
+ * @param {Row[]} rows
+ */
+export const table = (columns, rows) => el('table', { class: 'list' },
+    el('thead', {}, el('tr', {}, columns.map(({ head, role }) => el('th', { scope: 'col', class: role }, head)))),
+    el('tbody', {}, rows.map((row) => el('tr', {}, columns.map(({ head, role, cell }) => el('td', { class: role, 'data-head': head }, cell(row)))))));
+
+/** @type {(text: string, kind?: string) => HTMLElement} */
+export const badge = (text, kind = '') => el('span', { class: `badge ${kind}` }, text);
+
+/** @type {(title: string, figure: string, detail?: unknown) => HTMLElement} */
+export const tile = (title, figure, detail) => el('div', { class: 'tile' }, el('h2', {}, title),
+    el('strong', {}, figure.replaceAll('\u00a0', ' ')), el('small', {}, detail));
+
+/**
+ * Reads one page of `/v1/accounts` or `/v1/payments`. A node may send fewer rows than there are, so it is asked again.
+ * @template Row
+ * @param {'accounts' | 'payments'} name
+ * @param {Record<string, string>} parameters
+ * @param {Record<string, string>} position
+ * @returns {Promise<Page<Row>>}
+ */
+export async function readPage(name, parameters, position, count = ROWS) {
+    /** @type {Page<Row>} */
+    const page = { rows: [], next: position };
+    while (page.next && page.rows.length < count) {
+        const told = await ask(`/v1/${name}?${new URLSearchParams({ ...parameters, ...page.next, count: String(count - page.rows.length) })}`);
+        page.rows.push(...told[name]);
+        page.next = told.next && (name === 'accounts' ? { after: told.next, seen: told.height } : { before: told.next });
+        page.warning = told.incomplete?.message;
+    }
+    return page;
+}
+
+/**
+ * Returns one page of rows that are all in memory.
+ * @template Row
+ * @param {Row[]} rows
+ * @param {Record<string, string>} position
+ * @returns {Page<Row>}
+ */
+export function slice(rows, { skip = '0' }) {
+    const end = Number(skip) + ROWS;
+    return { rows: rows.slice(Number(skip), end), next: end < rows.length ? { skip: String(end) } : null };
+}
+
+/**
+ * Returns the form with the filters of a list. The address keeps their values, for a reload and for the way back.
+ * @type {(fields: unknown[], query: URLSearchParams, changed: () => void) => HTMLFormElement}
+ */
+function filterForm(fields, query, changed) {
+    let timer = 0;
+    const apply = () => {
+        clearTimeout(timer);
+        if (!form.isConnected || !form.checkValidity()) return;
+        const chosen = new URLSearchParams(Object.entries(valuesOf(form)).filter(([, value]) => value));
+        history.replaceState(null, '', `${location.hash.split('?')[0]}${String(chosen) && `?${chosen}`}`);
+        changed();
+    };
+    const form = el('form', { class: 'filters', role: 'search',
+        input: () => {
+            clearTimeout(timer);
+            timer = setTimeout(apply, TYPING_MS);
+        },
+        submit: (/** @type {Event} */ event) => {
+            event.preventDefault();
+            apply();
+        } }, fields.flat(), el('button', { hidden: true }, 'Search'));
+    for (const input of form.querySelectorAll('input, select')) {
+        if (!query.has(input.name)) continue;
+        input.value = query.get(input.name);
+        input.closest('details')?.setAttribute('open', '');
+    }
+    return form;
+}
+
+/**
+ * Downloads a list in the form that a spreadsheet in the reader's language opens.
+ * @type {(name: string, parameters: Record<string, string>) => Promise<void>}
+ */
+function saveCsv(name, parameters) {
+    const dialect = (1.5).toLocaleString().includes(',') ? 'excel-semicolon' : 'excel';
+    return download(`/v1/${name}.csv?${new URLSearchParams({ ...parameters, for: dialect })}`, `${name}.csv`);
+}
+
+/**
+ * Returns a list with filters and pages.
+ * @template Row
+ * @param {object} list
+ * @param {unknown[]} list.filters Fields, which begin with their values in `query`.
+ * @param {URLSearchParams} list.query
+ * @param {(values: Record<string, string>, position: Record<string, string>) => Promise<Page<Row>>} list.read
+ * @param {(rows: Row[]) => unknown} list.show
+ * @param {(values: Record<string, string>) => unknown} list.empty Returns the text for a list without rows.
+ * @param {{ name: string, parameters: (values: Record<string, string>) => Promise<Record<string, string>> }} [list.csv]
+ */
+export function pagedList({ filters, query, read, show, empty, csv }) {
+    const [rows, warning, place] = [el('div', { class: 'rows' }), el('p', { class: 'notice', hidden: true }), el('span', { role: 'status' })];
+    /** @type {Record<string, string>[]} The position of each page up to the one that follows. */
+    const positions = [{}];
+    let [number, turns] = [0, 0];
+    const turn = async (/** @type {number} */ to) => {
+        const mine = (turns += 1);
+        const values = valuesOf(form);
+        rows.ariaBusy = 'true';
+        const page = await read(values, positions[to]).catch((/** @type {Error} */ error) => error);
+        // An answer to earlier filters may arrive after a later one.
+        if (mine !== turns) return;
+        rows.ariaBusy = 'false';
+        number = to;
+        previous.disabled = to === 0;
+        if (page instanceof Error) {
+            next.disabled = true;
+            put(place);
+            put(rows, el('p', { role: 'alert' }, page.message));
+            return;
+        }
+        positions[to + 1] = page.next ?? {};
+        next.disabled = !page.next;
+        for (const part of [previous, place, next]) part.hidden = to === 0 && !page.next;
+        put(place, page.rows.length > 0 && `${grouped(to * ROWS + 1)} to ${grouped(to * ROWS + page.rows.length)}`);
+        put(rows, page.rows.length ? show(page.rows) : el('p', { class: 'empty' }, empty(values)));
+        put(warning, page.warning);
+        warning.hidden = !page.warning;
+        if (rows.getBoundingClientRect().top < 0) rows.scrollIntoView();
+    };
+    const form = filterForm(filters, query, () => turn(0));
+    const previous = el('button', { disabled: true, click: () => turn(number - 1) }, 'Previous');
+    const next = el('button', { disabled: true, click: () => turn(number + 1) }, 'Next');
+    const failure = el('p', { role: 'alert', hidden: true });
+    const save = csv && el('button', { click: async () => {
+        [save.disabled, failure.hidden] = [true, true];
+        await csv.parameters(valuesOf(form)).then((parameters) => saveCsv(csv.name, parameters)).catch((error) => {
+            put(failure, error.message);
+            failure.hidden = false;
+        });
+        save.disabled = false;
+    } }, 'Download CSV');
+    turn(0);
+    return { form, element: el('section', {}, form, warning, rows, el('p', { class: 'pager' }, previous, place, next, save), failure) };
+}

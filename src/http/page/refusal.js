@@ -1,0 +1,21 @@
+// @ts-check
+// Explains refusals. A site that cannot reach the others never says that an account is empty.
+
+import { list, sum } from './dom.js';
+
+/**
+ * Returns the reason why a payment is refused. Money is named as the cause only if there was too little.
+ * @param {{ from: string, amount?: string, at?: string }} payment
+ * @param {Reason} reason
+ */
+export function refusal({ from, amount = '0', at }, { code, message = '', spendable_text: here, total_text: total, not_heard: silent = [] } = {}) {
+    const who = at ? `site ${at}` : 'its home';
+    if (code === 'cut_off') {
+        const rest = BigInt(total ?? 0) < BigInt(amount) ? 'Newer top-ups are unknown here.' : `Only ${sum(here, from)} of that is here, and the rest cannot be advanced.`;
+        return `Not paid: ${who} cannot reach ${list(silent) || 'the other sites'}. The account had ${sum(total, from)} at all sites when it was last heard of. ${rest}`;
+    }
+    if (code === 'insufficient_funds' && !silent.length) return `Not paid. ${from} can spend only ${sum(here, from)}.`;
+    if (code !== 'too_late' && code !== 'insufficient_funds') return `Not paid: ${message}.`;
+    if (here != null && BigInt(here) < BigInt(amount)) return `Not paid: ${who} can spend only ${sum(here, from)} of ${from}, and did not reach the others to ask for more.`;
+    return `Not paid: ${who} did not decide in time. Please pay again.`;
+}

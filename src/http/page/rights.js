@@ -1,0 +1,28 @@
+// @ts-check
+// The rights of the reader. The page offers only what the node would allow.
+
+/**
+ * Returns the name and the home of an account. A site's share counts as its account.
+ * @param {string} account
+ */
+export const nameAndHome = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, '$1@$2').replace(/^[^@]+$/, '$&@$&').split('@');
+
+/**
+ * Returns true if one of the patterns covers the account.
+ * @param {string[]} patterns
+ * @param {string} account
+ */
+function covers(patterns, account) {
+    const [name, home] = nameAndHome(account);
+    return patterns.map(nameAndHome).some(([granted, at]) => (at === '*' || at === home)
+        && (granted.endsWith('*') ? name.startsWith(granted.slice(0, -1)) : name === granted));
+}
+
+/** @type {(rights: Rights, account: string) => boolean} */
+export const mayDebit = (rights, account) => covers(rights.debit, account) && !covers(rights.except, account);
+
+/** @type {(rights: Rights, account: string) => boolean} */
+export const mayFreeze = (rights, account) => rights.freeze || (covers(rights.freeze_accounts, account) && !covers(rights.except, account));
+
+/** @param {Rights} rights */
+export const readsAll = (rights) => rights.read.includes('*@*') && !rights.except.length;

@@ -1,0 +1,76 @@
+// @ts-check
+// The state of all sites in little space: the voters one by one, and up to 63 others as a row of names.
+
+import { count, el } from './dom.js';
+import { tile } from './list.js';
+
+/** @typedef {Record<string, NodeStatus>} Nodes */
+
+/** @type {Record<string, string>} */
+export const STATES = { ready: 'ready', zombie: 'catching up', baby: 'new', stopped: 'stopped', unreachable: 'off' };
+
+/** @type {(one: string, other: string) => number} */
+const byNumber = new Intl.Collator('en', { numeric: true }).compare;
+
+/**
+ * Returns the nodes that vote, as the one with the longest chain knows them. All vote unless voters were named.
+ * @param {Nodes} nodes
+ */
+export function votersOf(nodes) {
+    const [newest] = Object.values(nodes).filter((node) => node.voters).sort((one, other) => (other.height ?? 0) - (one.height ?? 0));
+    return Object.keys(nodes).filter((name) => newest?.voters?.includes(name) ?? true);
+}
+
+/**
+ * Returns true if a node that answers has no link to a majority of the voters.
+ * @type {(name: string, nodes: Nodes) => boolean}
+ */
+export function isCutOff(name, nodes) {
+    const [voters, peers] = [votersOf(nodes), nodes[name]?.peers_up];
+    return peers != null && voters.filter((voter) => voter === name || peers.includes(voter)).length * 2 <= voters.length;
+}
+
+/** @type {(name: string, nodes: Nodes) => { text: string, kind: string }} */
+function condition(name, nodes) {
+    const { state, reason } = nodes[name];
+    if (state === 'unreachable') return { text: 'no answer', kind: 'off' };
+    if (state !== 'ready') return { text: STATES[state] ?? state, kind: state === 'stopped' ? 'bad' : 'waits' };
+    if (isCutOff(name, nodes)) return { text: 'cut off', kind: 'waits' };
+    return reason ? { text: reason, kind: 'waits' } : { text: 'ready', kind: 'good' };
+}
+
+/**
+ * Returns the sites without a vote, if there are any. It is normal that they are off.
+ * @param {Nodes} nodes
+ */
+export function otherSites(nodes) {
+    const voters = votersOf(nodes);
+    const names = Object.keys(nodes).filter((name) => !voters.includes(name)).sort(byNumber);
+    const off = names.filter((name) => nodes[name].state === 'unreachable').length;
+    return names.length > 0 && el('section', {},
+        el('h2', {}, 'Sites without a vote ', el('small', {}, `${names.length - off} on, ${off} off`)),
+        el('ul', { class: 'chips' }, names.map((name) => {
+            const { text, kind } = condition(name, nodes);
+            return el('li', { class: kind, title: text }, name, kind !== 'good' && el('small', {}, ` ${kind === 'off' ? 'off' : text}`));
+        })));
+}
+
+/** @param {Nodes} nodes */
+export function sitesTile(nodes) {
+    const [names, voters] = [Object.keys(nodes), votersOf(nodes)];
+    const ready = (/** @type {string[]} */ some) => `${some.filter((name) => nodes[name].state === 'ready').length} of ${some.length}`;
+    return tile('Sites ready', ready(names), voters.length < names.length && `${ready(voters)} voters`);
+}
+
+/**
+ * @param {Nodes} nodes
+ * @param {string} site The node that serves the page.
+ */
+export function sites(nodes, site) {
+    const others = otherSites(nodes);
+    return [el('section', {}, el('h2', {}, others ? 'Voters' : 'Sites'), el('ul', { class: 'sites' }, votersOf(nodes).sort(byNumber).map((name) => {
+        const [{ text, kind }, { log }] = [condition(name, nodes), nodes[name]];
+        return el('li', { class: kind === 'off' ? 'bad' : kind }, el('strong', {}, name), name === site && el('small', {}, ' this site'),
+            el('span', {}, text, log ? `, ${count(log, 'entry', 'entries')} unsettled` : ''));
+    }))), others];
+}

@@ -1,0 +1,308 @@
+// The back office of a real bank: three shops with 3,000 cards, seen at shop C.
+
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { after, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { close, directory, get, line, node, open, post, says, shoot } from './bank.mjs';
+
+after(close);
+
+const NAMES = ['A', 'B', 'C'];
+const [WIDE, PHONE] = [{ width: 1280, height: 900 }, { width: 360, height: 740 }];
+
+/** A zone in which it is about noon, so that no test runs into the next day. */
+const hours = new Date().getUTCHours() - 12;
+const timezoneId = `Etc/GMT${hours < 0 ? '' : '+'}${hours}`;
+
+const card = (number) => `card-${String(number).padStart(4, '0')}@${NAMES[number % 3]}`;
+
+async function until(holds) {
+    for (const end = Date.now() + 60_000; !await holds(); await sleep(200)) assert.ok(Date.now() < end, `never: ${holds}`);
+}
+
+/** Starts the bank. Each card has 50.00. `cut` takes the lines between C and the others away, or brings them back. */
+async function shops(test, cards) {
+    const folder = directory(test);
+    const accounts = [...NAMES.flatMap((name) => [`"shop@${name}" = 0.00`, `"cash@${name}" = 1000.00`]), '"float@C" = 200.00',
+        ...Array.from({ length: cards }, (_, number) => `"${card(number)}" = 50.00`)];
+    writeFileSync(`${folder}/genesis.toml`, `nodes = ["A", "B", "C"]\nunit = "EUR:2"\n[accounts]\n${accounts.join('\n')}\n`);
+    const pairs = NAMES.flatMap((from) => NAMES.filter((to) => to !== from).map((to) => ({ from, to })));
+    const lines = await Promise.all(pairs.map(async (pair) => ({ ...pair, ...await line(test) })));
+    const nodes = {};
+    for (const name of NAMES) {
+        const peers = lines.filter(({ from, to }) => from === name && to).flatMap(({ to, address }) => ['--peer', `${to}=${address}`]);
+        const clients = await line(test);
+        nodes[name] = await node(test, '--id', name, '--store', `redb:${folder}/${name}`, '--genesis', `${folder}/genesis.toml`, ...peers,
+            '--client-advertise', clients.address, ...(name === 'C' ? ['--advance', 'float@C=20.00'] : []));
+        clients.set({ to: Number(nodes[name].clients.split(':')[1]) });
+        lines.filter(({ to }) => to === name).forEach(({ set }) => set({ to: Number(nodes[name].peers.split(':')[1]) }));
+        // C cannot ask the others as a client either.
+        if (name !== 'C') lines.push({ from: 'C', ...clients });
+    }
+    const { at } = nodes.C;
+    const states = async () => Object.values((await get(at, '/v1/status')).nodes ?? { A: {} });
+    await until(async () => (await states()).filter(({ state, level, peers_up: peers }) => state === 'ready' && level >= 5 && peers.length === 2).length === 3);
+    const cut = async (isCut) => {
+        lines.filter(({ from, to }) => from === 'C' || to === 'C').forEach(({ set }) => set({ isCut }));
+        await until(async () => (await states())[2].peers_up.length === (isCut ? 0 : 2));
+    };
+    return { at, cut, total: async (account) => (await get(at, `/v1/accounts/${account}?read=fresh`)).total };
+}
+
+const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
+const visit = (page, name) => page.getByRole('navigation').getByRole('link', { name }).click();
+const tile = (page, title) => page.locator('.tile', { has: page.getByRole('heading', { name: title }) });
+const rows = (page) => page.locator('.list tbody tr');
+const hasRows = (page, count) => page.waitForFunction((wanted) => document.querySelectorAll('.rows[aria-busy=false] tbody tr').length === wanted, count);
+
+async function fill(page, values) {
+    for (const [label, value] of Object.entries(values)) await page.getByLabel(label).fill(value);
+}
+
+async function csv(page) {
+    const saved = page.waitForEvent('download');
+    await press(page, 'Download CSV');
+    return readFileSync(await (await saved).path(), 'utf8').trim().split(/\r?\n/);
+}
+
+/** Checks that the page fits a phone, and keeps pictures of both sizes. */
+async function look(page, name) {
+    const before = page.viewportSize();
+    for (const [size, viewport] of Object.entries({ wide: WIDE, phone: PHONE })) {
+        await page.setViewportSize(viewport);
+        assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), viewport.width, `${name} is not scrolled sideways`);
+        await shoot(page, `office-${name}-${size}`);
+    }
+    await page.setViewportSize(before);
+}
+
+test('the lists and the report of a bank with 3,000 cards', async (test) => {
+    const { at } = await shops(test, 3000);
+    const transfers = Array.from({ length: 60 }, (_, number) => ({
+        from: card(number * 3 + 2), to: number < 40 ? 'shop@C' : 'shop@A', amount: 100 + number, reference: `order ${number}`, note: number % 10 ? 'coffee' : 'Cake',
+    }));
+    await post(at, '/v1/batches?wait=settled&within_ms=30000', { transfers });
+    await post(at, `/v1/accounts/${card(1234)}/state?wait=settled&within_ms=30000`, { state: 'frozen' });
+    await until(async () => (await get(at, '/v1/accounts?state=frozen&prefix=card-1234')).accounts.length === 1);
+    const page = await open(test, at, { timezoneId });
+
+    await test.test('it opens on the sales of today and the state of the sites', async () => {
+        await says(tile(page, 'All payments'), /77\.70\sEUR60 payments/);
+        await page.getByLabel('Sales of').fill('shop@C');
+        await page.keyboard.press('Enter');
+        await says(tile(page, 'Sales'), /47\.80\sEUR40 payments/);
+        await post(at, '/v1/transfers?wait=settled', { from: card(5), to: 'shop@C', amount: 220 });
+        await says(tile(page, 'Sales'), /50\.00\sEUR41 payments$/);
+        await says(page.locator('.sites'), 'AreadyBreadyC this siteready');
+        await look(page, 'today');
+    });
+
+    await test.test('accounts are paged, searched, filtered and downloaded', async () => {
+        await visit(page, 'Accounts');
+        await says(rows(page).first(), card(0));
+        await look(page, 'accounts');
+        await press(page, 'Next');
+        await says(rows(page).first(), card(75));
+        await press(page, 'Previous');
+        await says(rows(page).first(), card(0));
+        assert.equal((await csv(page)).length, 1 + 3007);
+        await page.getByLabel('Search').fill('-299');
+        await hasRows(page, 10);
+        await page.reload();
+        await hasRows(page, 10);
+        assert.equal((await csv(page)).length, 1 + 10);
+        await page.getByLabel('Search').fill('');
+        await page.getByLabel('State').selectOption('frozen');
+        await hasRows(page, 1);
+        await says(rows(page), `${card(1234)}frozen`);
+        await page.getByLabel('Search').fill('card-0005');
+        await page.keyboard.press('Enter');
+        await says(page.locator('.balance'), /46\.79\sEUR in all/);
+    });
+
+    await test.test('payments are paged, searched, filtered and downloaded', async () => {
+        await visit(page, 'Payments');
+        await hasRows(page, 25);
+        await look(page, 'payments');
+        await press(page, 'Next');
+        await page.getByText('26 to 50').waitFor();
+        await press(page, 'Next');
+        await hasRows(page, 11);
+        assert.ok(await page.getByRole('button', { name: 'Next' }).isDisabled());
+        await fill(page, { 'Note contains': 'cake' });
+        await hasRows(page, 6);
+        await fill(page, { Account: 'shop' });
+        await says(page.getByRole('alert'), 'shop could be shop@A, shop@B and shop@C');
+        await fill(page, { Account: 'shop@C', 'At least': '1,10' });
+        await hasRows(page, 3);
+        assert.equal((await csv(page)).length, 1 + 3);
+        await fill(page, { 'At most': 'much' });
+        await says(page.getByRole('alert'), 'An amount is such as 12.50');
+        await fill(page, { 'At most': '', 'Last day': '2020-01-01' });
+        await page.getByText('No payment was found.').waitFor();
+        await fill(page, { 'Last day': '', 'Order number': 'order 20' });
+        await hasRows(page, 1);
+        await rows(page).getByRole('link', { name: '1.20' }).click();
+        await page.getByText(/It is paid, and block \d+ has it/).waitFor();
+        await page.goBack();
+        await hasRows(page, 1);
+    });
+
+    await test.test('the report of a day has the accounts that moved', async () => {
+        await visit(page, 'Report');
+        await says(tile(page, 'Turnover'), /79\.90\sEUR62 accounts/);
+        await look(page, 'report');
+        await fill(page, { Search: 'shop' });
+        await hasRows(page, 2);
+        assert.deepEqual(await rows(page).last().getByRole('cell').allTextContents(), ['shop@C', '0.00', '50.00', '', '50.00\u00a0EUR']);
+        await fill(page, { Search: '' });
+        await page.getByLabel('Lines').selectOption('site');
+        await hasRows(page, 3);
+        assert.equal((await csv(page)).filter((text) => /^"?[ABC]\W/.test(text)).length, 3);
+        await page.getByLabel('Lines').selectOption('');
+        await page.getByLabel('Day', { exact: true }).fill('2020-01-01');
+        await page.getByText('No money moved in this period.').waitFor();
+    });
+});
+
+test('a clerk with a phone serves customers', async (test) => {
+    const { at, cut, total } = await shops(test, 6);
+    const page = await open(test, at, { timezoneId, viewport: PHONE });
+    const said = page.locator('.said');
+    const show = async (account) => {
+        await page.goto(`${at}/#/accounts/${account}`);
+        await page.getByRole('heading', { name: `Account ${account}` }).waitFor();
+    };
+    const sell = async (name, amount, order) => {
+        await fill(page, { Card: name, Amount: amount, 'Paid to': 'shop@C', 'Order number': order });
+        await press(page, 'Charge the card');
+    };
+
+    await test.test('a card is opened and loaded once, although an answer is lost', async () => {
+        await press(page, 'New card');
+        await fill(page, { 'Number or name': 'gift-1', Amount: '30', 'Paid from': 'cash@C' });
+        await page.route('**/v1/transfers?*', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+        await press(page, 'Open the card');
+        await says(said, 'gift-1@C is open. No answer came.');
+        await page.getByRole('button', { name: 'Open the card' }).dblclick();
+        await says(said, /gift-1@C is open, and has 30\.00/);
+        await look(page, 'new-card');
+        await fill(page, { 'Number or name': 'gift-1', Amount: '30' });
+        await press(page, 'Open the card');
+        await says(said, /Refused: .*exists/);
+        assert.equal(await total('gift-1@C'), 3000);
+    });
+
+    await test.test('a lost card is replaced, and stays frozen; the new one is paid out', async () => {
+        const sale = await post(at, '/v1/transfers?wait=settled', { from: 'gift-1@C', at: 'A', to: 'shop@A', amount: 500 });
+        await show('gift-1@C');
+        await press(page, 'Replace a lost card');
+        await fill(page, { 'new card': card(2) });
+        await press(page, 'Freeze and replace');
+        // The browser answers the question about another customer's card with no.
+        await says(said, /gift-1@C is frozen\. Refused: .*exists/);
+        await fill(page, { 'new card': 'gift-2' });
+        await press(page, 'Freeze and replace');
+        await says(said, /gift-2@C replaces this card, and got 25\.00\sEUR\.$/);
+        await page.getByText('It is frozen').waitFor();
+        await look(page, 'replaced');
+        await page.goto(`${at}/#/payments/${sale.id}`);
+        await page.getByText('Give money back').click();
+        await fill(page, { Amount: '1', 'replacement card': 'gift-2@C' });
+        await post(at, '/v1/settlements', {});
+        await press(page, 'Refund');
+        await page.getByText(/1\.00\sEUR of it came back/).waitFor();
+        await show('gift-2@C');
+        await press(page, 'Pay out');
+        await press(page, 'Pay out everything');
+        await says(said, /^Hand out 26\.00\sEUR\.$/);
+        await press(page, 'Pay out everything');
+        await says(said, /^26\.00\sEUR was paid out before\. Nothing was paid out now\.$/);
+        assert.deepEqual(await Promise.all(['gift-1@C', 'gift-2@C', card(2), 'cash@C'].map(total)), [0, 0, 5000, 99_600]);
+    });
+
+    await test.test('a site that is cut off sells to a stranger, and never calls a card empty', async () => {
+        await post(at, '/v1/settlements', {});
+        await cut(true);
+        await visit(page, 'Today');
+        await page.getByText('This site is cut off.').waitFor();
+        await press(page, 'Take a payment');
+        await sell('card-0000', '12', 'order 1');
+        await says(said, /card-0000@A has paid 12\.00/);
+        await says(tile(page, 'Sales'), /12\.00\sEUR1 payment, 1 unsettled/);
+        await says(tile(page, 'Sites ready'), '1 of 3');
+        await says(tile(page, 'Open advances'), /12\.00\sEUR1 customer/);
+        await sell('card-0000', '12', 'order 1');
+        await says(said, 'This order was paid before');
+        await sell('card-0001', '21', 'order 2');
+        await says(said, /site C cannot reach A and B.*The account had 50\.00/);
+        await look(page, 'cut-off');
+        await visit(page, 'Advances');
+        await says(rows(page), /card-0000@A12\.00/);
+        await look(page, 'advances');
+        await rows(page).getByRole('link').click();
+        await says(page.locator('.balance'), /50\.00\sEUR in all\. owes 12\.00.*A did not answer/);
+        await page.getByText('unsettled', { exact: true }).first().waitFor();
+        await look(page, 'owes');
+    });
+
+    await test.test('it tops up, refunds and opens cards, too', async () => {
+        await show(card(1));
+        await press(page, 'Top up');
+        await fill(page, { Amount: '25' });
+        await press(page, 'Load the card');
+        await says(said, /25\.00\sEUR is loaded/);
+        await visit(page, 'Today');
+        await press(page, 'New card');
+        await fill(page, { 'Number or name': 'gift-3', Amount: '10' });
+        await press(page, 'Open the card');
+        await says(said, /gift-3@C is open, and has 10\.00/);
+        await press(page, 'Take a payment');
+        await sell('gift-3', '4', 'order 3');
+        await says(said, /gift-3@C has paid 4\.00/);
+        await sell('card-0001', '21', 'order 2');
+        await rows(page).getByRole('link', { name: '21.00' }).click();
+        await page.getByText('Give money back').click();
+        await fill(page, { Amount: '6' });
+        await press(page, 'Refund');
+        await page.getByText(/6\.00\sEUR of it came back/).waitFor();
+        await look(page, 'refund');
+        await show(card(1));
+        await press(page, 'Pay out');
+        await press(page, 'Pay out everything');
+        await says(said, /^Hand out 10\.00\sEUR\. 50\.00\sEUR stays on card-0001@B/);
+    });
+
+    await test.test('the debt is collected when the line is back', async () => {
+        await cut(false);
+        await visit(page, 'Today');
+        await says(tile(page, 'Open advances'), /0\.00\sEUR0 customers/);
+        await says(tile(page, 'Sales'), /37\.00\sEUR3 payments$/);
+        await says(tile(page, 'Refunds'), /6\.00\sEUR1 refund$/);
+        assert.deepEqual(await Promise.all([card(0), card(1), 'gift-3@C', 'shop@C', 'float@C'].map(total)), [3800, 5000, 600, 3100, 20_000]);
+    });
+});
+
+test('three voters are told from 61 other sites, most of which are off', async (test) => {
+    const { at } = await node(test, '--id', 'A', '--store', 'memory');
+    const page = await open(test, at, { timezoneId });
+    // The states of the other nodes are made up from that of the real one.
+    await page.route('**/page/now.json', async (route) => {
+        const now = await (await route.fetch()).json();
+        const on = [...NAMES, ...Array.from({ length: 20 }, (_, number) => `shop-${number + 1}`)];
+        const { A: real } = now.nodes;
+        for (let number = 21; number <= 61; number += 1) now.nodes[`shop-${number}`] = { state: 'unreachable' };
+        for (const name of on) now.nodes[name] = { ...real, voters: NAMES, peers_up: on.filter((other) => other !== name) };
+        await route.fulfill({ json: now });
+    });
+    for (const [name, voters] of [['Today', '.sites li'], ['Watch', '.node']]) {
+        await visit(page, name);
+        await page.locator(voters).nth(2).waitFor();
+        await page.getByText('20 on, 41 off').waitFor();
+        assert.deepEqual([await page.locator(voters).count(), await page.locator('.chips li').count()], [3, 61]);
+        assert.equal(await page.getByText(/cut off|hears nothing/).count(), 0, 'shops that are off are no trouble');
+        await look(page, `sites-${name}`);
+    }
+});
