@@ -61,6 +61,7 @@ async fn a5_strangers_pay_at_a_site_that_is_cut_off_and_it_collects_by_itself() 
     bank.all_ready().await;
     bank.until("C", |status| has_level_5(status) && status.reason.is_none()).await;
     let till = Http::of(&bank, "C").await;
+    assert_eq!(till.get("/v1/status").await.1["nodes"]["C"]["floats"], json!([{ "float": "float@C" }]));
     bank.set_around("C", Way::Cut);
     bank.until("C", |status| status.peers_up.is_empty()).await;
 
@@ -100,6 +101,16 @@ async fn a5_strangers_pay_at_a_site_that_is_cut_off_and_it_collects_by_itself() 
     assert!(lines.contains(r#""debt":"advance""#) && lines.contains(r#""debt":"repayment""#), "{lines}");
     ends(&bank, 0, &format!("restore {export} --out {restored}")).await;
     assert!(std::fs::read_to_string(restored).unwrap().contains("run: paxbank transfer bob@B float@C 7"));
+
+    // Advances and repayments are no sales, and cannot be refunded.
+    assert_eq!(ends(&bank, 0, "payments").await["payments"].as_array().unwrap().len(), 2);
+    let report = ends(&bank, 0, "report --from 2000-01-01 --to 2099-12-31").await;
+    let float = report["lines"].as_array().unwrap().iter().find(|row| row["account"] == "float@C").unwrap();
+    assert_eq!((&float["debits"], &float["advances"]), (&json!(0), &json!(-7)), "{report}");
+    let statement = ends(&bank, 0, "statement float@C").await;
+    let repayment = statement["entries"].as_array().unwrap().iter().find(|entry| entry["debt"] == "repayment").unwrap();
+    let refund = format!("transfer float@C ann@A 1 --for {}", repayment["id"].as_str().unwrap());
+    assert_eq!(ends(&bank, 1, &refund).await["reason"]["code"], "unknown_payment");
 
     // The debt goes on in a bank that is restored with its history (B5).
     ends(&bank, 0, &format!("restore {export} --continue --voters A,B,C --out {export}.restored")).await;

@@ -115,21 +115,7 @@ async fn recover(
     context: &Rc<ClientContext>,
     clients: Vec<tokio::task::JoinHandle<Client>>,
 ) {
-    let can_recover = can_recover_unaided(nemesis.world);
-    // This is long enough for nodes whose store was lost to halt.
-    nemesis.wait(Duration::from_secs(3)).await;
-    if can_recover {
-        if !nemesis.plan.late.is_empty() {
-            nemesis.add_all().await;
-        }
-        nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
-        // If the chain's format level allows replacements, all lost nodes are back in the end.
-        nemesis.replace_stores().await;
-        if !nemesis.plan.late.is_empty() {
-            nemesis.restart_halted().await;
-        }
-        nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
-    }
+    let can_recover = repair(nemesis).await;
     context.is_stopped.set(true);
     let mut waiting = Vec::new();
     for client in clients {
@@ -149,6 +135,26 @@ async fn recover(
     check_transfers_settle(nemesis.world).await;
     check_refusals_name_absent_nodes(nemesis.world).await;
     nemesis.restart_removed_node().await;
+}
+
+/// Brings back all nodes that can come back after the faults have ended. Returns false if the bank cannot recover.
+pub async fn repair(nemesis: &mut Nemesis<'_>) -> bool {
+    let can_recover = can_recover_unaided(nemesis.world);
+    // This is long enough for nodes whose store was lost to halt.
+    nemesis.wait(Duration::from_secs(3)).await;
+    if can_recover {
+        if !nemesis.plan.late.is_empty() {
+            nemesis.add_all().await;
+        }
+        nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
+        // If the chain's format level allows replacements, all lost nodes are back in the end.
+        nemesis.replace_stores().await;
+        if !nemesis.plan.late.is_empty() {
+            nemesis.restart_halted().await;
+        }
+        nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
+    }
+    can_recover
 }
 
 /// Returns true if the bank can go on without an operator (R11).

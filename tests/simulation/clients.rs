@@ -58,7 +58,7 @@ impl ClientContext {
         *self.accesses.borrow_mut() = world.accesses();
     }
 
-    fn access(&self, home: NodeId, entropy: &mut Entropy) -> Option<Access> {
+    pub fn access(&self, home: NodeId, entropy: &mut Entropy) -> Option<Access> {
         let accesses = self.accesses.borrow();
         let of_home = accesses.get(&home)?;
         of_home.get(usize::try_from(entropy.below(of_home.len() as u64)).unwrap()).cloned()

@@ -19,6 +19,7 @@
 //! `docs/internals/protocol.md`.
 #![allow(clippy::unwrap_used)]
 
+mod advances;
 mod answers;
 mod cards;
 mod chaos;
@@ -41,6 +42,7 @@ mod receipts;
 mod record;
 mod references;
 mod round_trips;
+mod sales;
 mod shares;
 mod shoppers;
 mod shown;

@@ -12,7 +12,7 @@ use paxos_banking::actors::client_connection::Service;
 use paxos_banking::actors::message::{BankView, NodeEvent};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{Genesis, HomeLimits};
+use paxos_banking::ledger::{Float, Genesis, HomeLimits};
 use paxos_banking::node::{Node, NodeConfig, Seams, Timing};
 use paxos_banking::store::StoreError;
 use paxos_banking::types::{AccountId, Amount, NodeId};
@@ -114,6 +114,8 @@ pub struct World {
     timing: Timing,
     /// Wall clocks of the nodes that have one.
     clocks: BTreeMap<NodeId, fn() -> u64>,
+    /// Floats of the nodes that advance money.
+    floats: BTreeMap<NodeId, Vec<Float>>,
     /// Time that a process takes to end before a restart.
     pub shutdown_time: Rc<Cell<Duration>>,
 }
@@ -174,6 +176,7 @@ impl World {
             limits,
             timing,
             clocks: BTreeMap::new(),
+            floats: BTreeMap::new(),
             shutdown_time: Rc::default(),
         };
         for node in world.nodes() {
@@ -190,6 +193,12 @@ impl World {
     pub fn set_clock(&mut self, id: NodeId, clock: fn() -> u64) {
         self.clocks.insert(id, clock);
         self.node(id).into_iter().for_each(|node| node.use_clock(clock));
+    }
+
+    /// Sets the floats of a node, for its present process and all later ones.
+    pub fn set_floats(&mut self, id: NodeId, floats: Vec<Float>) {
+        self.node(id).into_iter().for_each(|node| node.use_floats(floats.clone()));
+        self.floats.insert(id, floats);
     }
 
     /// Starts a node that does not belong to the bank yet.
@@ -300,6 +309,7 @@ impl World {
         };
         let node = RunningNode::start(config, seams).await?;
         self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
+        self.floats.get(&id).into_iter().for_each(|floats| node.node().use_floats(floats.clone()));
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
         let shutdown_time = self.shutdown_time.clone();
         tokio::task::spawn_local(async move {
