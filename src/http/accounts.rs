@@ -7,7 +7,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{NumberParam, Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
-use super::key::{ManyKey, id_of};
+use super::key::{IdKey, id_of};
 use super::payments::{send_until_decided, status_of, too_early};
 use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
@@ -33,7 +33,7 @@ pub(super) struct NewAccount {
 /// `wait=local`, it needs only the account's home, which can use the account at once.
 #[utoipa::path(
     tag = "accounts",
-    params(SettleParams, ManyKey),
+    params(SettleParams, IdKey),
     request_body = NewAccount,
     responses(
         (status = 200, description = "The account is open.", body = OutcomeJson),
@@ -96,7 +96,7 @@ pub(super) struct NewState {
 /// Any site can freeze an account, also while its home is down. `not_heard` has the sites that were not reached.
 #[utoipa::path(
     tag = "accounts",
-    params(("account" = AccountId, Path, description = "The account."), SettleParams, ManyKey),
+    params(("account" = AccountId, Path, description = "The account."), SettleParams, IdKey),
     request_body = NewState,
     responses(
         (status = 200, description = "The state is changed.", body = OutcomeJson),

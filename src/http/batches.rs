@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
 use super::clients::{Borrowed, HttpCaller};
-use super::key::{Key, ManyKey, id_at, id_of};
+use super::key::{AnyKey, Key};
 use super::new_payment::{Checked, NewPayment};
 use super::payments::{asked, outcome_of_receipt, status_of};
 use super::units::{check_unambiguous, check_units};
@@ -21,7 +21,6 @@ use crate::client::json::{OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{Client, Payment};
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{Cause, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
-use crate::types::TransferId;
 use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
 
 /// Many payments.
@@ -48,11 +47,11 @@ pub(super) struct BatchOutcomes {
 
 /// Makes many payments. Some of them may be refused, unless they are made `together`.
 ///
-/// With the header `Idempotency-Key`, a ULID or a UUID of version 7, the same list can be sent again, and no payment is
-/// made twice.
+/// With the header `Idempotency-Key`, the same list can be sent again, and no payment is made twice. A ULID or a UUID of
+/// version 7 determines the ids. With any other key, each payment without a reference gets `KEY#0`, `KEY#1` and so on.
 #[utoipa::path(
     tag = "payments",
-    params(WaitParams, ManyKey),
+    params(WaitParams, AnyKey),
     request_body = NewPayments,
     responses(
         (status = 200, description = "The outcome of each payment. With `together`, all are paid.", body = BatchOutcomes),
@@ -72,7 +71,7 @@ pub(super) async fn make_transfers(
     let WaitParams { wait, within_ms } = waiting.into_inner();
     let together = payments.0.together;
     let transfers: Vec<NewPayment> = payments.0.transfers.into_iter().map(|new| new.0).collect();
-    let key = id_of(&request)?;
+    let key = Key::of_any_time(&request)?;
     check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.is_some() || new.from_hold.is_some()
@@ -114,29 +113,34 @@ pub(super) async fn make_transfers(
 /// The holds that they name are looked up concurrently.
 async fn check_all(
     transfers: Vec<NewPayment>,
-    key: Option<TransferId>,
+    key: Option<&Key>,
     client: &Client,
     within: Duration,
 ) -> Result<Vec<Checked>, Problem> {
     check_units(client, &transfers).await?;
-    let key = |index| key.map(|key| Key::Id(id_at(key, index)));
-    let prepared = transfers.into_iter().zip(0..).map(|(new, index)| new.prepare((key(index), true), client, within));
+    let prepared = transfers.into_iter().zip(0..).map(|(new, index)| {
+        let key = key.filter(|key| matches!(key, Key::Id(_)) || !new.has_reference()).map(|key| key.at(index));
+        new.prepare((key, true), client, within)
+    });
     Ok(join_all(prepared).await.into_iter().collect::<Result<_, _>>()?)
 }
 
 async fn pay_together(
     client: Borrowed,
     transfers: Vec<NewPayment>,
-    key: Option<TransferId>,
+    key: Option<Key>,
     (wait, within): (Wait, Duration),
 ) -> Result<Vec<OutcomeJson>, Problem> {
     let until = Instant::now() + within;
-    let checked = check_all(transfers, key, &client, within).await?;
+    // The reference that a key makes is no invoice: only the site that this group names is ever asked to pay it.
+    let are_invoices: Vec<_> = transfers.iter().map(NewPayment::has_reference).collect();
+    let checked = check_all(transfers, key.as_ref(), &client, within).await?;
     let within = until.saturating_duration_since(Instant::now());
     let payments: Vec<_> = checked.iter().flatten().map(|(_, payment)| payment.clone()).collect();
     let payers: Vec<_> = payments.iter().map(|payment| payment.from).collect();
     let has_one_home = client.find_two_homes(&payers, within).await.is_none();
-    let has_order_at_site = payments.iter().any(Payment::is_order_at_site);
+    let has_order_at_site =
+        payments.iter().zip(are_invoices).any(|(one, is_invoice)| is_invoice && one.is_order_at_site());
     if payments.len() < checked.len() || !has_one_home || has_order_at_site {
         let why = match has_one_home {
             true if has_order_at_site => "payments that are made together at another site take no reference",
@@ -161,11 +165,11 @@ async fn pay_together(
 async fn pay_all(
     client: Borrowed,
     transfers: Vec<NewPayment>,
-    key: Option<TransferId>,
+    key: Option<Key>,
     (wait, within): (Wait, Duration),
 ) -> Result<Vec<OutcomeJson>, Problem> {
     let until = Instant::now() + within;
-    let checked = check_all(transfers, key, &client, within).await?;
+    let checked = check_all(transfers, key.as_ref(), &client, within).await?;
     let within = until.saturating_duration_since(Instant::now());
     let payments: Vec<_> = checked.iter().flatten().map(|(_, payment)| payment.clone()).collect();
     let results = client.pay_all(&payments, wait, within).await;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::iter::once;
+use std::time::Duration;
 
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::{Deserialize, Serialize};
@@ -11,14 +12,14 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
-use super::key::{Key, ManyKey, id_of};
+use super::key::{AnyKey, Key, id_at, reference_for};
 use super::new_payment::NewPayment;
 use super::payments::{send, send_with, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{Client, Details, FromNode, Payment};
-use crate::ledger::Wait;
+use crate::client::{Client, Details, Draft, FromNode, Payment};
+use crate::ledger::{Action, Cause, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::HOLDS_TOLD_MAX;
 use crate::wire::wall_clock_ms;
@@ -63,7 +64,7 @@ pub(super) struct NewHold {
 /// same `id` or the same header `Idempotency-Key` reserves nothing twice.
 #[utoipa::path(
     tag = "holds",
-    params(SettleParams, ManyKey),
+    params(SettleParams, AnyKey),
     request_body = NewHold,
     responses(
         (status = 200, description = "The money is held.", body = OutcomeJson),
@@ -90,7 +91,9 @@ pub(super) async fn hold_money(
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     check_unambiguous(&caller, once(&amount)).await?;
-    let key = id_of(&request)?.map(Key::Id);
+    // An id in the body identifies the hold without the help of a text.
+    let key = Key::of_any_time(&request)?.filter(|key| id.is_none() || matches!(key, Key::Id(_)));
+    let record = Draft { site: at, ..Draft::new(from, to, amount.amount) };
     let (reference, refund_of, from_hold, up_to, alone, to_at, fill_to, all) = Default::default();
     let (from, to, amount) = (from.into(), to.into(), Some(amount));
     let payment = NewPayment {
@@ -112,6 +115,13 @@ pub(super) async fn hold_money(
     };
     let hold = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment)).await?;
+        let key = match key {
+            Some(Key::Reference(text)) => match id_for_key(&client, &text, record, within_ms.0).await? {
+                Ok(id) => Some(Key::Id(id)),
+                Err(outcome) => return Ok(*outcome),
+            },
+            key => key,
+        };
         let (given, payment) = match payment.prepare((key, false), &client, within_ms.0).await? {
             Ok(checked) => checked,
             Err(refused) => return Ok(*refused),
@@ -138,6 +148,36 @@ pub(super) async fn hold_money(
     };
     let outcome = caller.run_to_completion(hold).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+}
+
+/// Returns the id of the hold for a key that is no id, or the outcome of the hold if the bank does not record the key.
+///
+/// A hold has no reference. So the bank records the key as the reference of an entry that pays nothing. Each retry finds
+/// that entry, and derives the same id from it.
+async fn id_for_key(
+    client: &Client,
+    key: &str,
+    hold: Draft,
+    within: Duration,
+) -> Result<Result<TransferId, Box<OutcomeJson>>, Problem> {
+    let action = Action::Hold { from: hold.from, to: hold.to, amount: hold.amount };
+    let details = Details::new(&reference_for(key, "hold"), "", None);
+    let details = details.map_err(|error| Problem::usage(format!("Idempotency-Key: {error}")))?;
+    let outcome = match client.prepare(Draft { amount: Amount::ZERO, details, ..hold }, within).await {
+        Ok(record) => {
+            let pay = async |record: Payment, left| client.pay_balancing(&record.into(), Wait::Local, left).await;
+            send_with(client, (None, record), (Wait::Local, within), pay).await?
+        }
+        Err(error) => {
+            let reason = ReasonJson::new("at", Some(error.to_string()));
+            OutcomeJson::without_entry(client.new_id(), OutcomeCode::Refused, reason)
+        }
+    };
+    let id = id_at(outcome.id, 0);
+    Ok(match outcome.outcome {
+        OutcomeCode::Approved => Ok(id),
+        _ => Err(Box::new(OutcomeJson { id, ..outcome }.asked(&action, None))),
+    })
 }
 
 /// Makes a hold in place of the hold `old`. `given` is its id, if the request has one.
@@ -171,7 +211,7 @@ pub(super) struct HoldAccounts {
 /// first answer again.
 #[utoipa::path(
     tag = "holds",
-    params(("id" = TransferId, Path, description = "The id of the hold."), TimeoutParams, ManyKey),
+    params(("id" = TransferId, Path, description = "The id of the hold."), TimeoutParams, AnyKey),
     request_body = HoldAccounts,
     responses(
         (status = 200, description = "The hold has ended.", body = OutcomeJson),
@@ -189,11 +229,16 @@ pub(super) async fn release_hold(
     ends: Body<HoldAccounts>,
 ) -> Result<HttpResponse, Problem> {
     let (HoldAccounts { from, to }, within) = (ends.0, timeout.within_ms.0);
-    let (hold, id) = (*hold, id_of(&request)?);
+    let (hold, key) = (*hold, Key::of_any_time(&request)?);
     let release = move |client: Borrowed| async move {
-        let id_or_new = id.unwrap_or_else(|| client.new_id_for(from));
-        let payment = Payment::new(id_or_new, from, to, Amount::ZERO).out_of(hold);
-        send(&client, (id, payment), Wait::Local, within).await
+        let release = |id: Option<TransferId>| {
+            let payment = Payment::new(id.unwrap_or_else(|| client.new_id_for(from)), from, to, Amount::ZERO);
+            send(&client, (id, payment.out_of(hold)), Wait::Local, within)
+        };
+        let outcome = release(key.as_ref().map(|key| key.release_id(hold))).await?;
+        // The id for a text is as old as the hold, so the home of a busy account may no longer accept it.
+        let is_too_old = outcome.reason.as_ref().is_some_and(|reason| &*reason.code == Cause::Expired.code());
+        if is_too_old && matches!(key, Some(Key::Reference(_))) { release(None).await } else { Ok(outcome) }
     };
     let outcome = caller.run_to_completion(release).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))

@@ -5,6 +5,7 @@ use utoipa::IntoParams;
 
 use super::answer::Problem;
 use crate::ledger::REFERENCE_BYTES_MAX;
+use crate::ledger::details::canonical;
 use crate::types::{Hasher, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -36,13 +37,22 @@ pub(super) struct OneKey {
     key: Option<String>,
 }
 
-/// The header of all other requests, in the OpenAPI document.
+/// The header of a request for a batch or a hold, in the OpenAPI document.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "[`Key::of`] reads it")]
-pub(super) struct ManyKey {
-    /// A ULID or a UUID of version 7, which determines the id of the request, or of each payment in it. Leave `id` out
-    /// of the body then.
+pub(super) struct AnyKey {
+    /// The request is executed only once, however often it is sent with the same key.
+    #[param(rename = "Idempotency-Key", value_type = String, required = false, max_length = 64, pattern = "^[!-~]+$")]
+    key: Option<String>,
+}
+
+/// The header of a request that opens an account or changes its state, in the OpenAPI document.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[expect(dead_code, reason = "[`Key::of`] reads it")]
+pub(super) struct IdKey {
+    /// A ULID or a UUID of version 7, which becomes the id of the request. Leave `id` out of the body then.
     #[param(
         rename = "Idempotency-Key", value_type = String, required = false,
         pattern = "^([0-7][0-9A-HJKMNP-TV-Za-hjkmnp-tv-z]{25}|[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-7[0-9A-Fa-f]{3}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12})$"
@@ -57,13 +67,37 @@ impl Key {
         Ok(key.map(|key| Self::read(key, wall_clock_ms())))
     }
 
+    /// Returns the key of a request for a batch or a hold. Any ULID or UUID of version 7 is an id here, whatever its time.
+    pub(super) fn of_any_time(request: &HttpRequest) -> Result<Option<Self>, Problem> {
+        Ok(text(request)?.map(|key| id(key).map_or_else(|| Self::Reference(key.to_owned()), Self::Id)))
+    }
+
+    /// Returns the key of the payment at this index of a batch.
+    pub(super) fn at(&self, index: u64) -> Self {
+        match self {
+            Self::Id(key) => Self::Id(id_at(*key, index)),
+            Self::Reference(key) => Self::Reference(reference_for(key, &index.to_string())),
+        }
+    }
+
+    /// Returns the id of the release of a hold. It has the time of the hold, unless the key has one.
+    pub(super) fn release_id(&self, hold: TransferId) -> TransferId {
+        match self {
+            Self::Id(key) => *key,
+            Self::Reference(key) => {
+                let mut hasher = Hasher::new("paxbank release key 1");
+                id_with_time_of(hold, hasher.bytes(&hold.to_bytes()).text(&canonical(key)))
+            }
+        }
+    }
+
     fn read(text: &str, now_ms: u64) -> Self {
         let id = id(text).filter(|id: &TransferId| (FIRST_MS..now_ms + DAY_MS).contains(&id.unix_ms()));
         id.map_or_else(|| Self::Reference(text.to_owned()), Self::Id)
     }
 }
 
-/// Returns the key of a request that cannot have a reference, such as a list of payments. The key must be a valid id.
+/// Returns the key of a request that cannot have a reference, such as an opening. The key must be a valid id.
 pub(super) fn id_of(request: &HttpRequest) -> Result<Option<TransferId>, Problem> {
     let wrong = || Problem::usage(format!("{NAME} is a ULID or a UUID of version 7 here"));
     text(request)?.map(|key| id(key).ok_or_else(wrong)).transpose()
@@ -97,12 +131,22 @@ fn uuid_7(text: &str) -> Option<TransferId> {
 /// The id has the time of the key. Its other bits are a hash, because a client may create its next key by counting up
 /// from this one.
 pub(super) fn id_at(key: TransferId, index: u64) -> TransferId {
-    let mut hasher = Hasher::new("paxbank batch key 1");
-    hasher.bytes(&key.to_bytes());
-    hasher.number(index);
-    let hash = hasher.finish();
-    let random = u128::from_be_bytes(hash.as_bytes()[..16].try_into().expect("a hash is longer"));
-    TransferId::from_parts(key.unix_ms(), random)
+    id_with_time_of(key, Hasher::new("paxbank batch key 1").bytes(&key.to_bytes()).number(index))
+}
+
+fn id_with_time_of(id: TransferId, hasher: &mut Hasher) -> TransferId {
+    let random = u128::from_be_bytes(hasher.finish().as_bytes()[..16].try_into().expect("a hash is longer"));
+    TransferId::from_parts(id.unix_ms(), random)
+}
+
+/// Returns the reference `KEY#PURPOSE`. A hash stands for a key that is too long for that.
+pub(super) fn reference_for(key: &str, purpose: &str) -> String {
+    let key = canonical(key);
+    if key.len() + 1 + purpose.len() <= REFERENCE_BYTES_MAX {
+        return format!("{key}#{purpose}");
+    }
+    let hash = Hasher::new("paxbank long key 1").text(&key).finish().to_string();
+    format!("{hash:.40}#{purpose}")
 }
 
 #[cfg(test)]
@@ -123,6 +167,16 @@ mod tests {
         for text in texts.into_iter().chain(["20261221000000000000000017"]) {
             assert_eq!(Key::read(text, now_ms), Key::Reference(text.to_owned()));
         }
+    }
+
+    #[test]
+    fn references_of_long_keys_fit_and_differ() {
+        assert_eq!(
+            reference_for("919108F7-52D1-4320-9BAC-F847DB4148A8", "0"),
+            "919108f7-52d1-4320-9bac-f847db4148a8#0"
+        );
+        let [one, other] = ["1", "2"].map(|last| reference_for(&("k".repeat(63) + last), "8191"));
+        assert!(one != other && one.len() <= REFERENCE_BYTES_MAX, "{one} {other}");
     }
 
     #[test]

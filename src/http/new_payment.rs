@@ -114,6 +114,10 @@ impl NewPayment {
         Choice { from: self.from.clone(), at: self.at, to: self.to.clone(), to_at: self.to_at, price, manner }
     }
 
+    pub(super) fn has_reference(&self) -> bool {
+        self.reference.as_deref().is_some_and(|reference| !reference.trim().is_empty())
+    }
+
     /// Returns true if a text has more characters than it may have bytes.
     pub(super) fn is_too_long(&self) -> bool {
         let texts = [(&self.reference, REFERENCE_BYTES_MAX), (&self.note, NOTE_BYTES_MAX)];

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join;
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 
@@ -146,4 +147,49 @@ async fn programs_count_in_the_smallest_unit_and_there_can_be_more_money() {
     assert_eq!(spendable(&http, "A").await, 150);
     let (status, reply) = http.post("/v1/supply", &json!({ "total": 349, "account": "A" })).await;
     assert!(status == 403 && reply["error"]["message"].as_str().unwrap().contains("3.50 EUR"), "{reply}");
+}
+
+#[tokio::test]
+async fn holds_and_batches_are_made_once_under_any_key() {
+    let bank = bank(100, &["A", "B"]).await;
+    let (http, other) = (Http::of(&bank, "A").await, Http::of(&bank, "B").await);
+    let key = ["Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8"];
+    let body = transfer("A", "B", 60);
+    let ((status, held), (_, again)) =
+        join(http.post_with("/v1/holds", &body, &key), other.post_with("/v1/holds", &body, &key)).await;
+    assert_eq!((status, &held["hold"], &again["id"]), (200, &json!(60), &held["id"]), "{held} {again}");
+    assert_eq!(spendable(&http, "A").await, 40);
+    for changed in [transfer("A", "B", 10), transfer("A", "C", 60)] {
+        assert_eq!(status_and_code(&http.post_with("/v1/holds", &changed, &key).await), (409, "conflict"));
+    }
+
+    // The key of the hold may also be that of its release, and a late retry reserves nothing.
+    let release = format!("/v1/holds/{}/release", held["id"].as_str().unwrap());
+    for _ in 0..2 {
+        assert_eq!(http.post_with(&release, &json!({ "from": "A", "to": "B" }), &key).await.0, 200);
+    }
+    assert_eq!(other.post_with("/v1/holds", &body, &key).await.1["id"], held["id"]);
+    assert_eq!(spendable(&http, "A").await, 100);
+    assert_eq!(http.get("/v1/payments").await.1["payments"], json!([]), "the record of a key is no payment");
+
+    let at_site = json!({ "from": "C", "at": "B", "to": "A", "amount": 5 });
+    let (status, held) = other.post_with("/v1/holds", &at_site, &key).await;
+    assert_eq!((status, &held["origin"]), (200, &json!("B")), "{held}");
+    assert_eq!(http.post_with("/v1/holds", &at_site, &key).await.1["id"], held["id"]);
+
+    let invoice = json!({ "from": "A", "to": "C", "amount": 4, "reference": "R-7" });
+    let batch = json!({ "transfers": [transfer("A", "B", 1), transfer("A", "B", 1), invoice] });
+    let group = json!({ "together": true, "transfers": [at_site, at_site] });
+    for body in [batch, group] {
+        let mut ids = Vec::new();
+        for http in [&http, &other] {
+            let (status, reply) = http.post_with("/v1/batches?wait=settled", &body, &key).await;
+            let outcomes = reply["outcomes"].as_array().unwrap();
+            assert!(status == 200 && outcomes.iter().all(|one| one["outcome"] == "approved"), "{reply}");
+            ids.push(outcomes.iter().map(|one| one["id"].clone()).collect::<Vec<_>>());
+        }
+        assert_eq!(ids[0], ids[1]);
+    }
+    let total = async |account| http.get(&format!("/v1/accounts/{account}")).await.1["total"].clone();
+    assert_eq!([total("A").await, total("B").await, total("C").await], [104, 102, 94]);
 }
