@@ -1,6 +1,7 @@
 //! Explains to operators why a node stops, or rejects a store or a peer, with the commands that help.
 
 use crate::ledger::effect::HaltReason;
+use crate::ledger::members::ENDED_STORE;
 use crate::paxos::handshake::LinkRefusal;
 use crate::store::StoreError;
 use crate::types::shell::paxbank;
@@ -25,6 +26,11 @@ pub(crate) fn halt_text(reason: &HaltReason) -> String {
     use HaltReason::{ForeignOwnEntry, LostDisk, Overtaken, WentBack};
     match reason {
         ForeignOwnEntry(_) | WentBack { .. } | Overtaken { .. } => format!("{reason}{REPLACE_HINT}"),
+        LostDisk { known: ENDED_STORE, .. } => {
+            "the bank was restored, and this site has a new store: paxbank members replace lets it in; paxbank members \
+             lost lists what its old store had approved and the bank lacks"
+                .to_owned()
+        }
         LostDisk { nothing_settled: false, .. } => {
             format!(
                 "{reason}. paxbank members replace lets it in; paxbank members lost lists what it had approved and \

@@ -73,6 +73,8 @@ pub(crate) struct BankSummary {
     pub(crate) addresses: BTreeMap<NodeId, String>,
     /// False if this node has not been added yet.
     pub(crate) has_joined: bool,
+    /// The voters are named, and this node is among founders that would begin the bank without its other sites (V7).
+    pub(crate) founds_alone: bool,
     /// The nodes that were added, in this order.
     pub(crate) added: Vec<NodeId>,
     /// For each node that has left, its heir: the node that took over its accounts.
@@ -89,8 +91,8 @@ impl Handler<BankSummary> for Board {
     type Result = ();
 
     fn handle(&mut self, summary: BankSummary, _: &mut Context<Self>) {
-        let BankSummary { nodes, dials, voteless, voters, added, heirs, money, newest, .. } = summary;
-        self.has_added_sites = !voters.is_empty() && !added.is_empty();
+        let BankSummary { nodes, dials, voteless, voters, founds_alone, heirs, money, newest, .. } = summary;
+        self.founds_alone = founds_alone;
         self.voters = voters;
         for (node, newest) in newest {
             self.peer_versions.entry(node).or_insert(newest);
@@ -151,8 +153,8 @@ pub struct Board {
     no_new_bank: bool,
     /// The voters. Empty unless a block has named them.
     voters: BTreeSet<NodeId>,
-    /// The voters are named, and the bank has got nodes besides its founders.
-    has_added_sites: bool,
+    /// See [`BankSummary::founds_alone`].
+    founds_alone: bool,
     /// The free space on the disk of the store, for warnings.
     room: Room,
     /// The units, and how much there is of each.
@@ -209,7 +211,7 @@ impl Board {
             begins_alone: false,
             no_new_bank: false,
             voters: BTreeSet::new(),
-            has_added_sites: false,
+            founds_alone: false,
             room: Room::default(),
             money: None,
         }
@@ -249,7 +251,7 @@ impl Board {
             None => status.open = self.is_reachable,
         }
         status.peers_at.clone_from(&self.peers_at);
-        status.may_begin_anew = self.has_added_sites && self.peers_at.is_none() && !self.no_new_bank;
+        status.may_begin_anew = self.founds_alone && !self.no_new_bank;
         let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
         status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
         Some(status).filter(|status| *status != AccessStatus::default())

@@ -20,6 +20,7 @@ mod restoration;
 mod view;
 
 pub use election::Election;
+pub(crate) use restoration::ENDED_STORE;
 use restoration::LastRestore;
 pub use restoration::Restoration;
 #[cfg(feature = "node")]
@@ -347,8 +348,11 @@ impl Members {
     /// any node has or had the new store.
     pub(crate) fn after(&self, change: &Replacement, height: Height, lost_after: Seq) -> Option<Self> {
         let mut next = self.with_known_stores(&change.known, height).unless_used(change.incarnation)?;
-        // If no node knows the incarnation of the lost store, 0 stands for it.
         let before = next.nodes.remove(&change.node);
+        // The seqs that a restore has skipped were no entries.
+        let at_restore = before.as_ref().filter(|_| self.restored.is_some()).map(|member| member.lost_after);
+        let lost_after = at_restore.filter(|last| watermark_after(*last) == lost_after).unwrap_or(lost_after);
+        // If no node knows the incarnation of the lost store, 0 stands for it.
         let mut ended = before.as_ref().map_or_else(|| [Incarnation(0)].into(), |member| member.before.clone());
         let (joined, address) = (self.joined(change.node), before.as_ref().and_then(|member| member.address.clone()));
         ended.extend(before.map(|member| member.incarnation));

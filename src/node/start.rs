@@ -254,5 +254,22 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
         nodes.iter().filter_map(|node| Some((*node, members.nodes().get(node)?.address.clone()?))).collect();
     let (voteless, voters) = (bank.voteless(), members.voters().cloned().unwrap_or_default());
     let (has_joined, changed) = (belonged, members.changed());
-    BankSummary { nodes, dials, voteless, voters, addresses, has_joined, added, heirs, changed, money, newest }
+    let founds_alone = match members.restored_founders() {
+        Some(founders) => founders.contains(&me) && !nodes.is_subset(founders),
+        None => !voters.is_empty() && !added.is_empty() && belonged && !added.contains(&me),
+    };
+    BankSummary {
+        nodes,
+        dials,
+        voteless,
+        voters,
+        founds_alone,
+        addresses,
+        has_joined,
+        added,
+        heirs,
+        changed,
+        money,
+        newest,
+    }
 }

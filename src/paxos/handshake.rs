@@ -11,6 +11,7 @@
 use std::collections::BTreeSet;
 
 use crate::ledger::effect::{Effect, HaltReason, Record};
+use crate::ledger::members::ENDED_STORE;
 use crate::ledger::{LEVEL_FIRST, Lack, Members, Replacement};
 use crate::paxos::message::{Clocks, PROTOCOL_NEWEST, PROTOCOL_VERSION, protocol_for};
 use crate::paxos::{Hello, KnownOfYou, Message};
@@ -410,6 +411,8 @@ impl Link {
 
     /// Returns the HELLO for the peer. All that it says is durable.
     pub fn hello(&self) -> Hello {
+        // A site that waits to return after a restore would otherwise stop another one that is catching up (B4).
+        let incarnation = self.known.incarnation.filter(|store| self.votes || *store != ENDED_STORE);
         Hello {
             version: PROTOCOL_VERSION,
             newest: PROTOCOL_NEWEST,
@@ -421,7 +424,7 @@ impl Link {
             votes: self.votes,
             height: self.height,
             client_address: self.own.client_address.clone(),
-            known: self.known.clone(),
+            known: KnownOfYou { incarnation, ..self.known.clone() },
             members: self.members.changed(),
         }
     }

@@ -335,7 +335,14 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
     // B returns with an empty store, and C is removed (B4).
     let mut settings = arguments(&bank, "B", &format!("--bank {cluster}"));
     bank.run_with("B", &settings).await;
-    run(&bank, "members replace B --yes").await;
+    // C waits beside it, and has not heard of its new store.
+    bank.run_with("C", &arguments(&bank, "C", &format!("--restored {restored}"))).await;
+    bank.nodes["C"].logged("the bank was restored, and this site has a new store").await;
+    assert_eq!(run(&bank, "members replace B --yes").await["lost_after"], 0);
+    assert_eq!(bank.nodes["B"].log().matches("stopped for good").count(), 1, "only until it was let in");
+    bank.kill("C").await;
+    let doctor = paxbank(&bank, "doctor").await.1.to_string();
+    assert!(doctor.contains("--no-new-bank"), "A alone would begin the bank again from the file: {doctor}");
     run(&bank, "members remove C --heir A --yes").await;
     let missing = run(&bank, &format!("members lost --store redb:{}", path(&bank, "old-B"))).await;
     assert_eq!((missing["lost"].as_array().unwrap().len(), &missing["lost"][0]["id"]), (1, &lost["id"]), "{missing}");

@@ -12,7 +12,7 @@ use crate::ledger::lineage::{Fork, Lineage};
 use crate::types::{Hash, Hasher, Height, Incarnation, NodeId, Seq, TransferId};
 
 /// The incarnation that stands for a store that a restore has ended.
-const ENDED: Incarnation = Incarnation(0);
+pub(crate) const ENDED_STORE: Incarnation = Incarnation(0);
 
 /// A lost bank continues under a new cluster id, which is the hash of the block with this change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -65,15 +65,20 @@ impl Members {
         self.restored.as_ref().map(|restored| &restored.lineage)
     }
 
+    /// Returns the voters of the last restore block.
+    pub(crate) fn restored_founders(&self) -> Option<&BTreeSet<NodeId>> {
+        self.restored.as_ref().map(|restored| &restored.founders)
+    }
+
     /// Returns the nodes that begin a restored bank, until a block changes its members.
     pub(crate) fn founders_after_restore(&self) -> Option<&BTreeSet<NodeId>> {
-        self.restored.as_ref().filter(|_| self.changed == Height(0)).map(|restored| &restored.founders)
+        self.restored_founders().filter(|_| self.changed == Height(0))
     }
 
     /// Returns true if the node has begun a restored bank with a store that no block names yet.
     pub(super) fn has_unnamed_store(&self, node: NodeId) -> bool {
-        let is_founder = self.restored.as_ref().is_some_and(|restored| restored.founders.contains(&node));
-        is_founder && self.nodes.get(&node).is_some_and(|member| member.incarnation == ENDED)
+        let is_founder = self.restored_founders().is_some_and(|founders| founders.contains(&node));
+        is_founder && self.nodes.get(&node).is_some_and(|member| member.incarnation == ENDED_STORE)
     }
 
     /// Returns the members after the restore block at `height`, whose hash is `cluster`.
@@ -92,9 +97,9 @@ impl Members {
         let mut next =
             Self { changed: Height(0), restored, voters: change.voters.clone(), voteless: None, ..self.clone() };
         for (node, watermark) in watermarks {
-            let member = next.nodes.entry(*node).or_insert_with(|| Member::new(ENDED));
+            let member = next.nodes.entry(*node).or_insert_with(|| Member::new(ENDED_STORE));
             // The earlier stores need not be remembered: they have another cluster id.
-            (member.incarnation, member.before, member.lost_after) = (ENDED, BTreeSet::new(), *watermark);
+            (member.incarnation, member.before, member.lost_after) = (ENDED_STORE, BTreeSet::new(), *watermark);
             member.since = if change.voters.contains(node) { height } else { member.joined };
             member.horizon = member.horizon.max(Some(change.horizon));
         }
