@@ -144,6 +144,8 @@ impl Home {
 
     /// Returns the payment that stands for the list: the first whose answer does not depend on money, or else the first.
     /// So a refused, cancelled or expired id of any payer stops all of them.
+    ///
+    /// A payer that has forgotten the id comes before all others, because it may have paid.
     fn choose_lead(&self, up_to: &UpTo) -> Described {
         let is_new = |payment: &&Described| {
             let Described { request, details, .. } = payment;
@@ -153,7 +155,9 @@ impl Home {
                 && matches!(self.judge_references(payment), Ok(ReferenceJudgement::New))
         };
         let is_list = !up_to.others.is_empty() && !up_to.is_split_refund();
-        let lead = up_to.payments().filter(|_| is_list).find(|payment| !is_new(payment));
+        let list = || up_to.payments().filter(|_| is_list);
+        let lead = list().find(|payment| self.has_forgotten(&payment.request));
+        let lead = lead.or_else(|| list().find(|payment| !is_new(payment)));
         let mut lead = lead.unwrap_or(&up_to.payment).clone();
         let Request { id, from, amount, .. } = lead.request;
         // A refusal is remembered with an amount, and its retry must have the same.
@@ -195,10 +199,9 @@ impl Home {
         let is_known =
             |request: &Request| self.memory.find_own(self.bank.balances(), (request.id, request.from)).is_some();
         // Each account forgets its ids at its own pace.
-        let may_have_more = !parts.is_empty()
-            && paid(&parts) < price
-            && requests().any(|request| self.look_up_plain(request) == Lookup::Expired);
-        if may_have_more || !requests().any(is_known) {
+        let is_incomplete = paid(&parts) < price && requests().any(|request| self.has_forgotten(request));
+        let may_have_more = is_incomplete && !parts.is_empty();
+        if is_incomplete || !requests().any(is_known) {
             parts = self.parts_with_reference(up_to)?;
         }
         match paid(&parts) {
@@ -222,6 +225,11 @@ impl Home {
         let (content, outcome) = self.memory.find_own(self.bank.balances(), (id, from))?;
         let Action::Transfer { to, amount, .. } = content.action(from) else { return None };
         outcome.seq().map(|_| PaymentPart::new(from, to, amount))
+    }
+
+    /// Returns true if the payer is an account of this home, and the id has expired for it.
+    fn has_forgotten(&self, request: &Request) -> bool {
+        self.is_home_of(request.from) && self.look_up_plain(request) == Lookup::Expired
     }
 
     fn look_up_plain(&self, request: &Request) -> Lookup {

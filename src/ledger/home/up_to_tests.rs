@@ -351,6 +351,8 @@ fn l15_a_retry_gets_no_parts_once_a_payer_has_forgotten_its_own() {
     (2..30).for_each(|id| assert!(is_approved(&till.pay(&up_to(id, "alice@A", 1)).0)));
     till.settle(&[("B", "card@A", 50)]);
     assert_eq!(till.pay(&order), (Answer::Expired, None));
+    drop(till.home.cancel(ticket(0), account("card@A"), 2.into()));
+    assert_eq!(till.pay(&card_and_alice(2, 1)), (Answer::Expired, None), "alice has paid under this id");
     assert_eq!(till.has("card@A"), 50);
 }
 
