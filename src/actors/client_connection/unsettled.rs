@@ -10,7 +10,7 @@ use super::questions::Answerer;
 use super::{Service, failure};
 use crate::ledger::{Action, Details, Entry, Operation};
 use crate::store::index::{Candidate, PaymentFilter};
-use crate::types::{AccountId, Height, Seq};
+use crate::types::{AccountId, Amount, Height, Seq};
 use crate::wire::client::{
     Failure, FailureCode, ListedPayment, PaymentCursor, PaymentsPage, PaymentsQuery, StatementEntry, StatementPage,
     StatementQuery,
@@ -84,7 +84,8 @@ impl Service {
             let (part, entry) = match action {
                 _ if !(query.from_ms..query.to_ms).contains(&time_ms) => return None,
                 Action::Open { account: opened } if opened == account => (account, new),
-                Action::Transfer { from, to, amount } => match (is_part(from), is_part(to)) {
+                // A transfer of 0 only records a request (L17).
+                Action::Transfer { from, to, amount } if amount > Amount::ZERO => match (is_part(from), is_part(to)) {
                     (true, false) => (from, StatementEntry { other: Some(to), debit: amount, ..new }),
                     (false, true) => (to, StatementEntry { other: Some(from), credit: amount, ..new }),
                     _ => return None,
