@@ -117,6 +117,8 @@ impl Repetitions {
         let line = match (entry.operation.action, details.from_hold) {
             // The repeated sale needs no advance, and the new store collects the settled debts by itself (A6).
             _ if details.debt.is_some() => return,
+            // A refill or a pay-out that had nothing to pay (L17). As a row, it would be refused.
+            (Action::Transfer { amount: Amount::ZERO, .. }, None) => return,
             (Action::Transfer { from, to, amount }, None) => row(entry, (from, to, amount), details),
             (Action::Transfer { from, to, amount }, Some(hold)) => match self.end_hold((from, hold)) {
                 // `paxbank run` would pay with other money, and the hold could then be charged a second time.
