@@ -254,6 +254,16 @@ fn a6_nothing_is_asked_for_a_frozen_card_or_by_a_draining_site_and_paying_in_wri
     let mut draining = Site { home: site.home.clone(), last_id: 0 };
     draining.home.drain(ticket(0));
     assert!(draining.asks_at(0).is_empty());
+    let start = HomeStart { bank: site.home.bank().clone(), ..start() };
+    let mut of_ann = Site { home: Home::new(node("B"), 2, HomeLimits::default(), start).unwrap().0, last_id: 0 };
+    of_ann.home.set_ready();
+    let left_by_drain = |mut home: Home| {
+        home.send_all_funds(&mut Step::default(), 0, &BTreeSet::new());
+        home.spendable(account("ann@B")).map(Amount::units)
+    };
+    assert_eq!(left_by_drain(of_ann.home.clone()), Some(0));
+    assert!(of_ann.set("ann@B", AccountState::Frozen));
+    assert_eq!(left_by_drain(of_ann.home), Some(50), "her only other part would repay");
     assert!(site.set(ANN, AccountState::Frozen) && site.asks_at(0).is_empty());
     site.pay("A", ANN, 12, Details::default());
     assert_eq!(site.state(), [0, 0, 30]);
