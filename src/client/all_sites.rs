@@ -72,8 +72,10 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<WholeBalance>, ClientError> {
         let ask = |read, within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
+        // A fresh read waits for a settlement, which may take longer.
+        let head_start = if read == ReadLevel::Fresh { deadline } else { SITES_WITHIN };
         let (node, first, peers_up) =
-            match self.ask(Some(account.home()), true, deadline, |within| ask(read, within)).await {
+            match self.ask_first_or_own_site(account.home(), head_start, deadline, |within| ask(read, within)).await {
                 Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
                 Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
                 Err(error) if is_too_old(&error) => return self.balance_at_older_nodes(account, read, deadline).await,
@@ -128,7 +130,7 @@ impl Client {
     ) -> Result<FromNode<HoldPage>, ClientError> {
         let count = count.max(1);
         let ask = |_| CallBody::HoldPage { account, after, count: count as u64, seen: self.seen() };
-        let (node, first, peers_up) = match self.ask(Some(first), true, deadline, ask).await {
+        let (node, first, peers_up) = match self.ask_first_or_own_site(first, SITES_WITHIN, deadline, ask).await {
             Ok((node, ReplyBody::HoldPage { page, peers_up })) => (node, page, peers_up),
             Ok((node, _)) => return Err(self.unexpected_response(node, "holds")),
             Err(error) if is_too_old(&error) => {

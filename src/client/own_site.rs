@@ -44,26 +44,52 @@ impl Client {
         within: Duration,
     ) -> Result<FromNode<ReplyBody>, ClientError> {
         let (ask, until) = (&ask, moment_after(Instant::now(), within));
-        let instead = async {
-            sleep(HEAD_START).await;
-            let mut answers = FuturesUnordered::new();
-            if let Some(silent) = first.map(|first| self.directory.serving_node(first)) {
-                for node in self.given_nodes() {
-                    answers.push(self.ask_if_without_link(node, silent, ask(), until));
-                }
-            }
-            while let Some(answer) = answers.next().await {
-                if let Some(answer) = answer {
-                    return answer;
-                }
-            }
-            pending().await
-        };
         tokio::select! {
             biased;
             answer = self.ask_any(first, ask, within) => answer,
-            answer = instead => Ok(answer),
+            answer = self.answer_instead_of(first, HEAD_START, ask, until) => Ok(answer),
         }
+    }
+
+    /// Asks `first`, and then the other nodes, like [`Client::ask`]. If there is no answer after `head_start`, a given
+    /// node that has no link to `first` answers instead.
+    pub(super) async fn ask_first_or_own_site(
+        &self,
+        first: NodeId,
+        head_start: Duration,
+        deadline: Duration,
+        ask: impl Fn(Duration) -> CallBody,
+    ) -> Result<(NodeId, ReplyBody), ClientError> {
+        let (ask, until) = (&ask, moment_after(Instant::now(), deadline));
+        let instead = Box::pin(self.answer_instead_of(Some(first), head_start, move || ask(Duration::ZERO), until));
+        tokio::select! {
+            biased;
+            answer = self.ask(Some(first), true, deadline, ask) => answer,
+            answer = instead => Ok((answer.node, answer.told)),
+        }
+    }
+
+    /// Waits for `head_start`, and asks the given nodes that have no link to `first`. Never ends if none answers.
+    async fn answer_instead_of(
+        &self,
+        first: Option<NodeId>,
+        head_start: Duration,
+        ask: impl Fn() -> CallBody,
+        until: Instant,
+    ) -> FromNode<ReplyBody> {
+        sleep(head_start).await;
+        let mut answers = FuturesUnordered::new();
+        if let Some(silent) = first.map(|first| self.directory.serving_node(first)) {
+            for node in self.given_nodes() {
+                answers.push(self.ask_if_without_link(node, silent, ask(), until));
+            }
+        }
+        while let Some(answer) = answers.next().await {
+            if let Some(answer) = answer {
+                return answer;
+            }
+        }
+        pending().await
     }
 
     async fn ask_if_without_link(
