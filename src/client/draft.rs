@@ -24,12 +24,23 @@ pub struct Draft {
     pub details: Details,
     /// True if the payment is sent together with others, so that it cannot try several sites.
     pub is_in_batch: bool,
+    /// True if `site` is to decide alone. It can then refund what was paid into the payer's part at that site.
+    pub is_alone: bool,
 }
 
 impl Draft {
     /// Returns a draft without id, site and details.
     pub fn new(from: AccountId, to: AccountId, amount: Amount) -> Self {
-        Self { id: None, from, to, site: None, amount, details: Details::default(), is_in_batch: false }
+        Self {
+            id: None,
+            from,
+            to,
+            site: None,
+            amount,
+            details: Details::default(),
+            is_in_batch: false,
+            is_alone: false,
+        }
     }
 }
 
@@ -53,13 +64,19 @@ impl Client {
     /// # Errors
     /// [`DraftError`].
     pub async fn prepare(&self, draft: Draft, within: Duration) -> Result<Payment, DraftError> {
-        let Draft { id, from, to, mut site, amount, details, is_in_batch } = draft;
+        let Draft { id, from, to, mut site, amount, details, is_in_batch, is_alone } = draft;
         let needs_one_site = site.is_none() && (is_in_batch || details.reference.is_some());
         if let Some(hold) = details.from_hold.filter(|_| needs_one_site) {
             // Boxed, because a batch holds thousands of these futures, and few need this one.
             site = Box::pin(self.site_of_hold((hold, id), (from, to), within)).await?;
         }
-        let payer = site.map_or(Ok(from), |site| details.payer_at(from, to, site))?;
+        let is_refund_alone = is_alone && details.refund_of.is_some() && from.purse() != to.purse();
+        let payer = match site {
+            None => from,
+            // Each part refunds only what it was paid itself, so no two sites refund the same money (A1).
+            Some(site) if is_refund_alone => from.at(site).map_err(SiteError::from)?,
+            Some(site) => details.payer_at(from, to, site)?,
+        };
         Ok(Payment::new(id.unwrap_or_else(|| self.new_id_for(payer)), payer, to, amount).with(details))
     }
 }

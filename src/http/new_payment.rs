@@ -190,6 +190,6 @@ impl NewPayment {
         }
         let to = to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| refused(id, "at", error.to_string()))?;
         let details = Details { from_hold, ..details };
-        Ok(Draft { id, site: at, details, ..Draft::new(from, to, amount) })
+        Ok(Draft { id, site: at, details, is_alone: alone, ..Draft::new(from, to, amount) })
     }
 }

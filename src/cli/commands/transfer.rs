@@ -147,7 +147,7 @@ impl MakeTransfer {
             (None, None) => (Price::All, Amount::new(u64::MAX)),
         };
         let details = Details { from_hold: self.from_hold, ..details };
-        let draft = Draft { id, site, details, ..Draft::new(from, to, amount) };
+        let draft = Draft { id, site, details, is_alone: self.alone, ..Draft::new(from, to, amount) };
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
         let choice = Choice { from: self.from, at: site, to: self.to, to_at, price, manner };
         pay(&client, (draft, wait.into(), choice), self.deadline.deadline, signals.next(), Typed::CommandLine).await
