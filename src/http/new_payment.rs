@@ -141,7 +141,7 @@ impl NewPayment {
             Err(DraftError::Client(error)) => return Err(error),
             Err(DraftError::Site(SiteError::ReferenceOutOfHold)) if matches!(key, Some(Key::Reference(_))) => {
                 "out of a hold at another site, the header Idempotency-Key must be a ULID or a UUID of version 7; any \
-                 other key counts only at the account's own node"
+                 other key counts only at the account's home"
                     .to_owned()
             }
             Err(DraftError::Site(error)) => error.to_string(),

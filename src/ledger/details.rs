@@ -77,7 +77,9 @@ pub enum SiteError {
     #[error("payer and payee are the same account")]
     SameAccount,
     /// The payment is a refund.
-    #[error("a refund comes out of the account that was paid, at its own node; name that one, or leave out the site")]
+    #[error(
+        "a refund comes out of the account that was paid, at its home; leave out the site, or have it decide alone"
+    )]
     Refund,
     /// The payer can have no share at the site.
     #[error(transparent)]

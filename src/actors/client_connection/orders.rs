@@ -228,7 +228,7 @@ impl Service {
         for Described { request, .. } in orders.filter(|_| payments[0].details.together == 0) {
             // Otherwise the payer is an ordinary account with the name of a share (S1).
             if self.account(request.from.purse()).await?.settled.is_some() {
-                let what = "references at other sites than the account's own node";
+                let what = "references at other sites than the account's home";
                 return self.allow_level(LEVEL_FOURTH, what).await;
             }
         }

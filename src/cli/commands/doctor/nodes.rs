@@ -209,7 +209,7 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
             }
             LEVEL_WITH_UNIT => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, payments \
-                 with a reference need the account's own node"
+                 with a reference need the account's home"
             }
             _ => {
                 "run paxbank upgrade once all nodes run this version and none will go back: until then, names have at \

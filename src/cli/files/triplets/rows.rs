@@ -158,7 +158,7 @@ impl Table {
         match (site, &details) {
             ("", _) | (_, Err(_)) => Ok(Some((triplet, details, lists))),
             (_, Ok(Details { reference: Some(_), .. })) => Err(form(
-                "in a file, the account's own node pays a reference; leave out the reference, or the site".to_owned(),
+                "in a file, the account's home pays a reference; leave out the reference, or the site".to_owned(),
             )),
             (site, Ok(parsed)) => {
                 let site = site.parse()?;
