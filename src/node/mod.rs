@@ -183,6 +183,8 @@ pub fn abort_on_panic() {
 pub struct Node {
     id: NodeId,
     incarnation: Incarnation,
+    /// The stores with which peers had connected before this start.
+    peer_stores: BTreeMap<NodeId, Incarnation>,
     /// The format level to which the node raises the chain when a new feature is used. 0 if only an operator may raise
     /// it.
     rises_to: u8,
@@ -418,6 +420,7 @@ impl Node {
             ordinary: Default::default(),
             members: self.ledger.clone().recipient(),
             store: self.incarnation,
+            peer_stores: self.peer_stores.clone(),
             rises_to: self.rises_to,
             floats: Vec::new(),
             earlier: self.earlier.clone(),

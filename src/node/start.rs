@@ -117,6 +117,11 @@ impl Start {
         }
     }
 
+    /// Returns the store with which each peer has last connected.
+    pub(super) fn peer_stores(&self) -> BTreeMap<NodeId, Incarnation> {
+        self.known_peers.iter().map(|(peer, known)| (*peer, known.incarnation)).collect()
+    }
+
     /// Returns the other nodes of the bank.
     fn peers(&self) -> impl Iterator<Item = NodeId> {
         self.bank.nodes().filter(|node| *node != self.me)

@@ -78,6 +78,7 @@ pub(super) fn wire(
     Ok(Node {
         id: start.me,
         incarnation: start.incarnation,
+        peer_stores: start.peer_stores(),
         rises_to: start.rises_to,
         epoch: start.epoch,
         earlier: start.earlier().map(Arc::from),

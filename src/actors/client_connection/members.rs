@@ -188,11 +188,15 @@ impl Service {
     }
 
     /// Returns the stores of all nodes, as far as this node knows them.
+    ///
+    /// This includes nodes that have been off since this one started. If no block named their stores, a node that joins
+    /// later would take any store for theirs (R16).
     fn known_stores(&self, status: &Status) -> BTreeMap<NodeId, Incarnation> {
-        let belongs = |node: &NodeId| status.homes.contains_key(node);
-        let known = status.peers.iter().filter(|(node, _)| belongs(node));
-        let known = known.filter_map(|(node, peer)| Some((*node, peer.store?)));
-        known.chain([(self.node, self.ports.store)]).collect()
+        let mut known = self.ports.peer_stores.clone();
+        known.extend(status.peers.iter().filter_map(|(node, peer)| Some((*node, peer.store?))));
+        known.retain(|node, _| status.homes.contains_key(node));
+        known.insert(self.node, self.ports.store);
+        known
     }
 
     /// Requests a change of the bank itself. At the returned height, the change has been made, or was given up.

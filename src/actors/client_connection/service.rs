@@ -1,5 +1,6 @@
 //! The interface between a node and the connections of its clients.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actix::Recipient;
@@ -44,6 +45,8 @@ pub struct ClientPorts {
     pub members: Recipient<ReadMembers>,
     /// Incarnation (identity) of the node's own store.
     pub store: Incarnation,
+    /// The stores with which peers had connected before this start.
+    pub(crate) peer_stores: BTreeMap<NodeId, Incarnation>,
     /// Format level up to which the node raises the chain by itself; 0 if only an operator raises it.
     pub rises_to: u8,
     /// The accounts out of which the node advances money.
