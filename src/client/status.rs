@@ -57,8 +57,13 @@ impl StatusReport {
     pub(crate) fn unexpected_failures(&self) -> BTreeMap<String, NodeError> {
         let (off, mut failed) = (self.sites_off(), self.failed.clone());
         let homes = self.nodes.values().flatten().flat_map(|status| &status.homes);
-        let of_sites: BTreeSet<_> = homes.filter(|(node, _)| off.contains(node)).flat_map(|(_, at)| at).collect();
-        failed.retain(|at, error| !(of_sites.contains(at) && matches!(error, NodeError::Unreachable { .. })));
+        let by_address: BTreeMap<_, _> = homes.filter_map(|(node, at)| Some((at.as_ref()?, *node))).collect();
+        // A node forgets the addresses of others when it restarts. Each such site explains one address of nobody.
+        let mut without_address = off.iter().filter(|site| !by_address.values().any(|node| node == *site));
+        failed.retain(|at, error| {
+            let mut is_off = || by_address.get(at).or_else(|| without_address.next()).is_some_and(|n| off.contains(n));
+            !(matches!(error, NodeError::Unreachable { .. }) && is_off())
+        });
         failed
     }
 }
