@@ -236,8 +236,12 @@ pub fn config(data: &[u8]) {
 fn format_setting(key: &str, values: &[String]) -> String {
     let text = |text: &String| toml_text(text);
     match (key, values) {
-        ("peer" | "founders", values) => format!("[{}]", values.iter().map(text).collect::<Vec<_>>().join(", ")),
-        ("force-admission" | "wait-for-peers" | "accept-unsafe-store" | "opening", [plain]) => plain.clone(),
+        ("peer" | "founders" | "advance", values) => {
+            format!("[{}]", values.iter().map(text).collect::<Vec<_>>().join(", "))
+        }
+        ("force-admission" | "no-new-bank" | "wait-for-peers" | "accept-unsafe-store" | "opening", [plain]) => {
+            plain.clone()
+        }
         (_, [one]) => text(one),
         _ => panic!("{key} has the values {values:?}"),
     }
