@@ -15,6 +15,15 @@ use super::answer::{Failed, Problem};
 #[openapi(components(schemas(Failed)))]
 struct Rest;
 
+/// Parameters that a route got after its first release, by its path. Generated clients take parameters by their
+/// position, so these follow all others, in this order.
+const LATER_PARAMETERS: [(&str, &[&str]); 4] = [
+    ("/v1/accounts", &["wait", "contains", "state", "seen"]),
+    ("/v1/accounts/{account}/entries", &["unsettled"]),
+    ("/v1/accounts/{account}/statement", &["unsettled"]),
+    ("/v1/payments", &["unsettled"]),
+];
+
 /// Returns the document for all routes.
 pub(super) fn document() -> OpenApi {
     let app = App::new().into_utoipa_app().openapi(<Rest as utoipa::OpenApi>::openapi());
@@ -28,6 +37,12 @@ pub(super) fn document() -> OpenApi {
              use either form.",
         ))
         .build();
+    for (path, later) in LATER_PARAMETERS {
+        let operations = api.paths.paths.get_mut(path).into_iter().flat_map(|item| [&mut item.get, &mut item.post]);
+        for parameters in operations.flatten().filter_map(|operation| operation.parameters.as_mut()) {
+            parameters.sort_by_key(|parameter| later.iter().position(|name| parameter.name == *name));
+        }
+    }
     let schemas = &mut api.components.get_or_insert_default().schemas;
     for name in ["Entry", "Hold", "ListedPayment", "Outcome", "Payment"] {
         let whole = schemas.get(name).and_then(|schema| as_one_object(schema, schemas));

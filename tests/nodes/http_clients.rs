@@ -133,4 +133,11 @@ async fn the_openapi_document_has_every_schema_that_it_refers_to() {
     let names: Vec<_> = text.split("#/components/schemas/").skip(1).filter_map(|rest| rest.split('"').next()).collect();
     let missing: Vec<_> = names.iter().filter(|name| api["components"]["schemas"].get(name).is_none()).collect();
     assert!(names.contains(&"ListedPayment") && missing.is_empty(), "generated clients fail on {missing:?}");
+
+    let parameters = |method: &str| {
+        let all = api["paths"]["/v1/accounts"][method]["parameters"].as_array().unwrap().iter();
+        all.map(|parameter| parameter["name"].as_str().unwrap()).collect::<Vec<_>>()
+    };
+    assert_eq!(parameters("get")[..4], ["prefix", "after", "count", "within_ms"], "released positions stay");
+    assert_eq!(parameters("post"), ["within_ms", "Idempotency-Key", "wait"]);
 }
