@@ -236,6 +236,7 @@ impl Handler<WhenLetIn> for Root {
     type Result = ();
 
     fn handle(&mut self, WhenLetIn(reply_to): WhenLetIn, _: &mut Context<Self>) {
+        self.waiting.retain(|waiting| !waiting.is_closed());
         match self.needs_restart {
             true => _ = reply_to.send(self.met.clone()),
             false => self.waiting.push(reply_to),

@@ -168,6 +168,18 @@ async fn a_stranger_pays_at_a_site_that_is_cut_off() {
     assert_eq!(printed[1], "float@C  is owed 5 by 1 account; has 95 left; limit 20 (from node C)\ncard:ann@A owes 5\n");
 }
 
+#[tokio::test]
+async fn the_nodes_restart_when_the_voters_are_named() {
+    let temporary = tempfile::tempdir().unwrap();
+    let demo = Demo::start(temporary.path(), &[]).await;
+    for line in ["members voters A", "transfer B C 5 --wait settled"] {
+        let mut other = Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        other.args(line.split(' ')).args(["--deadline", "30s"]).env("PAXBANK_NODES", &demo.nodes);
+        let output = other.output().await.unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+    }
+}
+
 /// The stores of A and C have different blocks at a height that B, which is between them, does not reach.
 #[tokio::test]
 async fn two_histories_are_found_behind_a_shorter_chain() {

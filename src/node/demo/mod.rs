@@ -15,9 +15,12 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
+use tracing::error;
 
 pub(crate) use self::wire::TcpProxy;
 use crate::actors::network::NetworkTiming;
@@ -176,11 +179,28 @@ impl Demo {
         self.monitored.clone()
     }
 
-    /// Executes orders until the demo ends.
+    /// Executes orders until the demo ends, and restarts the nodes after a change of members (R17).
     pub(crate) async fn obey(&mut self) {
-        while let Some((order, reply_to)) = self.orders.1.recv().await {
-            let done = self.execute(&order).await;
-            drop(reply_to.send(done.map(|()| self.state())));
+        loop {
+            tokio::select! {
+                biased;
+                ordered = self.orders.1.recv() => {
+                    let Some((order, reply_to)) = ordered else { return };
+                    let done = self.execute(&order).await;
+                    drop(reply_to.send(done.map(|()| self.state())));
+                }
+                Some(node) = next_outdated(&self.running) => self.restart(node).await,
+            }
+        }
+    }
+
+    async fn restart(&mut self, node: NodeId) {
+        let Some(Running { server, runtime, .. }) = self.running.remove(&node) else { return };
+        server.stop_to_start_again().await;
+        runtime.kill().await;
+        self.update_monitored();
+        if let Err(error) = self.execute(&DemoOrder::Revive(node)).await {
+            error!(%node, "cannot start again: {error}");
         }
     }
 
@@ -272,6 +292,12 @@ impl Demo {
         }
         Ok(())
     }
+}
+
+/// Waits until a node has to be started again. Returns `None` at once if no node runs.
+async fn next_outdated(running: &BTreeMap<NodeId, Running>) -> Option<NodeId> {
+    let outdated = running.iter().map(|(node, running)| running.server.let_in().map(|_| *node));
+    outdated.collect::<FuturesUnordered<_>>().next().await
 }
 
 /// Returns each pair of nodes once.
