@@ -225,7 +225,9 @@ async fn run(seed: u64) -> Counts {
     let left = uncollected(record.chain.tip()).filter(|_| is_repaired);
     drop(record);
     counts.merge(&checked.unwrap_or_else(|what| world.fail(&what)));
-    left.into_iter().for_each(|what| world.fail(&what));
+    if let Some(what) = left {
+        world.fail(&what);
+    }
     counts.add_many("runs that were repaired", u64::from(is_repaired));
     counts
 }
