@@ -72,7 +72,7 @@ impl Shops {
     /// Repeats an order at its site until that decides it. The site may crash meanwhile. Returns true if it is approved.
     async fn send(&mut self, order: &Described) -> bool {
         let (request, site) = (order.request, order.request.from.home());
-        for _ in 0..200 {
+        for tries in 0..200 {
             let node = self.world.node(site).unwrap();
             node.use_clock(now_ms);
             let Some(blocks) = chain(&node, self.random.below(3)).await else { continue };
@@ -81,7 +81,8 @@ impl Shops {
                 self.counts.before_the_block += usize::from(is_new);
             }
             let number = self.world.record.borrow_mut().asked_directly(request);
-            let crashes = self.any(12) == 0;
+            // A site that is cut off needs some seconds after each start, so the crashes must end at some time.
+            let crashes = self.any(12) == 0 && tries < 150;
             let patience = if crashes { Duration::from_millis(self.random.below(6)) } else { TIMEOUT };
             let described = Described { past: past(&blocks, &request, &order.details), ..order.clone() };
             let answer = timeout(patience, node.pay(described)).await;
