@@ -61,7 +61,7 @@ impl Float {
     pub fn limit(&self, units: &UnitTable) -> Result<Amount, SumError> {
         match &self.limit {
             Limit::Parts(parts) => Ok(*parts),
-            // As in the access file, a point stands before decimals, whatever the language of the machine.
+            // Settings have a decimal point, whatever the language of the machine.
             Limit::Written(text) => {
                 units.of(self.account).read_with(text, text.contains('.').then_some(DecimalMark::Point))
             }

@@ -27,7 +27,7 @@ impl Price {
     }
 }
 
-/// One entry of a payment that has several payers, or of its refund.
+/// An entry of a payment that has several payers, or of its refund.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PaymentPart {

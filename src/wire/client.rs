@@ -415,7 +415,7 @@ pub enum CallBody {
         within_ms: u64,
         /// Deadline, as for [`CallBody::Pay`].
         until_ms: u64,
-        /// The same transfer out of each payer, in their order. Those of a refund go to each payer.
+        /// A transfer out of each payer, in their order, with the whole amount. A refund has one to each payer.
         transfers: Vec<Transfer>,
         /// Reference, note, and the payment to refund.
         #[serde(default, skip_serializing_if = "Details::is_empty")]

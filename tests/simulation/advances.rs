@@ -54,7 +54,7 @@ fn plan(seed: u64) -> Plan {
     }
     plan.faults.extend([Fault::Partition, Fault::Partition, Fault::Revive]);
     plan.size = plan.size.max(3);
-    // Nobody but the sites themselves may have to start the settlements that collect a debt.
+    // The sites must start the settlements that collect a debt by themselves.
     plan.timing.settle_age.get_or_insert(Duration::from_secs(2));
     plan.limits = HomeLimits { checkpoint_entries: plan.limits.checkpoint_entries.min(20), ..plan.limits };
     plan

@@ -26,7 +26,7 @@ pub(crate) struct SplitJson {
     pub(crate) out_of_reach_at: Vec<NodeId>,
 }
 
-/// One entry of a payment.
+/// An entry of a payment with several payers.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = PaymentPart))]
 pub(crate) struct PartJson {

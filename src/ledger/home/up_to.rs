@@ -51,7 +51,7 @@ pub struct Allowance {
 pub struct UpTo {
     /// The payment. Its details concern no hold and no group.
     pub payment: Described,
-    /// The same payment out of each further payer, or the same refund to each further payer.
+    /// Copies of `payment` out of each further payer, or to each further payer if it is a refund.
     pub others: Vec<Described>,
     /// The meaning of the amount.
     pub price: Price,

@@ -179,7 +179,7 @@ impl ChainIndex {
         while reads > 0 {
             let Some(page) = self.page(&query, None, PAGE_READS)? else { return Ok(None) };
             let amount = |entry: &StatementEntry| if is_payer { entry.debit } else { entry.credit };
-            // Nobody can refund an advance or a repayment (A6).
+            // Advances and repayments cannot be refunded (A6).
             let is_payment =
                 |entry: &StatementEntry| entry.details.as_ref().is_none_or(|details| details.debt.is_none());
             let is_wanted =
