@@ -328,7 +328,7 @@ impl ClientConnection {
             counted.hear(answers);
         }
         let outcome = |(number, answer, cause)| Outcome::with_cause(slot_and_index(number).1, answer, cause);
-        call.decided.extend(answers.with_causes().map(outcome));
+        answers.with_causes().map(outcome).for_each(|outcome| call.decided.push(outcome));
         if let (Some(paid), Some(outcome)) = (answers.paid(), call.decided.last_mut()) {
             outcome.set_paid(paid);
         }

@@ -8,8 +8,8 @@ use super::super::message::{Examine, StopWaiting, Submit};
 use super::*;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::ledger::{
-    Action, Answer, Answers, Approval, Block, Candidate, Composition, EntryFault, Genesis, LogOffer, Logs, Operation,
-    Reason, Refusal, Request, Value, Wait,
+    Action, Answer, Answers, Approval, Bank, Block, Candidate, Checkpoint, Composition, EntryFault, Genesis, LogOffer,
+    Logs, Operation, Reason, Refusal, Request, Value, Wait,
 };
 use crate::node::testing::{
     Recorder, Role, Sent, TestNode, ballot, bank, block, chain, genesis, node, prepare, transfer,
@@ -513,4 +513,38 @@ async fn a_client_that_is_behind_gets_all_its_answers() {
     }
     recorder.advance(AGE * 2).await;
     assert_eq!(*told.borrow(), [10, 11, 12, 13]);
+}
+
+#[actix_rt::test]
+async fn a_checkpoint_keeps_pace_with_the_store_and_has_the_balances_of_its_height() {
+    let accounts = (0..20).map(|number| (format!("{number}@B").parse().unwrap(), Amount::new(100)));
+    let genesis = Genesis::new(["A", "B", "C"].map(node), accounts).unwrap();
+    let (recorder, mut node) = (Recorder::new(tokio::time::pause), TestNode::zombie_of(genesis.clone()));
+    (node.config.limits.checkpoint_entries, node.config.limits.checkpoint_part_rows) = (1, 2);
+    let (ledger, mut bank) = (node.ledger(&recorder), Bank::new(&genesis));
+    let mut apply = |ids: std::ops::Range<u128>| {
+        let block = block(&bank, "B", ids.map(|id| transfer(id, "9@B", "8@B", 1)).collect());
+        bank.advance(bank.check(&block).unwrap());
+        ledger.tell(Apply(block, Urgency::Now));
+        bank.clone()
+    };
+    let saved = apply(1..41);
+    let (mut parts, mut is_complete) = (Vec::new(), false);
+    for id in 41..51 {
+        let before = parts.len();
+        for sent in recorder.take().await {
+            let Sent::Persist(records) = sent else { continue };
+            for record in records {
+                if let Record::Checkpoint { parts: more, complete } = record {
+                    parts.extend(more);
+                    is_complete = complete;
+                }
+            }
+        }
+        assert!(parts.len() - before <= PARTS_HELD_MAX + 1, "{} parts wait", parts.len() - before);
+        recorder.confirm_all_writes();
+        apply(id..id + 1);
+    }
+    assert!(is_complete && parts.len() == 10);
+    assert_eq!(Checkpoint::joined(parts).unwrap().bank(&genesis), Ok(saved));
 }

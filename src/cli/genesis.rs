@@ -94,7 +94,7 @@ impl MakeGenesis {
             table.toml(&nodes)
         );
         let mut json = json!({
-            "cluster": genesis.id(), "accounts": genesis.opening().len(),
+            "cluster": genesis.id(), "accounts": genesis.balances().len(),
             "renamed": renamed_json(&table), "genesis": human,
         });
         set_totals(&mut json, genesis.totals());

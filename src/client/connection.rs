@@ -25,7 +25,7 @@ use crate::wire::client::{
     common_version,
 };
 use crate::wire::connect::connect_any;
-use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_value};
+use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_frame};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 
 /// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
@@ -278,7 +278,7 @@ async fn write_and_flush(to: &mut WriteHalf, frame: &[u8]) -> io::Result<()> {
 async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, units: Arc<KnownUnits>, writer: AbortHandle) {
     let node = calls.node();
     let why = loop {
-        match read_value::<ReplyFrame>(&mut from, &REPLY_LIMITS).await {
+        match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(ReplyFrame::from_bytes(&frame)?)) {
             Ok(ReplyFrame { tag, told, further_units, .. }) => {
                 units.learn_further(further_units);
                 if let Err(why) = calls.deliver(Reply { tag, told }) {

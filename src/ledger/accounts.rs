@@ -9,17 +9,19 @@ use std::fmt;
 use std::hash::{BuildHasher as _, Hash, Hasher};
 use std::num::NonZeroU32;
 use std::ops::Index;
+use std::sync::OnceLock;
 
-use indexmap::IndexMap;
-use indexmap::map::RawEntryApiV1 as _;
+use foldhash::fast::RandomState;
 
-use super::prefetch::{prefetch, prefetch_after};
+use super::prefetch::prefetch;
 use super::sorted_places::SortedPlaces;
-use crate::types::AccountId;
+use crate::types::{AccountId, NamePacker, PackedName};
 
-/// The accounts, in order of insertion. The seed of the hasher is random, so that nobody can choose names that collide.
-/// It affects no result.
-type Names = IndexMap<AccountId, (), foldhash::fast::RandomState>;
+mod builder;
+mod slots;
+
+pub(crate) use builder::AccountsBuilder;
+use slots::Slots;
 
 /// An append-only table with one value per account.
 #[derive(Clone)]
@@ -29,6 +31,40 @@ pub struct Accounts<V> {
     values: Vec<V>,
     /// The positions, in account order.
     order: SortedPlaces,
+    /// The accounts by position, once a caller has asked for references to them. Nodes never do.
+    unpacked: OnceLock<Vec<AccountId>>,
+}
+
+/// The accounts of a table.
+#[derive(Clone, Default)]
+struct Names {
+    packer: NamePacker,
+    by_place: Vec<PackedName>,
+    by_hash: Slots,
+    /// The seed is random, so that nobody can choose names that collide. It affects no result.
+    hasher: RandomState,
+}
+
+impl Names {
+    #[inline]
+    fn get(&self, place: Place) -> AccountId {
+        self.packer.unpack(&self.by_place[place.index()])
+    }
+
+    #[inline(always)]
+    fn is_at(&self, place: Place, account: &AccountId) -> bool {
+        self.by_place.get(place.index()).is_some_and(|name| self.packer.matches(name, account))
+    }
+
+    #[inline]
+    fn hash(&self, account: &AccountId) -> u32 {
+        (self.hasher.hash_one(account) >> 32) as u32
+    }
+
+    #[inline]
+    fn compare(&self, one: Place, other: Place) -> std::cmp::Ordering {
+        self.packer.compare(&self.by_place[one.index()], &self.by_place[other.index()])
+    }
 }
 
 /// How many operations look up their accounts together. The processor then waits for all of these at once, and not for
@@ -38,6 +74,9 @@ pub(crate) const LOOKUP_BATCH: usize = 32;
 /// The position of an account in a table and in all its copies. It never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Place(NonZeroU32);
+
+/// The positions of the two accounts of an operation, or `None` for one that the table lacks.
+pub(crate) type Places = [Option<Place>; 2];
 
 impl Place {
     pub(super) fn new(index: usize) -> Self {
@@ -49,7 +88,7 @@ impl Place {
         self.number() as usize
     }
 
-    fn number(self) -> u32 {
+    pub(crate) fn number(self) -> u32 {
         self.0.get() - 1
     }
 }
@@ -57,53 +96,69 @@ impl Place {
 impl<V> Accounts<V> {
     /// Creates an empty table.
     pub fn new() -> Self {
-        Self { names: Names::default(), values: Vec::new(), order: SortedPlaces::default() }
+        Self { names: Names::default(), values: Vec::new(), order: SortedPlaces::default(), unpacked: OnceLock::new() }
     }
 
     /// Returns the number of accounts.
     pub fn len(&self) -> usize {
-        self.names.len()
+        self.values.len()
     }
 
     /// Returns true if the table is empty.
     pub fn is_empty(&self) -> bool {
-        self.names.is_empty()
+        self.values.is_empty()
     }
 
     /// Returns the position of an account.
+    #[inline]
     pub fn place(&self, account: AccountId) -> Option<Place> {
-        self.names.get_index_of(&account).map(Place::new)
+        self.find(&account)
     }
 
-    /// Returns the hash that [`Accounts::likely_place`] needs.
-    pub(super) fn hash_of(&self, account: AccountId) -> u64 {
-        self.names.hasher().hash_one(account)
+    fn find(&self, account: &AccountId) -> Option<Place> {
+        self.names.by_hash.find(self.names.hash(account), |place| self.names.is_at(place, account))
     }
 
-    /// Returns the probable position of an account with this hash, and prefetches its name.
+    /// Finds the two accounts of up to [`LOOKUP_BATCH`] operations, and prefetches their values.
     ///
-    /// The result depends on a few bits of the hash. [`Accounts::place_from`] verifies it. If a caller does this for
-    /// several accounts, the processor waits for all their names together.
-    pub(super) fn likely_place(&self, hash: u64) -> Option<Place> {
-        let place = self.names.raw_entry_v1().index_from_hash(hash, |_| true).map(Place::new)?;
-        let name = name_at(&self.names, place);
-        prefetch(name);
-        prefetch_after(name);
-        Some(place)
+    /// Each pass makes the processor prefetch what the next one reads, so that it waits for all accounts together.
+    #[inline]
+    pub(crate) fn find_all<'a>(
+        &self,
+        pairs: impl Iterator<Item = [&'a AccountId; 2]> + Clone,
+        found: &mut Vec<Places>,
+    ) {
+        let Names { by_place, by_hash, .. } = &self.names;
+        let mut hashes = [[0; 2]; LOOKUP_BATCH];
+        for ([from, to], hashes) in pairs.clone().zip(&mut hashes) {
+            *hashes = [self.names.hash(from), self.names.hash(to)];
+            hashes.iter().for_each(|hash| by_hash.prefetch(*hash));
+        }
+        let likely = |hash| by_hash.find(hash, |_| true).inspect(|place| prefetch(&by_place[place.index()]));
+        found.clear();
+        found.extend(pairs.clone().zip(&hashes).map(|(_, [from, to])| [likely(*from), likely(*to)]));
+        self.verify_all(pairs, found);
+    }
+
+    /// Corrects the likely positions of the accounts of some operations, and prefetches their values.
+    #[inline]
+    pub(super) fn verify_all<'a>(&self, pairs: impl Iterator<Item = [&'a AccountId; 2]>, likely: &mut [Places]) {
+        let verified = |account, likely| self.place_from(account, likely).inspect(|place| prefetch(self.at(*place)));
+        for ([from, to], places) in pairs.zip(likely) {
+            *places = [verified(from, places[0]), verified(to, places[1])];
+        }
     }
 
     /// Returns the position of an account. Checks the likely position first.
-    pub(super) fn place_from(&self, account: AccountId, likely: Option<Place>) -> Option<Place> {
-        likely.filter(|place| self.name_of(*place) == Some(&account)).or_else(|| self.place(account))
-    }
-
-    fn name_of(&self, place: Place) -> Option<&AccountId> {
-        self.names.get_index(place.index()).map(|(account, ())| account)
+    #[inline]
+    fn place_from(&self, account: &AccountId, likely: Option<Place>) -> Option<Place> {
+        likely.filter(|place| self.names.is_at(*place, account)).or_else(|| self.find(account))
     }
 
     /// Returns the account at a position.
+    #[inline]
     pub fn name_at(&self, place: Place) -> AccountId {
-        *name_at(&self.names, place)
+        self.names.get(place)
     }
 
     /// Returns the value at a position.
@@ -113,7 +168,7 @@ impl<V> Accounts<V> {
 
     /// Returns an account and its value by order of insertion, counted from 0.
     pub fn nth(&self, number: usize) -> Option<(AccountId, &V)> {
-        self.names.get_index(number).map(|(account, ())| (*account, &self.values[number]))
+        self.values.get(number).map(|value| (self.name_at(Place::new(number)), value))
     }
 
     /// Returns a mutable reference to the value at a position.
@@ -123,26 +178,27 @@ impl<V> Accounts<V> {
 
     /// Returns the value of an account.
     pub fn get(&self, account: &AccountId) -> Option<&V> {
-        self.place(*account).map(|place| self.at(place))
+        self.find(account).map(|place| self.at(place))
     }
 
     /// Sets the value of an account, and returns the previous one.
     pub fn insert(&mut self, account: AccountId, value: V) -> Option<V> {
-        let before = self.insert_unordered(account, value);
-        if before.is_none() {
-            self.order.insert(Place::new(self.len() - 1), in_account_order(&self.names));
+        if let Some(place) = self.find(&account) {
+            return Some(std::mem::replace(self.at_mut(place), value));
         }
-        before
+        let place = self.append(&account, value);
+        self.order.insert(place, |one, other| self.names.compare(one, other).is_lt());
+        None
     }
 
-    /// Like `insert`, but leaves a new account out of `order`.
-    fn insert_unordered(&mut self, account: AccountId, value: V) -> Option<V> {
-        let (index, before) = self.names.insert_full(account, ());
-        if before.is_none() {
-            self.values.push(value);
-            return None;
-        }
-        Some(std::mem::replace(&mut self.values[index], value))
+    /// Adds an account that the table lacks, and leaves it out of `order`.
+    fn append(&mut self, account: &AccountId, value: V) -> Place {
+        let place = Place::new(self.len());
+        self.names.by_place.push(self.names.packer.pack(account));
+        self.names.by_hash.insert(self.names.hash(account), place);
+        self.values.push(value);
+        self.unpacked.get_mut().into_iter().for_each(|unpacked| unpacked.push(*account));
+        place
     }
 
     /// Returns the position of an account. Inserts the default value if the account is missing.
@@ -156,24 +212,72 @@ impl<V> Accounts<V> {
         })
     }
 
-    /// Iterates over all accounts and values, in account order.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&AccountId, &V)> + Clone {
-        self.in_order().map(|place| (name_at(&self.names, place), self.at(place)))
-    }
-
     /// Iterates over all positions, in account order.
     pub(super) fn in_order(&self) -> impl ExactSizeIterator<Item = Place> + Clone {
-        self.order.iter(in_account_order(&self.names))
+        self.order.iter(|one, other| self.names.compare(one, other).is_lt())
+    }
+
+    /// Counts the accounts up to this one. The positions of the table must be in account order.
+    pub(super) fn count_up_to(&self, account: AccountId) -> usize {
+        self.names.by_place.partition_point(|name| self.names.packer.unpack(name) <= account)
+    }
+
+    /// Sorts positions in account order.
+    pub(super) fn sort<T>(&self, items: &mut [T], place: impl Fn(&T) -> Place) {
+        items.sort_unstable_by(|one, other| self.names.compare(place(one), place(other)));
+    }
+
+    /// Iterates over all accounts and values, in account order.
+    pub(crate) fn sorted(&self) -> impl ExactSizeIterator<Item = (AccountId, &V)> + Clone {
+        self.in_order().map(|place| (self.name_at(place), self.at(place)))
     }
 
     /// Iterates over all accounts and values, in order of insertion. That order can differ between nodes.
-    pub fn unordered(&self) -> impl ExactSizeIterator<Item = (&AccountId, &V)> {
-        self.names.keys().zip(&self.values)
+    pub(crate) fn entries(&self) -> impl ExactSizeIterator<Item = (AccountId, &V)> {
+        self.names().zip(&self.values)
+    }
+
+    /// Iterates over all accounts, in order of insertion.
+    pub(crate) fn names(&self) -> impl ExactSizeIterator<Item = AccountId> {
+        self.names.by_place.iter().map(|name| self.names.packer.unpack(name))
     }
 
     /// Iterates over all values, in account order.
     pub fn values(&self) -> impl ExactSizeIterator<Item = &V> + Clone {
         self.in_order().map(|place| self.at(place))
+    }
+
+    /// Returns all values, by position.
+    pub(super) fn values_by_place(&self) -> &[V] {
+        &self.values
+    }
+
+    /// Iterates over all accounts and values, in account order. From the first call on, an account takes 80 bytes more.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&AccountId, &V)> + Clone {
+        let unpacked = self.unpacked();
+        self.in_order().map(|place| (&unpacked[place.index()], self.at(place)))
+    }
+
+    /// Like [`Accounts::iter`], in order of insertion. That order can differ between nodes.
+    pub fn unordered(&self) -> impl ExactSizeIterator<Item = (&AccountId, &V)> {
+        self.unpacked().iter().zip(&self.values)
+    }
+
+    fn unpacked(&self) -> &[AccountId] {
+        self.unpacked.get_or_init(|| self.names().collect())
+    }
+
+    /// Like [`Accounts::place_or_default`], without the cost of the account order. Nothing may iterate over the table
+    /// in that order afterwards.
+    pub(crate) fn place_or_push(&mut self, account: &AccountId, value: impl FnOnce() -> V) -> Place {
+        self.find(account).unwrap_or_else(|| self.append(account, value()))
+    }
+
+    /// Like [`Accounts::sorted`], also for a table without the account order.
+    fn sorted_anew(&self) -> impl Iterator<Item = (AccountId, &V)> {
+        let mut places: Vec<_> = (0..self.len()).map(Place::new).collect();
+        self.sort(&mut places, |place| *place);
+        places.into_iter().map(|place| (self.name_at(place), self.at(place)))
     }
 }
 
@@ -183,32 +287,12 @@ impl<V> Accounts<V> {
 impl<V> Accounts<V> {
     /// Appends an account. Returns false if it exists already.
     pub(crate) fn push(&mut self, account: AccountId, value: V) -> bool {
-        self.insert_unordered(account, value).is_none()
+        self.find(&account).is_none().then(|| self.append(&account, value)).is_some()
     }
 
     /// Returns the number of an account.
     pub(crate) fn number(&self, account: AccountId) -> Option<u32> {
         self.place(account).map(Place::number)
-    }
-
-    /// Finds the numbers of the accounts of several operations. The processor waits for all of them together.
-    pub(crate) fn find_all(
-        &self,
-        pairs: impl Iterator<Item = [AccountId; 2]> + Clone,
-        found: &mut Vec<[Option<u32>; 2]>,
-    ) {
-        let likely = |account| self.likely_place(self.hash_of(account)).map(Place::number);
-        found.clear();
-        found.extend(pairs.clone().map(|pair| pair.map(likely)));
-        for (pair, numbers) in pairs.zip(found) {
-            for (account, number) in pair.into_iter().zip(numbers) {
-                let place = self.place_from(account, number.map(|number| Place::new(number as usize)));
-                if let Some(place) = place {
-                    prefetch(self.at(place));
-                }
-                *number = place.map(Place::number);
-            }
-        }
     }
 
     /// Returns a mutable reference to the value of the account with this number.
@@ -217,34 +301,9 @@ impl<V> Accounts<V> {
     }
 }
 
-fn name_at(names: &Names, place: Place) -> &AccountId {
-    names.get_index(place.index()).expect("places stay as long as their table").0
-}
-
-/// Returns the comparison of positions by account order.
-fn in_account_order(names: &Names) -> impl Fn(Place, Place) -> bool + Copy {
-    move |one, other| name_at(names, one) < name_at(names, other)
-}
-
 impl<V> Default for Accounts<V> {
     fn default() -> Self {
         Self::new()
-    }
-}
-
-impl<V> FromIterator<(AccountId, V)> for Accounts<V> {
-    /// If an account occurs twice, the last value wins.
-    fn from_iter<I: IntoIterator<Item = (AccountId, V)>>(values: I) -> Self {
-        let (mut table, values) = (Self::new(), values.into_iter());
-        table.names.reserve(values.size_hint().0);
-        table.values.reserve(values.size_hint().0);
-        for (account, value) in values {
-            table.insert_unordered(account, value);
-        }
-        let mut order: Vec<Place> = (0..table.len()).map(Place::new).collect();
-        order.sort_unstable_by_key(|place| table.name_at(*place));
-        table.order = SortedPlaces::from_sorted(order);
-        table
     }
 }
 
@@ -258,7 +317,7 @@ impl<V> Index<&AccountId> for Accounts<V> {
 
 impl<V: PartialEq> PartialEq for Accounts<V> {
     fn eq(&self, other: &Self) -> bool {
-        self.iter().eq(other.iter())
+        self.len() == other.len() && self.entries().all(|(account, value)| other.get(&account) == Some(value))
     }
 }
 
@@ -267,67 +326,16 @@ impl<V: Eq> Eq for Accounts<V> {}
 impl<V: Hash> Hash for Accounts<V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_usize(self.len());
-        self.iter().for_each(|entry| entry.hash(state));
+        self.sorted_anew().for_each(|entry| entry.hash(state));
     }
 }
 
 impl<V: fmt::Debug> fmt::Debug for Accounts<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map().entries(self.iter()).finish()
+        f.debug_map().entries(self.sorted_anew()).finish()
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use super::*;
-    use crate::types::entropy::Entropy;
-
-    #[test]
-    fn accounts_behave_as_an_ordered_map_in_any_insertion_order() {
-        let mut entropy = Entropy::from_seed(1);
-        for _ in 0..50 {
-            let (mut accounts, mut expected) = (Accounts::new(), BTreeMap::new());
-            assert!(accounts.is_empty());
-            for number in 0..entropy.below(200) {
-                let account: AccountId = format!("a{}@A", entropy.below(100)).parse().unwrap();
-                assert_eq!(accounts.insert(account, number), expected.insert(account, number));
-            }
-            assert!(accounts.iter().eq(expected.iter()) && accounts.values().eq(expected.values()));
-            assert_eq!((accounts.len(), accounts.is_empty()), (expected.len(), expected.is_empty()));
-            assert_eq!(format!("{accounts:?}"), format!("{expected:?}"));
-            let collected: Accounts<u64> = expected.iter().rev().map(|(account, number)| (*account, *number)).collect();
-            assert_eq!(collected, accounts, "the order in which they come says nothing");
-            for (account, number) in &expected {
-                assert_eq!((accounts.get(account), &accounts[account]), (Some(number), number));
-            }
-            assert_eq!(accounts.get(&"b@A".parse().unwrap()), None);
-            for number in 0..110 {
-                let account = format!("a{number}@A").parse().unwrap();
-                let anywhere = (entropy.below(4) > 0).then(|| Place::new(number));
-                for likely in [accounts.likely_place(accounts.hash_of(account)), anywhere] {
-                    assert_eq!(accounts.place_from(account, likely), accounts.place(account));
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn tables_are_equal_and_hash_alike_where_their_accounts_and_values_are_the_same() {
-        let table = |values: &[(&str, u64)]| -> Accounts<u64> {
-            values.iter().map(|(account, value)| (account.parse().unwrap(), *value)).collect()
-        };
-        let hash = |table: &Accounts<u64>| {
-            let mut hasher = std::hash::DefaultHasher::new();
-            table.hash(&mut hasher);
-            hasher.finish()
-        };
-        let (one, same) = (table(&[("A", 1), ("B", 2)]), table(&[("B", 2), ("A", 1)]));
-        assert_eq!((&one, hash(&one)), (&same, hash(&same)));
-        for other in [table(&[("A", 1), ("B", 3)]), table(&[("A", 1), ("C", 2)]), table(&[("A", 1)])] {
-            assert_ne!(one, other);
-            assert_ne!(hash(&one), hash(&other), "the model tells states apart by this");
-        }
-    }
-}
+#[path = "accounts_tests.rs"]
+mod tests;

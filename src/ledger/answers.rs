@@ -36,21 +36,33 @@ impl AnswerRun {
         }
     }
 
-    fn is_continued_by(&self, number: u64, answer: &Answer) -> bool {
-        let (Answer::Approved(first), Answer::Approved(next)) = (&self.answer, answer) else { return false };
+    #[inline]
+    fn is_continued_by(&self, number: u64, next: Approval) -> bool {
+        let Answer::Approved(first) = &self.answer else { return false };
         number == self.number + self.count
-            && *next == Approval { seq: first.seq.plus(self.count), ..*first }
+            && next == Approval { seq: first.seq.plus(self.count), ..*first }
             && self.cause.is_none()
     }
 }
 
 impl Answers {
     /// Adds an answer.
+    #[inline]
     pub fn push(&mut self, number: u64, answer: Answer) {
+        if let Answer::Approved(approval) = answer {
+            return self.push_approved(number, approval);
+        }
+        self.len += 1;
+        self.runs.push(AnswerRun { number, count: 1, answer, cause: None });
+    }
+
+    /// Adds an approval.
+    #[inline]
+    pub(super) fn push_approved(&mut self, number: u64, approval: Approval) {
         self.len += 1;
         match self.runs.last_mut() {
-            Some(run) if run.is_continued_by(number, &answer) => run.count += 1,
-            _ => self.runs.push(AnswerRun { number, count: 1, answer, cause: None }),
+            Some(run) if run.is_continued_by(number, approval) => run.count += 1,
+            _ => self.runs.push(AnswerRun { number, count: 1, answer: Answer::Approved(approval), cause: None }),
         }
     }
 

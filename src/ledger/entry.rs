@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::extras::Extras;
 use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT};
-use crate::types::codec::Reader;
+use super::prefetch::prefetch_next_batch;
+use crate::types::codec::{Reader, Writer};
 use crate::types::{AccountId, Amount, Hasher, NodeId, Seq, TransferId};
 
 /// The effect of an operation.
@@ -122,10 +123,8 @@ impl Action {
     /// Returns true if an account of the action has an extended name (N2).
     #[inline]
     pub(crate) fn is_extended(&self) -> bool {
-        match self {
-            Self::Transfer { from, to, .. } | Self::Hold { from, to, .. } => from.is_extended() || to.is_extended(),
-            Self::Open { account } | Self::Set { account, .. } => account.is_extended(),
-        }
+        let [from, to] = self.accounts();
+        from.is_extended() || to.is_extended()
     }
 
     /// Returns the lowest level of a chain that may contain the action.
@@ -141,9 +140,15 @@ impl Action {
 
     /// Returns the account whose home must approve the action.
     pub fn account(&self) -> AccountId {
-        match *self {
-            Self::Transfer { from, .. } | Self::Hold { from, .. } => from,
-            Self::Open { account } | Self::Set { account, .. } => account,
+        *self.accounts()[0]
+    }
+
+    /// Returns the two accounts of [`Action::parts`], without copying them.
+    #[inline]
+    pub(crate) fn accounts(&self) -> [&AccountId; 2] {
+        match self {
+            Self::Transfer { from, to, .. } | Self::Hold { from, to, .. } => [from, to],
+            Self::Open { account } | Self::Set { account, .. } => [account, account],
         }
     }
 
@@ -152,10 +157,17 @@ impl Action {
     /// Openings and state changes have their account twice. The amount is 0 for an opening, and the number of the new
     /// state for a change.
     pub fn parts(&self) -> (AccountId, AccountId, Amount) {
-        match *self {
-            Self::Transfer { from, to, amount } | Self::Hold { from, to, amount } => (from, to, amount),
-            Self::Open { account } => (account, account, Amount::ZERO),
-            Self::Set { account, state } => (account, account, Amount::new(state as u64)),
+        let [from, to] = self.accounts();
+        (*from, *to, self.amount())
+    }
+
+    /// Returns the amount of [`Action::parts`].
+    #[inline]
+    fn amount(&self) -> Amount {
+        match self {
+            Self::Transfer { amount, .. } | Self::Hold { amount, .. } => *amount,
+            Self::Open { .. } => Amount::ZERO,
+            Self::Set { state, .. } => Amount::new(*state as u64),
         }
     }
 }
@@ -204,35 +216,41 @@ impl Operation {
             from.row(5)?;
             let kind = from.number()?.try_into().ok()?;
             let id = u128::from_be_bytes(from.bytes()?).into();
-            let [one, other] = [AccountId::from_text(from.text()?)?, AccountId::from_text(from.text()?)?];
-            OperationRecord(kind, id, one, other, Amount::new(from.number()?)).try_into().ok()
+            let (one, other) = (AccountId::from_text(from.text()?)?, AccountId::from_text(from.text()?)?);
+            let amount = Amount::new(from.number()?);
+            match kind {
+                KIND_TRANSFER => Some(Self { id, action: Action::Transfer { from: one, to: other, amount } }),
+                _ => OperationRecord(kind, id, one, other, amount).try_into().ok(),
+            }
         })
+    }
+
+    /// Writes groups of operations as one array, with the bytes that serde gives it.
+    pub(crate) fn write_all(groups: &[Vec<Self>], to: &mut Writer<'_>) {
+        to.rows(groups.iter().map(Vec::len).sum(), TYPICAL_BYTES);
+        for Self { id, action } in groups.iter().flatten() {
+            prefetch_next_batch::<Self>(id);
+            to.row(5).number(action.kind().into()).bytes(&id.to_bytes());
+            action.accounts().into_iter().for_each(|account| account.write(to));
+            to.number(action.amount().units());
+        }
     }
 
     /// Adds id, kind, accounts and amount to a hash.
     pub(crate) fn hash_into(&self, hasher: &mut Hasher) {
-        hasher.part::<HASHED_BYTES_MAX>(|part| {
-            let id = self.id.to_bytes();
-            part.bytes(&id, id.len());
-            part.number(self.action.kind().into());
-            match &self.action {
-                Action::Transfer { from, to, amount } | Action::Hold { from, to, amount } => {
-                    from.put_into(part);
-                    to.put_into(part);
-                    part.number(amount.units());
-                }
-                Action::Open { account } => account.put_into(part),
-                Action::Set { account, state } => {
-                    account.put_into(part);
-                    part.number(*state as u64);
-                }
-            }
-        });
+        let (id, [account, payee]) = (self.id.to_bytes(), self.action.accounts());
+        account.hash_into(hasher.padded(&id, id.len()).number(self.action.kind().into()));
+        match self.action {
+            Action::Transfer { .. } | Action::Hold { .. } => payee.hash_into(hasher),
+            Action::Set { .. } => {}
+            Action::Open { .. } => return,
+        }
+        hasher.number(self.action.amount().units());
     }
 }
 
-/// The largest size of an operation in the input of a hash: id with its length, kind, two accounts, amount.
-const HASHED_BYTES_MAX: usize = (8 + 16) + 8 + 2 * AccountId::HASHED_BYTES_MAX + 8;
+/// The typical encoded size of an operation whose accounts have short names.
+const TYPICAL_BYTES: usize = 64;
 
 const KIND_TRANSFER: u8 = 0;
 const KIND_OPEN: u8 = 1;
@@ -313,6 +331,11 @@ impl Run {
         Some(Self { origin, first, operations: Operation::read_all(from)? })
     }
 
+    pub(super) fn write(&self, to: &mut Writer<'_>) {
+        to.begin(3).name("origin").value(&self.origin).name("first").number(self.first.0);
+        Operation::write_all(std::slice::from_ref(&self.operations), to.name("operations"));
+    }
+
     /// Returns the entries.
     pub fn entries(&self) -> impl Iterator<Item = Entry> + '_ {
         let seqs = (self.first.0..).map(Seq);
@@ -343,29 +366,5 @@ impl LogOffer {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_longest_operation_keeps_within_its_bound() {
-        let [home, site] = ["n", "s"].map(|letter| letter.repeat(16).parse().unwrap());
-        let account = AccountId::new(&"a".repeat(46), home).unwrap().at(site).unwrap();
-        let action = Action::Transfer { from: account, to: account, amount: Amount::new(u64::MAX) };
-        let operation = Operation { id: u128::MAX.into(), action };
-        assert!(rmp_serde::to_vec_named(&operation).unwrap().len() <= OPERATION_BYTES_MAX);
-    }
-
-    #[test]
-    fn invalid_operations_do_not_decode() {
-        let record = |kind, amount| {
-            let account: AccountId = "A".parse().unwrap();
-            let record = OperationRecord(kind, 1.into(), account, account, Amount::new(amount));
-            rmp_serde::from_slice::<Operation>(&rmp_serde::to_vec(&record).unwrap())
-        };
-        assert!(record(KIND_OPEN, 1).is_err());
-        assert!(record(KIND_HOLD, 1).is_err() && record(KIND_SET, 4).is_err() && record(4, 1).is_err());
-        assert!(record(KIND_SET, 3).is_ok());
-        assert_eq!(record(KIND_TRANSFER, 0).unwrap().action.level(), LEVEL_FIFTH, "lower levels reject its block");
-        assert!(record(KIND_TRANSFER, 1).is_ok());
-    }
-}
+#[path = "entry_tests.rs"]
+mod tests;

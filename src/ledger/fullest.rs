@@ -53,9 +53,13 @@ impl Fullest {
     }
 
     /// Records that a shelf has one more id.
+    #[inline]
     pub(super) fn record_growth(&mut self, shelf: Option<Place>) {
-        let size = self.size(shelf) + 1;
-        self.resize_shelf(shelf, size);
+        match self.positions.get_mut(index_of(shelf)) {
+            // The fast path: only a size with at most three significant bits begins a class.
+            Some(ShelfPosition { size, .. }) if (*size + 1) >> (*size + 1).trailing_zeros() >= 8 => *size += 1,
+            _ => drop(self.resize_shelf(shelf, self.size(shelf) + 1)),
+        }
     }
 
     /// Records the size of a shelf. Returns true if its class changes. A shelf with size 0 is skipped until its next

@@ -272,6 +272,7 @@ impl Members {
     }
 
     /// Returns the present home of the accounts named `...@node`: the node itself, or its heir if it has left.
+    #[inline]
     pub fn home_of(&self, node: NodeId) -> NodeId {
         if self.heirs.is_empty() { node } else { self.heirs.get(&node).map_or(node, |heir| heir.node) }
     }

@@ -47,6 +47,7 @@ impl<V: Copy + Default> Row<V> {
 }
 
 impl<V: Copy + Default> Changed<V> {
+    #[inline]
     fn get(&self, place: Place) -> Option<V> {
         match self {
             Self::Few(changed) => changed.get(&place).copied(),
@@ -54,6 +55,7 @@ impl<V: Copy + Default> Changed<V> {
         }
     }
 
+    #[inline]
     fn set(&mut self, place: Place, value: V) {
         match self {
             Self::Few(changed) => drop(changed.insert(place, value)),
@@ -79,8 +81,9 @@ pub(super) struct Overlay<'a, V> {
 /// The changes of an [`Overlay`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Changes<V> {
-    /// Sorted by account. New accounts have no position.
-    values: Vec<(AccountId, V, Option<Place>)>,
+    /// The values of existing accounts, in account order.
+    changed: Vec<(Place, V)>,
+    added: BTreeMap<AccountId, V>,
 }
 
 impl<'a, V: Copy + Default> Overlay<'a, V> {
@@ -96,72 +99,71 @@ impl<'a, V: Copy + Default> Overlay<'a, V> {
         Self { base, changed, added: BTreeMap::new() }
     }
 
-    /// Returns the likely position of an account in the table, to be checked by [`Overlay::find_place`].
-    pub(super) fn likely_place(&self, account: AccountId) -> Option<Place> {
-        self.base.likely_place(self.base.hash_of(account))
-    }
-
-    /// Returns the position of an account in the table, for [`Overlay::get`] and [`Overlay::set`]. Checks the likely
-    /// position first.
-    pub(super) fn find_place(&self, account: AccountId, likely: Option<Place>) -> Option<Place> {
-        let place = self.base.place_from(account, likely);
-        if let Some(place) = place {
-            prefetch(self.base.at(place));
-            if let Changed::Many(row) = &self.changed {
-                prefetch(&row.values[place.index()]);
-            }
+    /// Prefetches the changed value at a position.
+    #[inline]
+    pub(super) fn prefetch(&self, place: Place) {
+        if let Changed::Many(row) = &self.changed {
+            prefetch(&row.values[place.index()]);
         }
-        place
     }
 
-    pub(super) fn get(&self, account: AccountId, place: Option<Place>) -> Option<V> {
+    #[inline]
+    pub(super) fn get(&self, account: &AccountId, place: Option<Place>) -> Option<V> {
         match place {
             Some(place) => Some(self.changed.get(place).unwrap_or_else(|| *self.base.at(place))),
-            None => self.added.get(&account).copied(),
+            None => self.added.get(account).copied(),
         }
     }
 
-    pub(super) fn set(&mut self, account: AccountId, place: Option<Place>, value: V) {
+    #[inline]
+    pub(super) fn set(&mut self, account: &AccountId, place: Option<Place>, value: V) {
         match place {
             Some(place) => self.changed.set(place, value),
-            None => drop(self.added.insert(account, value)),
+            None => drop(self.added.insert(*account, value)),
         }
     }
 
     pub(super) fn finish(self) -> Changes<V> {
         let Self { base, changed, added } = self;
-        let entry = |(place, value): (Place, V)| (base.name_at(place), value, Some(place));
-        let few = matches!(changed, Changed::Few(_));
-        let mut values = Vec::new();
+        let mut sorted = Vec::new();
         match changed {
-            Changed::Few(changed) => values.extend(changed.into_iter().map(entry)),
+            Changed::Few(changed) => {
+                sorted.extend(changed);
+                base.sort(&mut sorted, |(place, _)| *place);
+            }
             Changed::Many(changed) => {
-                values.reserve_exact(changed.count());
-                let in_order = base.in_order().filter_map(|place| Some((place, changed.get(place)?)));
-                values.extend(in_order.map(entry));
+                sorted.reserve_exact(changed.count());
+                sorted.extend(base.in_order().filter_map(|place| Some((place, changed.get(place)?))));
             }
         }
-        if few || !added.is_empty() {
-            values.extend(added.into_iter().map(|(account, value)| (account, value, None)));
-            values.sort_unstable_by_key(|(account, ..)| *account);
-        }
-        Changes { values }
+        Changes { changed: sorted, added }
     }
 }
 
 impl<V: Copy> Changes<V> {
-    /// Returns the changed values, sorted by account.
-    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = (AccountId, V)> {
-        self.values.iter().map(|(account, value, _)| (*account, *value))
+    /// Returns the number of changed and new accounts.
+    pub(super) fn len(&self) -> usize {
+        self.changed.len() + self.added.len()
+    }
+
+    /// Visits the changed and new accounts in account order. `base` is the table of the overlay.
+    pub(super) fn for_each(&self, base: &Accounts<V>, mut visit: impl FnMut(&AccountId, V)) {
+        let mut added = self.added.iter().peekable();
+        for (place, value) in &self.changed {
+            let account = base.name_at(*place);
+            while let Some((new, value)) = added.next_if(|(new, _)| **new < account) {
+                visit(new, *value);
+            }
+            visit(&account, *value);
+        }
+        added.for_each(|(new, value)| visit(new, *value));
     }
 
     /// Applies the changes to the table of the overlay.
     pub(super) fn apply(self, base: &mut Accounts<V>) {
-        for (account, value, place) in self.values {
-            match place {
-                Some(place) => *base.at_mut(place) = value,
-                None => drop(base.insert(account, value)),
-            }
+        self.changed.into_iter().for_each(|(place, value)| *base.at_mut(place) = value);
+        for (account, value) in self.added {
+            base.insert(account, value);
         }
     }
 }
@@ -180,37 +182,28 @@ mod tests {
             // The accounts are not inserted in the order of their names.
             let mut table: Accounts<u64> = Accounts::new();
             for number in (0..200).rev() {
-                table.insert(account(number), number);
+                table.insert(account(2 * number), number);
             }
             let mut expected: BTreeMap<AccountId, u64> =
                 table.iter().map(|(account, value)| (*account, *value)).collect();
             let mut overlay = Overlay::new(&table, changes);
             let mut set = BTreeMap::new();
             for change in 0..changes + added {
-                let number = if change < changes { entropy.below(200) } else { 200 + change as u64 };
+                let number = if change < changes { 2 * entropy.below(200) } else { 2 * change as u64 + 1 };
                 let (account, value) = (account(number), entropy.below(1_000));
-                let place = overlay.find_place(account, None);
-                assert_eq!(overlay.get(account, place), expected.get(&account).copied());
-                overlay.set(account, place, value);
-                assert_eq!(overlay.get(account, place), Some(value));
+                let place = table.place(account);
+                assert_eq!(overlay.get(&account, place), expected.get(&account).copied());
+                overlay.set(&account, place, value);
+                assert_eq!(overlay.get(&account, place), Some(value));
                 set.insert(account, value);
                 expected.insert(account, value);
             }
             let changed = overlay.finish();
-            assert!(changed.iter().eq(set), "{changes} and {added}");
+            let mut visited = Vec::new();
+            changed.for_each(&table, |account, value| visited.push((*account, value)));
+            assert!(changed.len() == set.len() && visited.into_iter().eq(set), "{changes} and {added}");
             changed.apply(&mut table);
             assert!(table.iter().eq(expected.iter()), "{changes} and {added}");
-        }
-    }
-
-    #[test]
-    fn an_account_is_found_even_if_its_likely_position_is_wrong() {
-        let table: Accounts<()> = ["x@A", "y@A"].map(|name| (name.parse().unwrap(), ())).into_iter().collect();
-        let overlay = Overlay::new(&table, 0);
-        let [x, y, z] = ["x@A", "y@A", "z@A"].map(|name| name.parse::<AccountId>().unwrap());
-        for likely in [None, table.place(x), table.place(y), Some(Place::new(2))] {
-            assert_eq!(overlay.find_place(x, likely), table.place(x));
-            assert_eq!(overlay.find_place(z, likely), None);
         }
     }
 }

@@ -39,6 +39,7 @@ pub struct Request {
 
 impl Request {
     /// Returns the action that the request asks for.
+    #[inline]
     pub(super) fn action(&self, details: Option<&Details>) -> Action {
         let Self { from, to, amount, .. } = *self;
         match details {

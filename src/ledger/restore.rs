@@ -54,7 +54,7 @@ impl Restored {
         }
         let behind = newest.values().filter(|log| log.height < bank.height());
         let mut restored = Self {
-            balances: bank.balances().iter().map(|(account, amount)| (*account, *amount)).collect(),
+            balances: bank.balances().sorted().map(|(account, amount)| (account, *amount)).collect(),
             added: Vec::new(),
             encumbrances: bank.marks().clone(),
             unfit: Vec::new(),

@@ -28,8 +28,19 @@ impl SortedPlaces {
         let at = self.recent.partition_point(|other| is_before(*other, place));
         self.recent.insert(at, place);
         if self.recent.len() == RECENT_MAX {
-            self.main = self.iter(is_before).collect();
-            self.recent.clear();
+            self.merge(is_before);
+        }
+    }
+
+    /// Moves the recent positions into the main list, from its end on, so that no position moves twice.
+    fn merge(&mut self, is_before: impl Fn(Place, Place) -> bool) {
+        let mut end = self.main.len();
+        self.main.extend_from_slice(&self.recent);
+        while let Some(place) = self.recent.pop() {
+            let (at, earlier) = (self.main[..end].partition_point(|other| is_before(*other, place)), self.recent.len());
+            self.main.copy_within(at..end, at + earlier + 1);
+            self.main[at + earlier] = place;
+            end = at;
         }
     }
 

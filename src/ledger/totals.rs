@@ -19,9 +19,17 @@ impl Totals {
         units: UnitTable,
         balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>,
     ) -> Option<Self> {
+        Self::add_up(units, balances.into_iter().map(|(account, balance)| (*account, balance)))
+    }
+
+    /// Like [`Totals::count`], for the entries of a table.
+    pub(super) fn add_up<'a>(
+        units: UnitTable,
+        balances: impl Iterator<Item = (AccountId, &'a Amount)>,
+    ) -> Option<Self> {
         let mut amounts = vec![Amount::ZERO; units.further().len() + 1];
         for (account, balance) in balances {
-            let sum = &mut amounts[units.position_of(*account)];
+            let sum = &mut amounts[units.position_of(account)];
             *sum = sum.checked_add(*balance)?;
         }
         Some(Self { units, amounts })

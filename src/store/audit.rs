@@ -41,7 +41,7 @@ pub fn audit(store: &mut dyn Store) -> Result<Audit, StoreError> {
     let Identity { node, incarnation, .. } = identity;
     let options = RecoverOptions { me: node, genesis, token: 0, incarnation, ids_remembered_max: usize::MAX };
     let mut memory = Memory::new(usize::MAX);
-    horizons.iter().for_each(|(owner, id)| memory.raise_horizon(*owner, *id));
+    horizons.iter().for_each(|(owner, id)| memory.raise_horizon(owner, id));
     let chain = ChainReplay::from_genesis(store, &options, &head, &mut memory)?;
     let Replayed { bank, settled_at, saved, read_from } = chain.run(store, &head, &mut BTreeMap::new())?;
     load_refused(store, &head, &bank, &mut memory)?;

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::horizons::Horizons;
 use super::plan::{Payload, Plan};
 use super::record::{self, Horizon, Identity, Kind, Peer, RefusedBatch};
 use super::{Append, Stream, Write, field};
@@ -23,7 +24,7 @@ use crate::ledger::effect::{Record, Slot};
 use crate::ledger::level;
 use crate::ledger::members::watermark_after;
 use crate::ledger::{Block, Change, Checkpoint, Extras, Genesis, Operation, Refusal};
-use crate::types::{AccountId, Ballot, Epoch, Hash, Height, NodeId, Seq, TransferId};
+use crate::types::{AccountId, Ballot, Epoch, Hash, Height, NodeId, Seq};
 use unwritten::Unwritten;
 
 /// Summary of the store's content: where each stream begins and ends, and how many fields there are.
@@ -147,7 +148,7 @@ pub struct Journal {
     head: Head,
     head_bytes: Vec<u8>,
     peers: BTreeMap<NodeId, Peer>,
-    horizons: BTreeMap<Option<AccountId>, TransferId>,
+    horizons: Horizons,
     unwritten: Unwritten,
 }
 
@@ -190,7 +191,7 @@ impl Journal {
         epoch: Epoch,
         head: Head,
         peers: BTreeMap<NodeId, Peer>,
-        horizons: BTreeMap<Option<AccountId>, TransferId>,
+        horizons: Horizons,
     ) -> Self {
         let head_bytes = record::head(&head);
         Self { me, epoch, head, head_bytes, peers, horizons, unwritten: Unwritten::default() }
@@ -263,9 +264,8 @@ impl Journal {
                 self.head.refused_first = self.head.refused_first.max(first_live);
             }
             Record::Horizon { owner, id } => {
-                let horizon = self.horizons.entry(owner).or_insert(id);
-                *horizon = id.max(*horizon);
-                draft.fields.insert(horizon_field(owner), Some(Payload::Horizon(Horizon { id: *horizon })));
+                let horizon = Horizon { id: self.horizons.raise(owner, id) };
+                draft.fields.insert(horizon_field(owner), Some(Payload::Horizon(horizon)));
                 self.head.horizons = self.horizons.len() as u64;
             }
             Record::Peer { node, incarnation, newest } => {

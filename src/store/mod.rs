@@ -30,6 +30,7 @@ pub mod audit;
 mod check;
 mod damage;
 pub(crate) mod durable;
+mod horizons;
 pub mod host;
 pub(crate) mod index;
 #[doc(hidden)]

@@ -8,15 +8,14 @@
 //! stores would need a new version, and a reader for the old one.
 
 use serde::de::DeserializeOwned;
-use serde::ser::SerializeSeq as _;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use super::{Head, StoreError, field};
 use crate::ledger::effect::Slot;
 use crate::ledger::{
     Block, Checkpoint, Extras, Genesis, LEVEL_FIFTH, LEVEL_NEWEST, LEVEL_WITH_UNIT, Operation, Refusal,
 };
-use crate::types::codec;
+use crate::types::codec::{self, Writer};
 use crate::types::{Ballot, Hash, Hasher, Incarnation, NodeId, Seq, TransferId};
 
 /// The first format of each kind of record. [`Kind::newest`] returns the newest one.
@@ -38,6 +37,9 @@ const CHECKSUM_BYTES: usize = 16;
 
 /// Length of checksum, version and kind, which precede the payload.
 pub(super) const HEADER_BYTES: usize = CHECKSUM_BYTES + 2;
+
+/// Room for the small records, such as a horizon, of which a write may have hundreds.
+const TYPICAL_RECORD_BYTES: usize = 64;
 
 /// Type of a record. The numbers are part of the format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -292,36 +294,15 @@ fn log_level(groups: &[Vec<Operation>], extras: &Extras) -> u8 {
 }
 
 fn log_as(key: &str, version: u8, first: Seq, groups: &[Vec<Operation>], extras: &Extras) -> Vec<u8> {
-    #[derive(Serialize)]
-    struct JoinedLogBatch<'a> {
-        first: Seq,
-        operations: Joined<'a>,
-        #[serde(skip_serializing_if = "Extras::is_blank")]
-        extras: &'a Extras,
-    }
     encode_as(key, version, Kind::Log, |bytes| {
-        let operations = Joined { groups, count: groups.iter().map(Vec::len).sum() };
-        bytes.reserve(operations.count * TYPICAL_OPERATION_BYTES);
-        codec::encode_into(bytes, &JoinedLogBatch { first, operations, extras });
+        let mut to = Writer(bytes);
+        to.begin(if extras.is_blank() { 2 } else { 3 }).name("first").number(first.0);
+        Operation::write_all(groups, to.name("operations"));
+        if !extras.is_blank() {
+            to.name("extras").value(extras);
+        }
     })
 }
-
-/// Groups of operations that are encoded as one sequence.
-struct Joined<'a> {
-    groups: &'a [Vec<Operation>],
-    count: usize,
-}
-
-impl Serialize for Joined<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut sequence = serializer.serialize_seq(Some(self.count))?;
-        self.groups.iter().flatten().try_for_each(|operation| sequence.serialize_element(operation))?;
-        sequence.end()
-    }
-}
-
-/// Typical length of an operation whose accounts have short names.
-const TYPICAL_OPERATION_BYTES: usize = 64;
 
 /// Encodes a vote. Its block has the same bytes as in the chain.
 pub fn slot(key: &str, slot: &Slot) -> Vec<u8> {
@@ -340,7 +321,8 @@ pub fn slot(key: &str, slot: &Slot) -> Vec<u8> {
 }
 
 fn encode_as(key: &str, version: u8, kind: Kind, payload: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
-    let mut bytes = vec![0; HEADER_BYTES];
+    let mut bytes = Vec::with_capacity(TYPICAL_RECORD_BYTES);
+    bytes.resize(HEADER_BYTES, 0);
     payload(&mut bytes);
     bytes[CHECKSUM_BYTES] = version;
     bytes[CHECKSUM_BYTES + 1] = kind as u8;

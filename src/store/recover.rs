@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::horizons::Horizons;
 use super::journal::{Accepted, Head, Journal, creation_write, horizon_field};
 use super::record::{self, Horizon, Identity, Kind, LogBatch, Peer, RefusedBatch};
 use super::replay::{ChainReplay, Replayed};
@@ -15,7 +16,7 @@ use super::{Store, StoreError, Stream, field};
 use crate::ledger::effect::{Record, Slot};
 use crate::ledger::{Bank, Block, Extras, Genesis, HomeStart, LEVEL_NEWEST, Memory, Operation};
 use crate::paxos::SentBlock;
-use crate::types::{AccountId, Ballot, Epoch, Hash, Height, Incarnation, NodeId, Seq, TransferId};
+use crate::types::{Ballot, Epoch, Hash, Height, Incarnation, NodeId, Seq};
 
 /// Bytes of a stream that are in memory at once while it is loaded.
 pub(super) const CHUNK_BYTES: usize = 4 << 20;
@@ -79,9 +80,10 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
         stored = store.fields()?;
     }
     let StoredFields { identity, head, slot, peers, horizons } = StoredFields::load(&stored)?;
+    drop(stored);
 
     let mut memory = Memory::new(start.ids_remembered_max);
-    horizons.iter().for_each(|(owner, id)| memory.raise_horizon(*owner, *id));
+    horizons.iter().for_each(|(owner, id)| memory.raise_horizon(owner, id));
     let mut raised = BTreeMap::new();
     let chain = ChainReplay::from_checkpoint(store, start, &head, &mut memory)?;
     let Replayed { bank, settled_at, saved, read_from } = chain.run(store, &head, &mut raised)?;
@@ -242,7 +244,7 @@ pub(super) struct StoredFields {
     pub(super) head: Head,
     pub(super) slot: Option<Slot>,
     peers: BTreeMap<NodeId, Peer>,
-    pub(super) horizons: BTreeMap<Option<AccountId>, TransferId>,
+    pub(super) horizons: Horizons,
 }
 
 impl StoredFields {
@@ -252,7 +254,7 @@ impl StoredFields {
         let head: Head = record::decode(field::HEAD, Kind::Head, get(field::HEAD)?)?;
         // A node has already checked the epoch when it took the store. An audit takes no epoch, so check it here.
         record::decode::<Epoch>(field::EPOCH, Kind::Epoch, get(field::EPOCH)?)?;
-        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), horizons: BTreeMap::new() };
+        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), horizons: Horizons::default() };
         for (name, bytes) in stored {
             fields.decode_field(name, bytes)?;
         }
@@ -276,7 +278,7 @@ impl StoredFields {
                         return Err(unknown());
                     }
                     let Horizon { id } = record::decode(name, Kind::Horizon, bytes)?;
-                    self.horizons.insert(owner, id);
+                    self.horizons.raise(owner, id);
                 } else {
                     return Err(unknown());
                 }

@@ -8,8 +8,11 @@ use super::journal::{Head, Saved};
 use super::record::{self, Kind};
 use super::recover::{RecoverOptions, decode_block, for_each_record, untrimmed_error};
 use super::{Store, StoreError, Stream, field};
-use crate::ledger::{Bank, Block, Checkpoint, CheckpointAt, Extras, Genesis, Memory, Progress, Run, SettledAt};
-use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
+use crate::ledger::{
+    AccountsBuilder, Bank, Block, Checkpoint, CheckpointAt, Extras, Genesis, LOOKUP_BATCH, Memory, Progress, Run,
+    SettledAt,
+};
+use crate::types::{AccountId, Hash, Height, NodeId, Seq, TransferId};
 
 /// State after the last block of a chain.
 pub(super) struct Replayed {
@@ -28,6 +31,7 @@ type RaisedHorizons = BTreeMap<Option<AccountId>, TransferId>;
 struct StoredCheckpoint {
     /// The number of its first part.
     first: u64,
+    /// The rows except the balances, which are in `bank`.
     checkpoint: Checkpoint,
     bank: Bank,
 }
@@ -38,10 +42,13 @@ pub(super) struct ChainReplay<'a> {
     bank: Bank,
     settled_at: SettledAt,
     memory: &'a mut Memory,
+    /// The checkpoint that a replay from the genesis has to compare.
     stored: Option<StoredCheckpoint>,
     /// The height of the checkpoint that the replay began with. Blocks up to it do not change balances. They only show
     /// which entries this node has settled.
     checkpoint_height: Height,
+    /// Number of entries in the chain at the checkpoint.
+    saved: u64,
     /// Entries of this node up to this position are already in its memory.
     read_from: Progress,
     /// The next block to read.
@@ -59,7 +66,7 @@ impl<'a> ChainReplay<'a> {
         memory: &'a mut Memory,
     ) -> Result<Self, StoreError> {
         let mut replay = Self::from_genesis(store, start, head, memory)?;
-        let Some(StoredCheckpoint { checkpoint, bank, .. }) = &mut replay.stored else { return Ok(replay) };
+        let Some(StoredCheckpoint { mut checkpoint, bank, .. }) = replay.stored.take() else { return Ok(replay) };
         checkpoint.tidy(replay.memory);
         for (seq, operation) in &checkpoint.approvals {
             replay.memory.approved(bank.balances(), operation, *seq);
@@ -68,14 +75,13 @@ impl<'a> ChainReplay<'a> {
             }
         }
         replay.memory.set_holds_unknown_up_to(checkpoint.at.holds_unknown_up_to());
-        replay.bank = bank.clone();
         replay.settled_at = checkpoint.settled_at();
         replay.checkpoint_height = bank.height();
         let CheckpointAt { tail, tail_seq, .. } = checkpoint.at;
         replay.read_from = Progress { height: tail, own: tail_seq, entries: bank.entries() };
         // Always read the block at the checkpoint's height, to compare its hash.
         replay.next = checkpoint.at.tail.next().min(bank.height()).max(Height(1));
-        replay.parent = None;
+        (replay.parent, replay.bank) = (None, bank);
         Ok(replay)
     }
 
@@ -86,12 +92,8 @@ impl<'a> ChainReplay<'a> {
         head: &Head,
         memory: &'a mut Memory,
     ) -> Result<Self, StoreError> {
-        let key = Stream::Chain.key(0);
-        let first = store.read(Stream::Chain, 0, 0, 0)?;
-        let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
-        if record::decode::<Genesis>(&key, Kind::Genesis, bytes)?.id() != start.genesis.id() {
-            return Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"));
-        }
+        check_genesis(store, &start.genesis)?;
+        let stored = load_checkpoint(store, head, &start.genesis)?;
         let bank = Bank::new(&start.genesis);
         Ok(Self {
             me: start.me,
@@ -99,7 +101,8 @@ impl<'a> ChainReplay<'a> {
             bank,
             settled_at: SettledAt::default(),
             memory,
-            stored: load_checkpoint(store, head, &start.genesis)?,
+            saved: stored.as_ref().map_or(0, |stored| stored.bank.entries()),
+            stored,
             checkpoint_height: Height(0),
             read_from: Progress::default(),
             next: Height(1),
@@ -141,8 +144,7 @@ impl<'a> ChainReplay<'a> {
                 format!("it gives {} as the first unsettled entry, which does not match the chain", head.log_first);
             return Err(StoreError::corrupt(field::HEAD, what));
         }
-        let saved = self.stored.map_or(0, |stored| stored.bank.entries());
-        Ok(Replayed { bank: self.bank, settled_at: self.settled_at, saved, read_from: self.read_from })
+        Ok(Replayed { bank: self.bank, settled_at: self.settled_at, saved: self.saved, read_from: self.read_from })
     }
 
     fn replay_block(&mut self, block: &Block, raised: &mut RaisedHorizons) -> Result<(), StoreError> {
@@ -181,8 +183,12 @@ impl<'a> ChainReplay<'a> {
 
     /// Adds this node's settled entries to its memory of transfer ids, and forgets the oldest ids if that is full.
     fn remember(&mut self, own: &Run, extras: &Extras, raised: &mut RaisedHorizons) {
-        for entry in own.entries() {
-            self.memory.settled(self.bank.balances(), (&entry.operation, extras.details(entry.seq)), entry.seq);
+        let mut seqs = (own.first.0..).map(Seq);
+        for chunk in own.operations.chunks(LOOKUP_BATCH) {
+            self.memory.prefetch_settled(self.bank.balances(), chunk);
+            for (operation, seq) in chunk.iter().zip(&mut seqs) {
+                self.memory.settled(self.bank.balances(), (operation, extras.details(seq)), seq);
+            }
         }
         raised.append(&mut self.memory.trim(self.bank.watermark(self.me)));
     }
@@ -192,15 +198,30 @@ impl<'a> ChainReplay<'a> {
         let (mut found, tail) = (stored.checkpoint.clone(), (stored.checkpoint.at.tail_seq, stored.checkpoint.at.tail));
         let computed = Checkpoint::parts(&self.bank, self.memory, &self.settled_at, tail, usize::MAX);
         let mut computed = Checkpoint::joined(computed).expect("all parts are of one checkpoint");
+        computed.balances.clear();
         found.tidy(self.memory);
         computed.tidy(self.memory);
         computed.forget_holds_unknown_to(&found);
-        if found == computed {
+        if found == computed && stored.bank.balances() == self.bank.balances() {
             Ok(())
         } else {
             Err(damaged_checkpoint(stored.first, "replaying the chain gives a different state"))
         }
     }
+}
+
+/// Checks that the stored chain begins with this genesis.
+fn check_genesis(store: &mut dyn Store, genesis: &Genesis) -> Result<(), StoreError> {
+    let key = Stream::Chain.key(0);
+    let first = store.read(Stream::Chain, 0, 0, 0)?;
+    let (_, bytes) = first.first().ok_or_else(|| StoreError::missing(&*key))?;
+    // Encoding is quicker than decoding.
+    if *bytes == record::genesis(&key, genesis)
+        || record::decode::<Genesis>(&key, Kind::Genesis, bytes)?.id() == genesis.id()
+    {
+        return Ok(());
+    }
+    Err(StoreError::corrupt(key, "it does not match the genesis in the store's identity record"))
 }
 
 /// Loads the last checkpoint. Also verifies the existing parts of the next one.
@@ -210,7 +231,7 @@ fn load_checkpoint(
     genesis: &Genesis,
 ) -> Result<Option<StoredCheckpoint>, StoreError> {
     let mut next = head.saved.map_or(1, |saved| saved.first);
-    let mut parts = Vec::new();
+    let (mut parts, mut balances) = (Vec::new(), AccountsBuilder::default());
     for_each_record(store, Stream::State, 0, |id, bytes| {
         let key = Stream::State.key(id);
         if id < next && parts.is_empty() {
@@ -225,8 +246,9 @@ fn load_checkpoint(
                 format!("the head record lists parts only up to {}", head.state_last),
             ));
         }
-        let part: Checkpoint = record::decode(&key, Kind::Checkpoint, bytes)?;
+        let mut part: Checkpoint = record::decode(&key, Kind::Checkpoint, bytes)?;
         if head.saved.is_some_and(|saved| id <= saved.last) {
+            balances.extend(std::mem::take(&mut part.balances));
             parts.push(part);
         }
         next = id + 1;
@@ -237,7 +259,7 @@ fn load_checkpoint(
     }
     let Some(Saved { height, first, .. }) = head.saved else { return Ok(None) };
     let checkpoint = Checkpoint::joined(parts).map_err(|what| damaged_checkpoint(first, what))?;
-    let bank = checkpoint.bank(genesis).map_err(|what| damaged_checkpoint(first, what))?;
+    let bank = checkpoint.bank_with(balances, genesis).map_err(|what| damaged_checkpoint(first, what))?;
     if bank.height() != height || height > head.height || checkpoint.at.tail > height {
         return Err(damaged_checkpoint(first, "its heights do not match the head record"));
     }

@@ -5,6 +5,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::codec::append_padded;
+
 /// A BLAKE3 hash of 32 bytes, shown as 64 lower-case hex digits.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Hash([u8; 32]);
@@ -99,8 +101,9 @@ pub struct Hasher {
     hasher: Option<blake3::Hasher>,
 }
 
-/// Size of the buffer. The widest instructions take 16 chunks of a kilobyte.
-const BUFFER_BYTES_MAX: usize = 64 << 10;
+/// Number of bytes that are hashed at once. The widest instructions take 16 chunks of a kilobyte, if all earlier input
+/// was a multiple of that.
+const PORTION_BYTES: usize = 32 << 10;
 
 impl Hasher {
     /// Creates a hasher. `domain` names the purpose, so that hashes of different purposes differ.
@@ -110,34 +113,22 @@ impl Hasher {
         hasher
     }
 
+    #[inline]
     fn add(&mut self, bytes: &[u8]) {
-        let length = self.buffer.len() + bytes.len();
-        if length <= BUFFER_BYTES_MAX {
-            // Most inputs are short, or long enough to fill the buffer. So it grows only once.
-            if length > self.buffer.capacity() {
-                self.buffer.reserve_exact(BUFFER_BYTES_MAX - self.buffer.len());
-            }
-            return self.buffer.extend_from_slice(bytes);
-        }
-        let hasher = self.hasher.get_or_insert_default();
-        hasher.update(&self.buffer);
-        self.buffer.clear();
-        if bytes.len() < BUFFER_BYTES_MAX / 2 {
-            self.buffer.extend_from_slice(bytes);
-        } else {
-            hasher.update(bytes);
+        self.buffer.extend_from_slice(bytes);
+        if self.buffer.len() >= PORTION_BYTES {
+            self.hash_portion();
         }
     }
 
-    /// Adds the bytes that `put` writes, at most `N`.
-    pub(crate) fn part<const N: usize>(&mut self, put: impl FnOnce(&mut Part<N>)) -> &mut Self {
-        let mut part = Part { bytes: [0; N], length: 0 };
-        put(&mut part);
-        self.add(&part.bytes[..part.length]);
-        self
+    #[cold]
+    fn hash_portion(&mut self) {
+        self.hasher.get_or_insert_default().update(&self.buffer[..PORTION_BYTES]);
+        self.buffer.drain(..PORTION_BYTES);
     }
 
     /// Adds a number.
+    #[inline]
     pub fn number(&mut self, number: u64) -> &mut Self {
         self.add(&number.to_le_bytes());
         self
@@ -146,7 +137,23 @@ impl Hasher {
     /// Adds the length of some bytes, and then the bytes.
     pub fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
         self.number(bytes.len() as u64);
-        self.add(bytes);
+        let (first, rest) = bytes.split_at(bytes.len().min(PORTION_BYTES - self.buffer.len()));
+        self.add(first);
+        // If there is a rest, the buffer is empty now.
+        let (portions, last) = rest.as_chunks::<PORTION_BYTES>();
+        if !portions.is_empty() {
+            self.hasher.get_or_insert_default().update(portions.as_flattened());
+        }
+        self.add(last);
+        self
+    }
+
+    /// Like [`Hasher::bytes`], for the first `length` bytes of `padded`. A copy of a constant length is quicker.
+    #[inline]
+    pub(crate) fn padded<const N: usize>(&mut self, padded: &[u8; N], length: usize) -> &mut Self {
+        self.number(length as u64);
+        append_padded(&mut self.buffer, padded, length);
+        self.add(&[]);
         self
     }
 
@@ -171,49 +178,18 @@ impl Hasher {
     }
 }
 
-/// A short part of a hasher's input, on the stack.
-///
-/// Copies of a constant length are quick there, which counts for each transfer in a block. The bytes are the same as
-/// those of the methods of [`Hasher`].
-pub(crate) struct Part<const N: usize> {
-    bytes: [u8; N],
-    length: usize,
-}
-
-impl<const N: usize> Part<N> {
-    fn add<const M: usize>(&mut self, bytes: &[u8; M]) {
-        self.bytes[self.length..][..M].copy_from_slice(bytes);
-        self.length += M;
-    }
-
-    /// Adds a number.
-    pub(crate) fn number(&mut self, number: u64) {
-        self.add(&number.to_le_bytes());
-    }
-
-    /// Adds `length`, and then that many bytes from the beginning of `padded`. The part needs room for all of `padded`.
-    pub(crate) fn bytes<const M: usize>(&mut self, padded: &[u8; M], length: usize) {
-        self.number(length as u64);
-        self.add(padded);
-        self.length -= M - length;
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_part_that_was_put_together_is_hashed_as_its_pieces_are() {
-        let pieces = Hasher::new("test").bytes(b"ab").number(7).bytes(b"").bytes(b"xyz").finish();
-        let mut whole = Hasher::new("test");
-        whole.part::<40>(|part| {
-            part.bytes(b"ab\0\0", 2);
-            part.number(7);
-            part.bytes(b"\0", 0);
-            part.bytes(b"xyz", 3);
-        });
-        assert_eq!(whole.finish(), pieces);
+    fn padding_is_not_hashed() {
+        let (mut plain, mut padded) = (Hasher::new("test"), Hasher::new("test"));
+        for length in (0..=64).cycle().take(5_000) {
+            plain.bytes(&[7; 64][..length]);
+            padded.padded(&[7; 64], length);
+        }
+        assert_eq!(padded.finish(), plain.finish());
     }
 
     #[test]
@@ -227,13 +203,14 @@ mod tests {
     #[test]
     fn however_the_input_is_cut_it_is_the_hash_of_the_whole() {
         let all: Vec<u8> = (0..400_000_u32).map(|place| (place % 251) as u8).collect();
-        for cut in
-            [1, 7, 1_000, BUFFER_BYTES_MAX / 2, BUFFER_BYTES_MAX - 1, BUFFER_BYTES_MAX, BUFFER_BYTES_MAX + 1, all.len()]
-        {
-            for length in [0, 1, BUFFER_BYTES_MAX, BUFFER_BYTES_MAX + 1, all.len()] {
-                let mut hasher = Hasher { buffer: Vec::new(), hasher: None };
-                all[..length].chunks(cut).for_each(|piece| hasher.add(piece));
-                assert_eq!(hasher.finish(), Hash(blake3::hash(&all[..length]).into()), "{length} bytes by {cut}");
+        for cut in [1, 7, 1_000, PORTION_BYTES - 8, PORTION_BYTES - 1, PORTION_BYTES, PORTION_BYTES + 1, all.len()] {
+            for length in [0, 1, PORTION_BYTES, PORTION_BYTES + 1, all.len()] {
+                let (mut hasher, mut whole) = (Hasher { buffer: Vec::new(), hasher: None }, Vec::new());
+                for piece in all[..length].chunks(cut) {
+                    hasher.bytes(piece);
+                    whole.extend([&(piece.len() as u64).to_le_bytes(), piece].concat());
+                }
+                assert_eq!(hasher.finish(), Hash(blake3::hash(&whole).into()), "{length} bytes by {cut}");
                 assert_eq!(hasher.clone().finish(), hasher.finish(), "and again");
             }
         }

@@ -36,6 +36,7 @@ pub use account_list::{AccountList, ListError, PAYERS_MAX};
 pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
 pub use hash::{Hash, HashError, Hasher};
+pub(crate) use names::packed::{NamePacker, PackedName};
 pub use names::{
     ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, SHARE_NAME_BYTES_MAX,
     nodes_text,

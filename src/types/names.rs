@@ -7,9 +7,10 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Hasher;
-use super::hash::Part;
+use super::codec::{Writer, append_padded};
 
 pub(crate) mod error;
+pub(crate) mod packed;
 mod padded;
 
 pub use error::NameError;
@@ -40,6 +41,7 @@ impl NodeId {
     }
 
     /// Returns the node with this name, or `None` if the name is invalid. [`str::parse`] returns the reason.
+    #[inline]
     pub(crate) fn from_text(text: &[u8]) -> Option<Self> {
         Name::of_allowed(text).filter(|_| NODE_BYTES.first_other(text).is_none()).map(Self)
     }
@@ -137,18 +139,27 @@ impl AccountId {
     }
 
     /// Returns the account with this name, or `None` if the name is invalid. [`str::parse`] returns the reason.
+    #[inline(always)]
     pub(crate) fn from_text(text: &[u8]) -> Option<Self> {
         match text.split_at(ACCOUNT_BYTES.first_other(text).unwrap_or(text.len())) {
             (name, []) => NodeId::from_text(name).map(Self::of_node),
             (name, [b'@', home @ ..]) => {
-                let account = Self { home: NodeId::from_text(home)?, name: Name::of_allowed(name)? };
-                (name.len() <= ACCOUNT_NAME_BYTES_MAX || account.is_share()).then_some(account)
+                if name.len() > ACCOUNT_NAME_BYTES_MAX && !Self::is_name_of_share(name, home) {
+                    return None;
+                }
+                Some(Self { home: NodeId::from_text(home)?, name: Name::of_allowed(name)? })
             }
             _ => None,
         }
     }
 
+    #[cold]
+    fn is_name_of_share(name: &[u8], home: &[u8]) -> bool {
+        NodeId::from_text(home).zip(Name::of_allowed(name)).is_some_and(|(home, name)| Self { home, name }.is_share())
+    }
+
     /// Returns the node after the `@`. It is the home, unless it has left the bank.
+    #[inline]
     pub fn home(&self) -> NodeId {
         self.home
     }
@@ -164,18 +175,29 @@ impl AccountId {
         self.name.is_extended()
     }
 
-    /// The largest number of bytes that an account adds to the input of a hash.
-    pub(crate) const HASHED_BYTES_MAX: usize = 8 + SHARE_NAME_BYTES_MAX + 8 + NODE_NAME_BYTES_MAX;
-
-    /// Adds name and home to a hash.
-    pub(crate) fn hash_into(&self, hasher: &mut Hasher) {
-        hasher.part::<{ Self::HASHED_BYTES_MAX }>(|part| self.put_into(part));
+    /// Returns true if the part before the `@` has a dot.
+    #[inline]
+    pub(super) fn has_dot(&self) -> bool {
+        self.name.contains(b'.')
     }
 
-    /// Adds name and home to a part of a hash's input.
-    pub(crate) fn put_into<const N: usize>(&self, part: &mut Part<N>) {
-        part.bytes(&self.name.0, self.name.len());
-        part.bytes(&self.home.0.0, self.home.0.len());
+    /// Adds name and home to a hash.
+    #[inline(always)]
+    pub(crate) fn hash_into(&self, hasher: &mut Hasher) {
+        hasher.padded(&self.name.0, self.name.len()).padded(&self.home.0.0, self.home.0.len());
+    }
+
+    /// Writes the account with the bytes that serde gives it.
+    #[inline]
+    pub(crate) fn write(&self, to: &mut Writer<'_>) {
+        let (name, home) = (self.name.len(), self.home.0.len());
+        if name == home && self.name.0.starts_with(&self.home.0.0) {
+            return append_padded(to.text_of(home), &self.home.0.0, home);
+        }
+        let text = to.text_of(name + 1 + home);
+        append_padded(text, &self.name.0, name);
+        text.push(b'@');
+        append_padded(text, &self.home.0.0, home);
     }
 }
 
@@ -219,8 +241,8 @@ impl Serialize for NodeId {
 
 impl Serialize for AccountId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // Equals `Display`, but is quicker: this runs for each transfer that is stored or sent. Names are copied with
-        // their padding, because copies of a constant length are quick.
+        // Equals `Display`, but is quicker: this runs for each transfer that a client sends. Names are copied with their
+        // padding, because copies of a constant length are quick.
         let (name, home) = (self.name.as_bytes(), self.home.as_bytes());
         let mut text = [0; SHARE_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];
         text[..SHARE_NAME_BYTES_MAX].copy_from_slice(&self.name.0);

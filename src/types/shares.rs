@@ -65,6 +65,10 @@ impl AccountId {
     }
 
     fn whole(self) -> Option<Self> {
+        // The fast path of nearly all names.
+        if !self.has_dot() {
+            return None;
+        }
         let (name, home) = self.name().rsplit_once(OF)?;
         let whole = Self::new(name, home.parse().ok()?).ok()?;
         (whole.home() != self.home() && !whole.is_share()).then_some(whole)

@@ -137,9 +137,10 @@ impl CallBody {
     /// Returns the first account that the call names and that `matches`.
     pub(crate) fn find_account(&self, matches: impl Fn(&AccountId) -> bool) -> Option<AccountId> {
         match (self.row().right, self) {
-            (Right::Debit(transfers, _), _) => {
-                transfers.iter().flat_map(|Transfer(_, from, to, _)| [*from, *to]).find(matches)
-            }
+            (Right::Debit(transfers, _), _) => transfers
+                .iter()
+                .find_map(|Transfer(_, from, to, _)| [from, to].into_iter().find(|one| matches(one)))
+                .copied(),
             (Right::Cancel(account) | Right::Open(account) | Right::Freeze(account) | Right::Read(account), _)
             | (_, &Self::Supply { to: account, .. }) => Some(account).filter(matches),
             _ => None,

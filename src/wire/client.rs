@@ -449,10 +449,11 @@ impl Transfer {
     /// Minimum size in bytes: framing, id, two names, amount.
     const BYTES_MIN: usize = 24;
 
+    #[inline]
     fn read(from: &mut Reader<'_>) -> Option<Self> {
         from.row(4)?;
         let id = u128::from_be_bytes(from.bytes()?).into();
-        let [debited, credited] = [AccountId::from_text(from.text()?)?, AccountId::from_text(from.text()?)?];
+        let (debited, credited) = (AccountId::from_text(from.text()?)?, AccountId::from_text(from.text()?)?);
         Some(Self(id, debited, credited, Amount::new(from.number()?)))
     }
 

@@ -6,7 +6,10 @@ use crate::types::codec;
 use crate::wire::frame::frame_of;
 
 fn round_trip(reply: &Reply) -> Reply {
-    codec::decode(&frame_of(reply)[4..]).unwrap()
+    let (frame, whole) = (frame_of(reply), ReplyFrame::new(reply.tag, reply.told.clone(), Vec::new()));
+    assert_eq!(whole.frame(), frame, "without serde and with it");
+    assert_eq!(ReplyFrame::from_bytes(&frame[4..]).unwrap(), whole);
+    codec::decode(&frame[4..]).unwrap()
 }
 
 fn outcomes(answers: Vec<Answer>) -> Reply {
@@ -38,6 +41,9 @@ fn every_answer_survives_encoding_and_decoding() {
     let ReplyBody::Outcomes(decoded) = round_trip(&outcomes(answers.clone())).told else { panic!("outcomes") };
     let decoded: Vec<_> = decoded.into_iter().map(|outcome| outcome.answer(home).unwrap()).collect();
     assert_eq!(decoded, answers);
+    for one in answers.into_iter().map(|answer| outcomes(vec![answer; 300])) {
+        assert_eq!(round_trip(&one), one);
+    }
 }
 
 #[test]

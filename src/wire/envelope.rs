@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::client::{CallBody, ReplyBody};
+use super::client::{CallBody, Outcome, ReplyBody};
 use crate::ledger::Fork;
 use crate::types::FurtherUnit;
 use crate::types::codec::{self, DecodeError, Reader};
@@ -72,5 +72,37 @@ impl ReplyFrame {
     /// Creates a reply.
     pub fn new(tag: u64, told: ReplyBody, further_units: Vec<FurtherUnit>) -> Self {
         Self { tag, told, further_units, earlier: Vec::new() }
+    }
+
+    /// Reads the reply in a frame, whose content is not trusted.
+    ///
+    /// # Errors
+    /// As those of [`codec::decode`].
+    pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
+        Reader::read(frame, Self::read_outcomes).map_or_else(|| codec::decode(frame), Ok)
+    }
+
+    /// Reads a reply of plain outcomes without serde, which is faster.
+    fn read_outcomes(from: &mut Reader<'_>) -> Option<Self> {
+        from.begin(2)?;
+        from.name("tag")?;
+        let tag = from.number()?;
+        from.name("told")?;
+        from.begin(1)?;
+        from.name("outcomes")?;
+        Some(Self::new(tag, ReplyBody::Outcomes(Outcome::read_all(from)?), Vec::new()))
+    }
+
+    /// Returns the whole frame with this reply. Writes outcomes without serde, which is faster.
+    #[cfg(feature = "node")]
+    pub(crate) fn frame(&self) -> Vec<u8> {
+        super::frame::frame_with(|bytes| match &self.told {
+            ReplyBody::Outcomes(outcomes) if self.further_units.is_empty() && self.earlier.is_empty() => {
+                let mut to = codec::Writer(bytes);
+                to.begin(2).name("tag").number(self.tag).name("told").begin(1);
+                Outcome::write_all(outcomes, to.name("outcomes"));
+            }
+            _ => codec::encode_into(bytes, self),
+        })
     }
 }

@@ -142,9 +142,14 @@ const WRITE_BUFFER_INITIAL_BYTES: usize = 128;
 
 /// Returns the whole frame with `value`.
 pub fn frame_of<T: Serialize>(value: &T) -> Vec<u8> {
+    frame_with(|bytes| codec::encode_into(bytes, value))
+}
+
+/// Returns the whole frame with the value that `encode` appends.
+pub(super) fn frame_with(encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(WRITE_BUFFER_INITIAL_BYTES);
     bytes.resize(LENGTH_BYTES, 0);
-    codec::encode_into(&mut bytes, value);
+    encode(&mut bytes);
     let length = u32::try_from(bytes.len() - LENGTH_BYTES).expect("values are bounded far below 4 GiB");
     bytes[..LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
     bytes

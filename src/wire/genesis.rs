@@ -1,7 +1,6 @@
 //! The genesis of a bank in pages, because it may have more accounts than fit into a reply.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound::{Excluded, Unbounded};
 
 use serde::{Deserialize, Serialize};
 
@@ -28,12 +27,10 @@ pub struct GenesisPage {
 impl GenesisPage {
     /// Returns the page with the accounts after `after`, or the first page.
     pub fn of(genesis: &Genesis, after: Option<AccountId>) -> Self {
-        let from = after.map_or(Unbounded, Excluded);
-        let opening = genesis.opening().range((from, Unbounded)).take(GENESIS_PAGE_MAX);
         Self {
             nodes: genesis.nodes().clone(),
-            accounts: genesis.opening().len() as u64,
-            opening: opening.map(|(account, amount)| (*account, *amount)).collect(),
+            accounts: genesis.balances().len() as u64,
+            opening: genesis.balances_after(after).take(GENESIS_PAGE_MAX).collect(),
             unit: genesis.unit(),
         }
     }

@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::{Answer, Approval, Cause, Grounds, Split, Wait};
+use crate::types::codec::Reader;
+#[cfg(feature = "node")]
+use crate::types::codec::Writer;
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
 /// Outcome of one transfer of a call. An array: index, kind, seq, height, and the grounds of a refusal, the id of an
@@ -73,6 +76,7 @@ impl Outcome {
     }
 
     /// Returns the outcome for an answer and its cause.
+    #[inline]
     pub fn with_cause(index: u32, answer: Answer, cause: Option<&Cause>) -> Self {
         let bare = |kind| Self(index, kind, None, None, None);
         match answer {
@@ -134,6 +138,30 @@ impl Outcome {
     #[doc(hidden)]
     pub fn take_split(&mut self) -> Option<Split> {
         if let More::Split { split, .. } = self.4.as_deref_mut()? { Some(std::mem::take(split)) } else { None }
+    }
+
+    /// Writes an array of outcomes, with the bytes that serde gives it.
+    #[cfg(feature = "node")]
+    pub(super) fn write_all(outcomes: &[Self], to: &mut Writer<'_>) {
+        to.rows(outcomes.len(), 16);
+        for Self(index, kind, seq, height, more) in outcomes {
+            to.row(5).number((*index).into()).number(*kind as u64);
+            to.optional(seq.map(|seq| seq.0)).optional(height.map(|height| height.0));
+            match more {
+                Some(more) => to.value(more),
+                None => to.optional(None),
+            };
+        }
+    }
+
+    /// Reads an array of outcomes whose last elements are empty.
+    pub(super) fn read_all(from: &mut Reader<'_>) -> Option<Vec<Self>> {
+        from.rows(6, |from| {
+            from.row(5)?;
+            let (index, kind) = (from.number()?.try_into().ok()?, u8::try_from(from.number()?).ok()?.try_into().ok()?);
+            let (seq, height) = (from.optional()?.map(Seq), from.optional()?.map(Height));
+            from.nothing().map(|()| Self(index, kind, seq, height, None))
+        })
     }
 
     /// Returns the index of the transfer in its call.

@@ -13,7 +13,6 @@ use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CallBody, Failure, FailureCode, KNOWS_FURTHER_UNITS, READS_EXTENDED, ReplyBody, ReplyFrame,
     client_protocol_for,
 };
-use crate::wire::frame::frame_of;
 
 /// Returns true if a client of this version can use the accounts of the bank's own unit. Releases before 0.3.0 know no
 /// units, and count in the smallest part of any.
@@ -113,6 +112,6 @@ impl ReplyEncoder {
         if let (ReplyBody::Welcome(_), Some(earlier)) = (&frame.told, &self.earlier) {
             frame.earlier = earlier.to_vec();
         }
-        frame_of(&frame)
+        frame.frame()
     }
 }

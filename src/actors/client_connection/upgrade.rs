@@ -314,7 +314,7 @@ impl Service {
         // The log may be ahead of the chain (L12).
         if let ReplyBody::Entries { entries, extras } = &reply {
             let (first, operations) = (Seq(1), entries.iter().map(|LogEntry(_, operation)| *operation).collect());
-            let level = level_of(Run { origin: self.node, first, operations }, extras.clone());
+            let level = level_of(&Run { origin: self.node, first, operations }, extras);
             check_client_reads("this node's log", level, client_version)?;
         }
         Ok(reply)

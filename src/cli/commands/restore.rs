@@ -257,13 +257,13 @@ fn toml(longest: &RestoreSource, restored: &Restored, genesis: &Genesis) -> Stri
 fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file: &str) -> Report {
     let human = format!(
         "{file}: {} accounts with {} in all\n{}",
-        genesis.opening().len(),
+        genesis.balances().len(),
         genesis.totals(),
         remarks(longest, restored).join("\n")
     );
     let mut json = json!({
         "file": file, "cluster": genesis.id(), "continues": longest.genesis.cluster(), "height": longest.bank.height(),
-        "tip": longest.bank.tip(), "accounts": genesis.opening().len(),
+        "tip": longest.bank.tip(), "accounts": genesis.balances().len(),
         "added": restored.applied_count(), "unfit": restored.unfit.len(), "without_store": restored.without_store,
         "behind": restored.behind,
         "renamed": restored.renamed.iter().map(|(before, now)| (before.to_string(), json!(now))).collect::<serde_json::Map<_, _>>(),

@@ -25,6 +25,8 @@ use crate::types::{
     AccountId, Amount, AmountError, FurtherUnit, NameError, NodeId, SumError, Unit, UnitTable, UnitTableError, UnitWord,
 };
 
+mod plain;
+
 const NODES: &str = "a list of the names of all nodes, such as [\"A\", \"B\", \"C\"]";
 const ACCOUNTS: &str = "a table of all accounts with their balances, such as \"alice@A\" = 250 below a line [accounts]";
 const UNIT: &str = "a name with its decimals, such as \"EUR:2\" or \"kWh:0\"";
@@ -139,7 +141,18 @@ pub(crate) fn beginning(nodes: &BTreeSet<NodeId>, units: &UnitTable) -> String {
     format!("nodes = [{}]\n{own}{heading}{further}\n[accounts]\n", nodes.join(", "))
 }
 
+/// The content of a genesis file.
+struct GenesisSettings {
+    nodes: BTreeSet<NodeId>,
+    units: UnitTable,
+    opening: BTreeMap<AccountId, Amount>,
+}
+
 fn genesis(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
+    plain::genesis(file).map_or_else(|| parse_all(file), Ok)
+}
+
+fn settings(file: &TomlText<'_>) -> Result<GenesisSettings, GenesisFileError> {
     let table = file.parse()?;
     file.check_keys(&table, &["nodes", "unit", "units", "accounts"])?;
     let nodes = nodes(file, table.get("nodes").ok_or_else(|| file.missing("nodes", NODES))?)?;
@@ -148,7 +161,15 @@ fn genesis(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
         return Err(file.wrong_type("accounts", accounts, ACCOUNTS).into());
     };
     let units = units(file, &table)?;
-    let opening = opening(file, accounts, &nodes, &units)?;
+    Ok(GenesisSettings { opening: opening(file, accounts, &nodes, &units)?, nodes, units })
+}
+
+/// Reads all lines with the parser of TOML, and finds the first mistake.
+fn parse_all(file: &TomlText<'_>) -> Result<Genesis, GenesisFileError> {
+    let GenesisSettings { nodes, units, opening } = settings(file)?;
+    if opening.is_empty() {
+        return Err(GenesisFileError::NoAccount { file: file.path().to_owned() });
+    }
     Genesis::with_units(nodes, opening, &units).map_err(|why| {
         let (key, remedy) = match &why {
             GenesisError::EvenNodes(_) => ("nodes", "add a node or take one away"),
@@ -227,9 +248,6 @@ fn opening(
         if opening.insert(account, amount).is_some() {
             return Err(GenesisFileError::Twice { place: place(), key: key(), what: format!("the account {account}") });
         }
-    }
-    if opening.is_empty() {
-        return Err(GenesisFileError::NoAccount { file: file.path().to_owned() });
     }
     Ok(opening)
 }

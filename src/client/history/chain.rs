@@ -36,7 +36,7 @@ impl Chain {
         Self {
             blocks: Vec::new(),
             hashes: vec![(tip.tip(), tip.state())],
-            balances: tip.balances().iter().map(|(account, amount)| (*account, vec![(Height(0), *amount)])).collect(),
+            balances: tip.balances().sorted().map(|(account, amount)| (account, vec![(Height(0), *amount)])).collect(),
             holders: BTreeSet::new(),
             settled: BTreeMap::new(),
             watermarks: BTreeMap::new(),

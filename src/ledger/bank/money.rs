@@ -11,12 +11,12 @@ use crate::types::{AccountId, Amount, FurtherUnit, NodeId, Seq};
 impl Bank {
     /// Returns true if the balances in each unit add up to its total (R12, U3).
     pub fn is_conserved(&self) -> bool {
-        Totals::count(self.units().clone(), self.balances.unordered()).as_ref() == Some(self.totals())
+        Totals::add_up(self.units().clone(), self.balances.entries()).as_ref() == Some(self.totals())
     }
 
     /// Returns the first account that would count in this unit. The bank can get the unit only if there is none (U1).
     pub(crate) fn first_account_of(&self, further: FurtherUnit) -> Option<AccountId> {
-        self.balances.unordered().map(|(account, _)| *account).filter(|account| further.covers(*account)).min()
+        self.balances.names().filter(|account| further.covers(*account)).min()
     }
 }
 
@@ -57,8 +57,8 @@ impl Trial<'_> {
             return Err(EntryFault::Nothing);
         }
         let at = self.bank.balances.place(to);
-        let balance = self.balance(to, at)?.checked_add(supply.added()).ok_or(EntryFault::Overflow)?;
-        self.balances.set(to, at, balance);
+        let balance = self.balance(&to, at)?.checked_add(supply.added()).ok_or(EntryFault::Overflow)?;
+        self.balances.set(&to, at, balance);
         Ok(())
     }
 }

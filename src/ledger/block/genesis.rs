@@ -1,9 +1,12 @@
 //! The genesis that a chain begins with.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
 
+use crate::ledger::accounts::Accounts;
+use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_UNIT};
 use crate::ledger::totals::Totals;
 use crate::types::{AccountId, Amount, FurtherUnit, Hash, Hasher, NodeId, Unit, UnitTable};
@@ -13,7 +16,11 @@ use crate::types::{AccountId, Amount, FurtherUnit, Hash, Hasher, NodeId, Unit, U
 #[serde(try_from = "GenesisRecord", into = "GenesisRecord")]
 pub struct Genesis {
     nodes: BTreeSet<NodeId>,
-    opening: BTreeMap<AccountId, Amount>,
+    /// The opening balances, whose positions are in account order. Clones share them.
+    balances: Arc<Accounts<Amount>>,
+    /// The same balances, once a caller has asked for them in this form. Nodes never do.
+    opening: IgnoredInEq<Arc<OnceLock<BTreeMap<AccountId, Amount>>>>,
+    has_extended_names: bool,
     totals: Totals,
     id: Hash,
     /// The hash of the last restore block, or else `id`. It is no part of the encoded genesis.
@@ -66,20 +73,28 @@ impl Genesis {
         opening: impl IntoIterator<Item = (AccountId, Amount)>,
         units: &UnitTable,
     ) -> Result<Self, GenesisError> {
-        let nodes: BTreeSet<_> = nodes.into_iter().collect();
-        let opening: BTreeMap<_, _> = opening.into_iter().collect();
+        Self::of_table(nodes.into_iter().collect(), Arc::new(opening.into_iter().collect()), units)
+    }
+
+    /// Like [`Genesis::with_units`], for a table whose positions are in account order.
+    pub(crate) fn of_table(
+        nodes: BTreeSet<NodeId>,
+        balances: Arc<Accounts<Amount>>,
+        units: &UnitTable,
+    ) -> Result<Self, GenesisError> {
         if nodes.len() % 2 == 0 {
             return Err(GenesisError::EvenNodes(nodes.len()));
         }
         if nodes.len() > NODES_MAX {
             return Err(GenesisError::TooManyNodes(nodes.len()));
         }
-        if let Some(account) = opening.keys().find(|account| !nodes.contains(&account.home())) {
-            return Err(GenesisError::UnknownHome(*account));
+        if let Some(account) = balances.names().find(|account| !nodes.contains(&account.home())) {
+            return Err(GenesisError::UnknownHome(account));
         }
-        let totals = Totals::count(units.sorted(), &opening).ok_or(GenesisError::TotalTooLarge)?;
-        let id = Self::hash(&nodes, &opening, totals.units());
-        Ok(Self { nodes, opening, totals, id, cluster: id })
+        let totals = Totals::add_up(units.sorted(), balances.entries()).ok_or(GenesisError::TotalTooLarge)?;
+        let id = Self::hash(&nodes, &balances, totals.units());
+        let has_extended_names = balances.names().any(|account| account.is_extended());
+        Ok(Self { nodes, balances, opening: IgnoredInEq::default(), has_extended_names, totals, id, cluster: id })
     }
 
     /// Sets the bank's own unit. Without effect if a further unit has that name.
@@ -87,7 +102,7 @@ impl Genesis {
     pub fn in_unit(self, unit: Unit) -> Self {
         let further: Vec<_> = self.totals.further().collect();
         let Ok(totals) = Totals::stated((unit, self.total()), &further) else { return self };
-        let id = Self::hash(&self.nodes, &self.opening, totals.units());
+        let id = Self::hash(&self.nodes, &self.balances, totals.units());
         Self { totals, id, cluster: id, ..self }
     }
 
@@ -102,9 +117,20 @@ impl Genesis {
         &self.nodes
     }
 
-    /// Returns the opening balances.
+    /// Returns the opening balances. From the first call on, an account takes some 100 bytes more.
     pub fn opening(&self) -> &BTreeMap<AccountId, Amount> {
-        &self.opening
+        self.opening.0.get_or_init(|| self.balances_after(None).collect())
+    }
+
+    /// Returns the opening balances as a table, whose positions are in account order.
+    pub(crate) fn balances(&self) -> &Accounts<Amount> {
+        &self.balances
+    }
+
+    /// Iterates over the opening balances in account order: all of them, or those after an account.
+    pub(crate) fn balances_after(&self, after: Option<AccountId>) -> impl Iterator<Item = (AccountId, Amount)> {
+        let first = after.map_or(0, |after| self.balances.count_up_to(after));
+        (first..).map_while(|number| self.balances.nth(number)).map(|(account, amount)| (account, *amount))
     }
 
     /// Returns the sum of all balances in the bank's own unit, which only a block with new money changes (R12).
@@ -131,7 +157,7 @@ impl Genesis {
     pub fn level(&self) -> u8 {
         match self.units().further() {
             _ if self.units().iter().any(Unit::is_extended) => LEVEL_FIFTH,
-            _ if self.opening.keys().any(AccountId::is_extended) => LEVEL_FIFTH,
+            _ if self.has_extended_names => LEVEL_FIFTH,
             [] if self.unit().is_none() => LEVEL_FIRST,
             [] => LEVEL_WITH_UNIT,
             _ => LEVEL_FOURTH,
@@ -159,7 +185,7 @@ impl Genesis {
         self.cluster
     }
 
-    fn hash(nodes: &BTreeSet<NodeId>, opening: &BTreeMap<AccountId, Amount>, units: &UnitTable) -> Hash {
+    fn hash(nodes: &BTreeSet<NodeId>, opening: &Accounts<Amount>, units: &UnitTable) -> Hash {
         let (own, further) = (units.own(), units.further());
         let mut hasher = match (own, further) {
             (Unit::NONE, []) => Hasher::new("paxos-banking genesis 1"),
@@ -178,7 +204,7 @@ impl Genesis {
             hasher.text(node.as_str());
         }
         hasher.number(opening.len() as u64);
-        for (account, amount) in opening {
+        for (account, amount) in opening.entries() {
             account.hash_into(&mut hasher);
             hasher.number(amount.units());
         }
@@ -194,7 +220,7 @@ impl Genesis {
 #[derive(Serialize, Deserialize)]
 struct GenesisRecord {
     nodes: Vec<NodeId>,
-    opening: BTreeMap<AccountId, Amount>,
+    opening: Arc<Accounts<Amount>>,
     #[serde(default, skip_serializing_if = "Unit::is_none")]
     unit: Unit,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -204,7 +230,7 @@ struct GenesisRecord {
 impl From<Genesis> for GenesisRecord {
     fn from(genesis: Genesis) -> Self {
         let (unit, further_units) = (genesis.unit(), genesis.units().further().to_vec());
-        Self { nodes: genesis.nodes.into_iter().collect(), opening: genesis.opening, unit, further_units }
+        Self { nodes: genesis.nodes.into_iter().collect(), opening: genesis.balances, unit, further_units }
     }
 }
 
@@ -213,7 +239,7 @@ impl TryFrom<GenesisRecord> for Genesis {
 
     fn try_from(record: GenesisRecord) -> Result<Self, Self::Error> {
         let units = UnitTable::new(record.unit).with(record.further_units)?;
-        Ok(Self::with_units(record.nodes, record.opening, &units)?)
+        Ok(Self::of_table(record.nodes.into_iter().collect(), record.opening, &units)?)
     }
 }
 

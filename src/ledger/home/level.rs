@@ -88,7 +88,7 @@ impl Home {
     pub(super) fn resume_raise(&mut self) {
         if self.bank.level() < LEVEL_NEWEST {
             let run = Run { origin: self.me, first: self.log_first(), operations: self.log().copied().collect() };
-            let level = level_of(run, self.book.extras().clone());
+            let level = level_of(&run, self.book.extras());
             self.raises_to = (level > self.bank.level()).then_some(level);
         }
     }

@@ -17,7 +17,11 @@ use super::row::{
 };
 use super::rows::{Rows, RowsChecksum};
 use super::zones::ZoneMap;
-use crate::ledger::{Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKUP_BATCH, Operation, Supply};
+use crate::ledger::accounts::Place;
+use crate::ledger::{
+    Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKUP_BATCH, Operation, Places, Supply,
+    prefetch_next_batch,
+};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId};
 
 /// Number of bytes that are read at once when the file is opened.
@@ -202,8 +206,8 @@ impl ChainIndex {
         (self.accounts, self.chain_ends, self.zones, self.sorted) = Default::default();
         self.push(&self.head());
         let genesis = self.genesis.clone();
-        for (account, balance) in genesis.opening() {
-            self.add_account(*account, None, Height(0), *balance);
+        for (account, balance) in genesis.balances().entries() {
+            self.add_account(account, None, Height(0), *balance);
             self.rows.write_if_full()?;
         }
         self.seal(Height(0), genesis.id())
@@ -256,15 +260,12 @@ impl ChainIndex {
             let extras = block.extras_of(run.origin);
             let (mut times, mut seq) = (extras.times_ms(), run.first);
             for chunk in run.operations.chunks(LOOKUP_BATCH) {
-                let accounts = chunk.iter().map(|operation| {
-                    let (from, to, _) = operation.parts();
-                    [from, to]
-                });
-                self.accounts.find_all(accounts, &mut found);
-                for (operation, numbers) in chunk.iter().zip(&found) {
+                self.accounts.find_all(chunk.iter().map(|operation| operation.action.accounts()), &mut found);
+                for (operation, places) in chunk.iter().zip(&found) {
+                    prefetch_next_batch::<Operation>(&operation.id);
                     // Entries from before format level 2 have no time. Clients draw ids by the clock of the home.
                     let time_ms = times.next().flatten().unwrap_or(operation.id.unix_ms());
-                    self.add_operation(height, (operation, time_ms), *numbers, (seq, extras.details(seq)))?;
+                    self.add_operation(height, (operation, time_ms), *places, (seq, extras.details(seq)))?;
                     seq = seq.next();
                 }
                 self.rows.write_if_full()?;
@@ -291,20 +292,20 @@ impl ChainIndex {
         if ends_span { self.end_spans(number) } else { Ok(()) }
     }
 
-    /// Adds the rows of an operation, and updates its accounts. `numbers` are the numbers of these accounts, looked up
+    /// Adds the rows of an operation, and updates its accounts. `places` are the positions of these accounts, looked up
     /// in advance. An account that was opened since has `None`, and is looked up here.
     fn add_operation(
         &mut self,
         height: Height,
         (operation, time_ms): (&Operation, u64),
-        numbers: [Option<u32>; 2],
+        places: Places,
         (seq, details): (Seq, Option<&Details>),
     ) -> io::Result<()> {
         let id = operation.id;
         let mismatch =
             || mismatch_error(format!("transfer {id} of block {height} does not fit the accounts of the index"));
         let (from, to, amount) = match operation.action {
-            Action::Transfer { from, to, amount } => (from, to, amount),
+            Action::Transfer { ref from, ref to, amount } => (from, to, amount),
             Action::Open { account } => {
                 let is_new = self.add_account(account, Some((id, time_ms)), height, Amount::ZERO);
                 return if is_new { Ok(()) } else { Err(mismatch()) };
@@ -312,25 +313,25 @@ impl ChainIndex {
             // These operations move no money.
             Action::Hold { .. } | Action::Set { .. } => return Ok(()),
         };
-        let mut side = |name, number: Option<u32>, balance: fn(Amount, Amount) -> Option<Amount>| {
-            let number = number.or_else(|| self.accounts.number(name))?;
+        let mut side = |name: &AccountId, place: Option<Place>, balance: fn(Amount, Amount) -> Option<Amount>| {
+            let number = place.map(Place::number).or_else(|| self.accounts.number(*name))?;
             let account = self.accounts.nth_mut(number)?;
             Some(Side { account: number, balance: balance(account.balance, amount)?, previous: account.last() })
         };
-        let debit = side(from, numbers[0], Amount::checked_sub).ok_or_else(mismatch)?;
-        let credit = side(to, numbers[1], Amount::checked_add).ok_or_else(mismatch)?;
+        let debit = side(from, places[0], Amount::checked_sub).ok_or_else(mismatch)?;
+        let credit = side(to, places[1], Amount::checked_add).ok_or_else(mismatch)?;
         let position = self.rows.len();
         self.rows.push(&encode_transfer((id, time_ms), height, amount, &[debit, credit]));
         self.zones.add(position, time_ms);
         if let Some(details) = details {
-            let before = self.chain_ends.add(position, (debit.account, from), details);
+            let before = self.chain_ends.add(position, (debit.account, *from), details);
             for row in details_rows(details, seq, before) {
                 self.push(&row);
             }
             if details.replaces.is_some() && details.refund_of.is_none() {
-                self.chain_ends.replacements.add(from, to);
+                self.chain_ends.replacements.add(*from, *to);
             }
-            self.check_paid_twice(id, from, details)?;
+            self.check_paid_twice(id, *from, details)?;
         }
         for side in [debit, credit] {
             let Some(account) = self.accounts.nth_mut(side.account) else { return Err(mismatch()) };

@@ -1,6 +1,8 @@
 //! A MessagePack reader without serde. It needs a third of the time, and is used for data with thousands of values.
 
-use rmp::decode::{read_array_len, read_bin_len, read_int, read_map_len, read_str_len};
+use rmp::decode::{read_array_len, read_map_len};
+
+use super::markers::{BYTES, NOTHING, ROW, SHORT_TEXT, STRUCT, TEXT, U8, U16, U32, U64};
 
 /// Reads values in the order in which this project writes them.
 ///
@@ -30,9 +32,10 @@ impl<'a> Reader<'a> {
         (self.text()? == name.as_bytes()).then_some(())
     }
 
-    /// Reads the beginning of an array with this number of values.
-    pub(crate) fn row(&mut self, values: u32) -> Option<()> {
-        (read_array_len(&mut self.0).ok()? == values).then_some(())
+    /// Reads the beginning of an array with this number of values, fewer than 16.
+    #[inline]
+    pub(crate) fn row(&mut self, values: u8) -> Option<()> {
+        self.after::<0>(ROW | values).map(drop)
     }
 
     /// Reads an array of values that each need at least `bytes_min` bytes.
@@ -46,23 +49,58 @@ impl<'a> Reader<'a> {
         Some(values)
     }
 
-    /// Reads a text without checking that it is UTF-8.
+    /// Reads a text of fewer than 256 bytes, without checking that it is UTF-8.
+    #[inline]
     pub(crate) fn text(&mut self) -> Option<&'a [u8]> {
-        let length = read_str_len(&mut self.0).ok()?;
-        self.take(length as usize)
+        let length = match *self.0.split_off_first()? {
+            short @ SHORT_TEXT..NOTHING => short - SHORT_TEXT,
+            TEXT => *self.0.split_off_first()?,
+            _ => return None,
+        };
+        self.take(length.into())
     }
 
     /// Reads `N` bytes.
+    #[inline]
     pub(crate) fn bytes<const N: usize>(&mut self) -> Option<[u8; N]> {
-        let length = read_bin_len(&mut self.0).ok()?;
-        self.take(length as usize)?.try_into().ok()
+        let [length] = self.after(BYTES)?;
+        self.take(length.into())?.try_into().ok()
     }
 
     /// Reads a number.
+    #[inline]
     pub(crate) fn number(&mut self) -> Option<u64> {
-        read_int(&mut self.0).ok()
+        match *self.0.first()? {
+            ..STRUCT => self.0.split_off_first().map(|small| (*small).into()),
+            U8 => self.after(U8).map(|bytes| u8::from_be_bytes(bytes).into()),
+            U16 => self.after(U16).map(|bytes| u16::from_be_bytes(bytes).into()),
+            U32 => self.after(U32).map(|bytes| u32::from_be_bytes(bytes).into()),
+            _ => self.after(U64).map(u64::from_be_bytes),
+        }
     }
 
+    /// Reads a number that may be missing.
+    #[inline]
+    pub(crate) fn optional(&mut self) -> Option<Option<u64>> {
+        if self.nothing().is_some() { Some(None) } else { self.number().map(Some) }
+    }
+
+    /// Reads a missing value. Consumes no other one.
+    #[inline]
+    pub(crate) fn nothing(&mut self) -> Option<()> {
+        self.0 = self.0.strip_prefix(&[NOTHING])?;
+        Some(())
+    }
+
+    /// Returns the first `N` bytes after this marker. Consumes nothing if the input has another marker.
+    #[inline]
+    fn after<const N: usize>(&mut self, marker: u8) -> Option<[u8; N]> {
+        let (taken, rest) = self.0.strip_prefix(&[marker])?.split_first_chunk()?;
+        self.0 = rest;
+        Some(*taken)
+    }
+
+    #[inline]
     fn take(&mut self, count: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(count)?;
         self.0 = rest;

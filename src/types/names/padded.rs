@@ -39,10 +39,19 @@ impl AllowedBytes {
 }
 
 /// Up to `N` ASCII bytes, padded with zeros. So the derived order is that of the texts. `N` is a multiple of 16.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Eq, PartialOrd, Ord)]
 pub(super) struct Name<const N: usize>(pub(super) [u8; N]);
 
+impl<const N: usize> PartialEq for Name<N> {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        // Parts of 16 bytes are compared without a call.
+        self.0.as_chunks::<16>().0.iter().zip(other.0.as_chunks::<16>().0).all(|(own, other)| own == other)
+    }
+}
+
 impl<const N: usize> std::hash::Hash for Name<N> {
+    #[inline]
     fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
         // Numbers are quicker to hash than a slice.
         let (short, rest) = self.parts();
@@ -69,10 +78,17 @@ impl<const N: usize> Name<N> {
     }
 
     /// Creates a name from allowed bytes. Returns `None` if there are none or too many.
+    #[inline(always)]
     pub(super) fn of_allowed(bytes: &[u8]) -> Option<Self> {
+        if bytes.is_empty() || bytes.len() > N {
+            return None;
+        }
         let mut name = [0; N];
-        name.get_mut(..bytes.len())?.copy_from_slice(bytes);
-        (!bytes.is_empty()).then_some(Self(name))
+        match bytes.len() {
+            ..=16 => name[..16].copy_from_slice(&short_name(bytes).to_le_bytes()),
+            length => name[..length].copy_from_slice(bytes),
+        }
+        Some(Self(name))
     }
 
     /// Returns the first [`SHORT_BYTES`] and the rest, in parts of 16 bytes.
@@ -89,16 +105,29 @@ impl<const N: usize> Name<N> {
     /// Returns true if the name is long, or has a colon.
     #[inline]
     pub(super) fn is_extended(&self) -> bool {
-        // Without an early exit, the compiler compares 16 bytes at a time.
-        self.parts().0.as_flattened().iter().fold(self.is_long(), |found, byte| found | (*byte == b':'))
+        self.is_long() || self.contains(b':')
     }
 
+    /// Returns true if the name has this byte.
+    #[inline]
+    pub(super) fn contains(&self, byte: u8) -> bool {
+        const ONES: u64 = u64::from_le_bytes([1; 8]);
+        // Checks 8 bytes at a time. Of ASCII bytes, only a zero gets its highest bit from the subtraction.
+        let has_byte =
+            |word: &[u8; 8]| (u64::from_le_bytes(*word) ^ (ONES * u64::from(byte))).wrapping_sub(ONES) & ONES << 7 != 0;
+        self.0.as_chunks::<8>().0.iter().take_while(|word| word[0] != 0).any(has_byte)
+    }
+
+    #[inline]
     pub(super) fn len(&self) -> usize {
         // Checks 16 bytes at a time, because this runs for each transfer that is stored, sent or hashed.
         let length = |parts: &[[u8; 16]]| -> usize {
             parts.iter().map(|part| 16 - u128::from_le_bytes(*part).leading_zeros() as usize / 8).sum()
         };
         let (short, rest) = self.parts();
+        if self.0.get(16).is_none_or(|byte| *byte == 0) {
+            return length(&short[..1]);
+        }
         if self.is_long() { SHORT_BYTES + length(rest) } else { length(short) }
     }
 
@@ -108,5 +137,21 @@ impl<const N: usize> Name<N> {
 
     pub(super) fn as_str(&self) -> &str {
         std::str::from_utf8(self.as_bytes()).expect("names are ASCII: parse() let nothing else in")
+    }
+}
+
+/// Returns up to 16 bytes, padded with zeros, as a little-endian number.
+///
+/// Two overlapping reads cover any length. A copy of the bytes would need a call, and stall the next read of the name.
+#[inline(always)]
+fn short_name(bytes: &[u8]) -> u128 {
+    let joined =
+        |first: u64, last: u64, width: usize| u128::from(first) | u128::from(last) << (8 * (bytes.len() - width));
+    if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {
+        joined(u64::from_le_bytes(*first), u64::from_le_bytes(*last), 8)
+    } else if let (Some(first), Some(last)) = (bytes.first_chunk(), bytes.last_chunk()) {
+        joined(u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into(), 4)
+    } else {
+        bytes.iter().rev().fold(0, |part: u64, byte| part << 8 | u64::from(*byte)).into()
     }
 }

@@ -205,7 +205,7 @@ mod machine {
 /// customers (S1).
 fn opened_by_clients(store: &mut dyn Store, audit: &Audit) -> Result<BTreeSet<AccountId>, StoreError> {
     let bank = &audit.home.bank;
-    let accounts = bank.balances().unordered().map(|(account, _)| *account);
+    let accounts = bank.balances().names();
     let mut found: BTreeSet<_> = accounts.filter(|account| bank.share_of(*account).is_some()).collect();
     let mut next = Height(1);
     while !found.is_empty() && next <= bank.height() {
