@@ -13,6 +13,10 @@ use crate::ledger::Block;
 use crate::paxos::{BlocksRequest, SentBlock};
 use crate::types::{Epoch, Height};
 
+mod pace;
+
+use pace::Pace;
+
 /// Result of a store call.
 pub type StoreFuture<T> = LocalBoxFuture<'static, Result<T, StoreError>>;
 
@@ -54,6 +58,9 @@ pub struct StoreThread {
     thread: Option<JoinHandle<()>>,
     closed: Option<oneshot::Receiver<()>>,
     damaged: DamagedBlocks,
+    pace: Pace,
+    /// The task that keeps the caller's thread awake.
+    spinner: Option<tokio::task::JoinHandle<()>>,
 }
 
 impl StoreThread {
@@ -65,15 +72,32 @@ impl StoreThread {
         let (jobs, queue) = mpsc::channel::<Job>();
         let (path, damaged) = (store.describe(), store.damaged_blocks());
         let (notify_closed, closed) = oneshot::channel();
+        let pace = Pace::new();
+        let shared = pace.clone();
         let run = move || {
-            BackgroundWorker { store, has_work: false, failures: 0, skip_calls: 0, fault: None }.run(&queue);
+            BackgroundWorker { store, has_work: false, failures: 0, skip_calls: 0, fault: None }.run(&queue, &shared);
             // Usually nobody waits for this.
             let _ = notify_closed.send(());
         };
         // The simulation must be deterministic. It uses another `StoreHost`, without a thread.
         let thread = std::thread::Builder::new().name("store".to_owned()).spawn(run);
         let thread = thread.map_err(|error| StoreError::Open { path, what: error.to_string() })?;
-        Ok(Self { jobs: Some(jobs), thread: Some(thread), closed: Some(closed), damaged })
+        Ok(Self { jobs: Some(jobs), thread: Some(thread), closed: Some(closed), damaged, pace, spinner: None })
+    }
+
+    /// Keeps the runtime of this thread from sleeping, as long as the pace says.
+    fn stay_awake(&mut self) {
+        let is_spinning = self.spinner.as_ref().is_some_and(|spinner| !spinner.is_finished());
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        if !is_spinning {
+            let pace = self.pace.clone();
+            self.spinner = Some(runtime.spawn(async move {
+                while pace.spin() {
+                    // The runtime handles its sockets, timers and other tasks before it continues this one.
+                    tokio::task::yield_now().await;
+                }
+            }));
+        }
     }
 
     fn call<T: Send + 'static>(
@@ -108,7 +132,7 @@ struct BackgroundWorker {
 const PAUSE_MAX: u32 = 64;
 
 impl BackgroundWorker {
-    fn run(mut self, queue: &mpsc::Receiver<Job>) {
+    fn run(mut self, queue: &mpsc::Receiver<Job>, pace: &Pace) {
         loop {
             let job = match queue.try_recv() {
                 Ok(job) => job,
@@ -116,6 +140,7 @@ impl BackgroundWorker {
                     self.do_background_work();
                     continue;
                 }
+                Err(TryRecvError::Empty) if pace.spin() => continue,
                 Err(TryRecvError::Empty) => match queue.recv() {
                     Ok(job) => job,
                     Err(RecvError) => return,
@@ -153,7 +178,11 @@ impl StoreHost for StoreThread {
     }
 
     fn write(&mut self, plan: Arc<Plan>) -> StoreFuture<()> {
-        self.call(move |store| store.write(&plan.encode()))
+        if self.pace.begin_write(plan.is_small()) {
+            self.stay_awake();
+        }
+        let pace = self.pace.clone();
+        self.call(move |store| store.write(&plan.encode()).inspect(|()| pace.end_write()))
     }
 
     fn close(&mut self) -> LocalBoxFuture<'static, ()> {

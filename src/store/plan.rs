@@ -15,6 +15,9 @@ use crate::types::Seq;
 /// identical (R13).
 pub type Plan = Write<Payload>;
 
+/// The largest number of entries in a record of a small write.
+const SMALL_ENTRIES_MAX: usize = 2;
+
 /// A record or field to be encoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Payload {
@@ -50,6 +53,19 @@ impl Payload {
 }
 
 impl Plan {
+    /// Returns true if the write has the entries of a few callers at most. Otherwise the node has enough to do.
+    pub(super) fn is_small(&self) -> bool {
+        let entries = |payload: &Payload| match payload {
+            Payload::Log(_, groups, _) => groups.iter().map(Vec::len).sum(),
+            Payload::Block(block) | Payload::Slot(Slot { block, .. }) => block.entry_count(),
+            Payload::Refused(batch) => batch.refusals.len(),
+            Payload::Checkpoint(_) => usize::MAX,
+            Payload::Horizon(_) | Payload::Encoded(_) => 0,
+        };
+        let mut payloads = self.appends.iter().map(|append| &append.bytes).chain(self.fields.values().flatten());
+        payloads.all(|payload| entries(payload) <= SMALL_ENTRIES_MAX)
+    }
+
     /// Returns the encoded write.
     pub fn encode(&self) -> Write {
         let append = |append: &Append<Payload>| {
