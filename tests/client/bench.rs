@@ -58,13 +58,14 @@ async fn homes_that_all_settle_at_once_are_measured_together_and_verified() {
 #[tokio::test]
 async fn rounds_restarts_and_catching_up_are_measured() {
     let workloads = ["shortage", "takeover", "restart", "catch-up", "growth"];
-    let measured = bench(&[&workloads, &["--transfers", "20000", "--verify"][..]].concat()).await;
+    let measured = bench(&[&workloads, &["--transfers", "20000", "--verify", "--uuids"][..]].concat()).await;
     let names: Vec<_> = measured.iter().filter_map(|one| one["workload"].as_str()).collect();
     assert_eq!(names, workloads);
     assert!(measured[0]["transfers"].as_u64() > Some(0) && measured[1]["transfers"].as_u64() > Some(0));
     let filled: Vec<_> = measured.iter().filter(|one| one["transfers"].as_u64() >= Some(20_000)).collect();
     assert_eq!(filled.len(), 3, "restart, catch-up and growth have so many behind them");
     assert_eq!(measured.iter().filter(|one| one["verified"] == true).count(), 3);
+    assert!(filled[0]["indexed_us"].as_u64() > filled[0]["ready_us"].as_u64(), "{:?}", filled[0]);
     let parts = filled[2]["cpu_us_each"].as_array().unwrap();
     assert!(parts.len() == 10 && filled[2]["disk_bytes"].as_u64() > Some(20_000), "{:?}", filled[2]);
 }

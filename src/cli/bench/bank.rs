@@ -11,6 +11,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::time::{Instant, sleep};
 
 use super::BenchStore;
+use super::accounts::{LoadAccounts, float};
 use crate::cli::{Failure, certs};
 use crate::client::{Client, ClientOptions};
 use crate::node::demo::TcpProxy;
@@ -18,9 +19,6 @@ use crate::store::RedisStore;
 use crate::types::{AccountId, NodeId};
 use crate::wire::access::Identity;
 use crate::wire::client::{State, Status};
-
-/// Opening balance of each account. No run moves that much.
-const OPENING: u64 = 1_000_000_000_000;
 
 /// Time for nodes to start, stop or catch up.
 const TIMEOUT: Duration = Duration::from_secs(600);
@@ -39,8 +37,7 @@ const KEYS: &str = "keys";
 pub(super) struct BankSettings<'a> {
     /// Number of nodes.
     pub(super) processes: usize,
-    /// Number of funded accounts at each home.
-    pub(super) accounts: usize,
+    pub(super) accounts: LoadAccounts,
     pub(super) store: BenchStore,
     /// The directory in which the temporary one is created.
     pub(super) parent: Option<&'a Path>,
@@ -65,6 +62,7 @@ struct NodeProcess {
 /// A bank whose nodes were started by this process.
 pub(super) struct LocalBank {
     members: Vec<NodeProcess>,
+    accounts: LoadAccounts,
     /// Two ports for each node, and one for HTTP.
     _ports: Vec<Port>,
     /// Connections with a delay between the nodes, if there is to be one, each with the indexes of its two nodes.
@@ -86,7 +84,7 @@ impl LocalBank {
         let directory = tempfile::Builder::new().prefix("paxbank-bench-").tempdir_in(&place).map_err(cannot)?;
         let names = ["A", "B", "C", "D", "E"].iter().take(settings.processes);
         let ids: Vec<NodeId> = names.filter_map(|name| name.parse().ok()).collect();
-        fs::write(directory.path().join(GENESIS), genesis_file(&ids, settings.accounts)).map_err(cannot)?;
+        fs::write(directory.path().join(GENESIS), settings.accounts.genesis_file(&ids)).map_err(cannot)?;
         let redis = match settings.store {
             BenchStore::Redis | BenchStore::Archive => Some(Redis::start(directory.path()).await?),
             BenchStore::Redb | BenchStore::Memory => None,
@@ -97,7 +95,15 @@ impl LocalBank {
             true => Some(certs::make(&directory.path().join(KEYS), &ids, CALLER).map_err(Failure::usage)?),
             false => None,
         };
-        let mut bank = Self { members: Vec::new(), _ports: ports, wires: Vec::new(), redis, identity, directory };
+        let mut bank = Self {
+            members: Vec::new(),
+            accounts: settings.accounts,
+            _ports: ports,
+            wires: Vec::new(),
+            redis,
+            identity,
+            directory,
+        };
         for index in 0..ids.len() {
             let member = bank.new_member(&settings, &ids, index).await?;
             bank.members.push(member);
@@ -186,6 +192,11 @@ impl LocalBank {
 
     pub(super) fn id(&self, index: usize) -> NodeId {
         self.members[index].id
+    }
+
+    /// Returns the accounts of a node that a load uses.
+    pub(super) fn accounts_at(&self, index: usize) -> Vec<AccountId> {
+        self.accounts.at(self.id(index)).collect()
     }
 
     pub(super) fn address(&self, index: usize) -> &str {
@@ -297,6 +308,20 @@ impl LocalBank {
         Err(self.failure_with_log(index, "did not reach the expected state"))
     }
 
+    /// Waits until the index of a node has read its file, and answers.
+    pub(super) async fn until_indexed(&self, index: usize) -> Result<(), Failure> {
+        let (client, account) = (self.client_of(index)?, AccountId::of_node(self.id(index)));
+        let until = Instant::now() + TIMEOUT;
+        // The client would pause longer and longer between the tries of one call.
+        while client.balance_at(account, 0, 10 * POLL).await.is_err() {
+            if Instant::now() > until {
+                return Err(self.failure_with_log(index, "has no index"));
+            }
+            sleep(POLL).await;
+        }
+        Ok(())
+    }
+
     /// Returns the status of a node, if it answers.
     pub(super) async fn status(&self, index: usize) -> Option<Status> {
         self.status_by(&self.client_of(index).ok()?, index).await
@@ -318,29 +343,6 @@ impl Drop for LocalBank {
     fn drop(&mut self) {
         (0..self.members.len()).for_each(|index| self.kill(index));
     }
-}
-
-/// Returns the accounts at `home` that are used by a load.
-pub(super) fn accounts(home: NodeId, count: usize) -> Vec<AccountId> {
-    (0..count).filter_map(|number| AccountId::new(&format!("u{number}"), home).ok()).collect()
-}
-
-/// Returns the account out of which a node advances money: the first of its [`accounts`].
-pub(super) fn float(home: NodeId) -> AccountId {
-    accounts(home, 1)[0]
-}
-
-/// Returns the genesis file. Each home also has its own account, and one without money.
-fn genesis_file(nodes: &[NodeId], count: usize) -> String {
-    let names: Vec<String> = nodes.iter().map(|node| format!("\"{node}\"")).collect();
-    let mut text = format!("nodes = [{}]\n\n[accounts]\n", names.join(", "));
-    for node in nodes {
-        text.push_str(&format!("{node} = {OPENING}\n\"empty@{node}\" = 0\n"));
-        for account in accounts(*node, count) {
-            text.push_str(&format!("\"{account}\" = {OPENING}\n"));
-        }
-    }
-    text
 }
 
 /// A reserved port on this machine.

@@ -30,7 +30,7 @@ const TURNS: usize = 3;
 pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Result<(), Failure> {
     let bank = bench.bank_with_http().await?;
     let (http, from, to) = (bank.http()?, bank.id(0), "u0");
-    let target = Target::own(bank, 1, bench.accounts.get().max(2))?;
+    let target = Target::own(bank, 1)?;
     let callers = bench.connections.map_or(CALLERS, std::num::NonZeroUsize::get);
     let mut entropy = Entropy::from_os();
     let ids = IdSequence::new(&mut entropy);

@@ -15,10 +15,11 @@ use super::frames::{Frames, IdSequence, LoadSpec};
 use crate::cli::Failure;
 use crate::ledger::Answer;
 use crate::types::NodeId;
-use crate::types::codec;
 use crate::types::entropy::Entropy;
 use crate::wire::access::{Identity, tls};
-use crate::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, REPLY_BYTES_MAX, Reply, ReplyBody};
+use crate::wire::client::{
+    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
+};
 use crate::wire::frame::frame_of;
 
 /// Pause before a call is repeated after the answer `busy`.
@@ -119,11 +120,8 @@ async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(S
             Box::new(tls::dial(Arc::new(config), stream).await?.0)
         }
     };
-    let (version, token) = (CLIENT_PROTOCOL_VERSION, identity.and_then(Identity::token).map(str::to_owned));
-    let hello = match token {
-        None => CallBody::Hello { version },
-        token => CallBody::Greet { version, newest: version, token },
-    };
+    let token = identity.and_then(Identity::token).map(str::to_owned);
+    let hello = CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token };
     stream.write_all(&frame_of(&Call { tag: 0, ask: hello })).await?;
     stream.flush().await?;
     let mut replies = Replies::default();
@@ -306,8 +304,8 @@ impl Replies {
             return Err(std::io::Error::other("a reply that is too long"));
         }
         let Some(frame) = rest.get(..length) else { return Ok(None) };
-        let reply = codec::decode(frame).map_err(std::io::Error::other)?;
+        let ReplyFrame { tag, told, .. } = ReplyFrame::from_bytes(frame).map_err(std::io::Error::other)?;
         self.taken += 4 + length;
-        Ok(Some(reply))
+        Ok(Some(Reply { tag, told }))
     }
 }

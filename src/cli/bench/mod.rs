@@ -2,6 +2,7 @@
 //!
 //! - [`RunBench::run`] is the command: `workloads` puts a `load` on a `target`, and `report` prints the figures
 
+mod accounts;
 mod bank;
 mod coin;
 mod floors;
@@ -86,6 +87,9 @@ pub(super) struct RunBench {
     /// Number of funded accounts at each node.
     #[arg(long, value_name = "COUNT", default_value = "10000", value_parser = count::<NonZeroUsize>)]
     accounts: NonZeroUsize,
+    /// Name the accounts with a prefix and a UUID, instead of a letter and a number.
+    #[arg(long, conflicts_with = "nodes")]
+    uuids: bool,
     /// Give a third of the transfers to one hundredth of the accounts.
     #[arg(long)]
     skewed: bool,

@@ -12,7 +12,8 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::RunBench;
-use super::bank::{BankSettings, LocalBank, float};
+use super::accounts::{LoadAccounts, float};
+use super::bank::{BankSettings, LocalBank};
 use super::report::{BenchReport, grouped, micros, time};
 use super::shared::{ROUND_TRIP, TIMEOUT, fraction, price};
 use crate::cli::Failure;
@@ -70,7 +71,12 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
     }
     for sites in bench.processes.map_or(vec![3, 5], |sites| vec![sites]) {
         for advance in [Some(LIMIT), None] {
-            let settings = BankSettings { accounts: 2, round_trip: ROUND_TRIP, advance, ..bench.bank_settings(sites) };
+            let settings = BankSettings {
+                accounts: LoadAccounts::FEW,
+                round_trip: ROUND_TRIP,
+                advance,
+                ..bench.bank_settings(sites)
+            };
             let mut bank = LocalBank::start(settings).await?;
             if advance.is_some() {
                 bank.wait_for_all(|status| status.levels.as_ref().is_some_and(|levels| levels.chain >= LEVEL_FIFTH))

@@ -21,6 +21,7 @@ use tokio::net::UnixStream;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
+use super::accounts::LoadAccounts;
 use super::bank::{BankSettings, LocalBank};
 use super::report::{BenchReport, grouped, time};
 use super::{BenchStore, RunBench};
@@ -79,7 +80,8 @@ pub(super) async fn customers(bench: &RunBench, report: &mut BenchReport) -> Res
     }
     for by in deciders {
         let store = if by == Decider::Redis { BenchStore::Redis } else { bench.store };
-        let settings = BankSettings { accounts: 2, store, round_trip: ROUND_TRIP, ..bench.bank_settings(sites) };
+        let settings =
+            BankSettings { accounts: LoadAccounts::FEW, store, round_trip: ROUND_TRIP, ..bench.bank_settings(sites) };
         let bank = LocalBank::start(settings).await?;
         let tally = shop(bench, &bank, by).await?;
         report_tally(report, (by, sites), &tally);

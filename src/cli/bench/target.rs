@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use super::RunBench;
-use super::bank::{self, LocalBank};
+use super::bank::LocalBank;
 use super::frames::{Encoded, LoadSpec};
 use crate::cli::Failure;
 use crate::client::{Client, ClientOptions};
@@ -54,9 +54,9 @@ impl TargetHome {
 
 impl Target {
     /// Uses a number of homes in a bank that this process has started.
-    pub(super) fn own(bank: LocalBank, homes: usize, accounts: usize) -> Result<Self, Failure> {
+    pub(super) fn own(bank: LocalBank, homes: usize) -> Result<Self, Failure> {
         let home = |index| {
-            let accounts = Rc::new(Encoded::new(&bank::accounts(bank.id(index), accounts)));
+            let accounts = Rc::new(Encoded::new(&bank.accounts_at(index)));
             TargetHome {
                 address: bank.address(index).to_owned(),
                 debits: accounts.len(),

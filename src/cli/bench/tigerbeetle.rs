@@ -44,7 +44,7 @@ pub(super) async fn compare(
         }
     };
     let accounts = bench.accounts.get().max(2);
-    let target = Target::own(bench.bank(replicas).await?, 1, accounts)?;
+    let target = Target::own(bench.bank(replicas).await?, 1)?;
     let other = TigerBeetle::start(program, bench.directory.as_deref(), replicas, accounts).await?;
     let sizes = match (bench.batch, bench.connections) {
         (Some(batch), Some(callers)) => vec![(batch.get(), callers.get())],

@@ -9,6 +9,7 @@ use serde_json::json;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
+use super::accounts::LoadAccounts;
 use super::bank::{BankSettings, LocalBank};
 use super::floors::Floors;
 use super::frames::{Encoded, IdSequence, LoadSpec};
@@ -16,7 +17,7 @@ use super::load::{self, LoadPhase, Tally};
 use super::report::{BenchReport, Measured, grouped, micros, time};
 use super::target::{Target, TargetHome};
 use super::usage::{Usage, own_cpu};
-use super::{RunBench, Workload, verify};
+use super::{BenchStore, RunBench, Workload, verify};
 use crate::cli::{Failure, remark};
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
@@ -38,7 +39,7 @@ impl RunBench {
             None => {
                 let bank = self.bank(processes).await?;
                 let homes = if self.everywhere { bank.len() } else { 1 };
-                Target::own(bank, homes, self.accounts.get().max(2))
+                Target::own(bank, homes)
             }
         }
     }
@@ -63,7 +64,7 @@ impl RunBench {
     pub(super) fn bank_settings(&self, processes: usize) -> BankSettings<'_> {
         BankSettings {
             processes,
-            accounts: self.accounts.get().max(2),
+            accounts: LoadAccounts { count: self.accounts.get().max(2), have_uuids: self.uuids },
             store: self.store,
             parent: self.directory.as_deref(),
             is_secured: self.tls,
@@ -219,7 +220,7 @@ fn check(tally: &Tally) -> Result<(), Failure> {
 async fn fill(bench: &RunBench, bank: &LocalBank, (calls, batch): (usize, usize)) -> Result<Tally, Failure> {
     let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::Measured)));
     let ids = IdSequence::new(&mut entropy);
-    let accounts = Rc::new(Encoded::new(&super::bank::accounts(bank.id(0), bench.accounts.get().max(2))));
+    let accounts = Rc::new(Encoded::new(&bank.accounts_at(0)));
     let (wait, debits, callers) = (Wait::Settled, accounts.len(), BULK.1);
     let calls_left = Rc::new(Cell::new(calls as u64));
     let demand = LoadSpec {
@@ -248,12 +249,18 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
     bank.launch(0)?;
     bank.until(0, |status| status.state == State::Ready).await?;
     let (took, transfers) = (began.elapsed(), tally.approved);
+    // The index has its own table of all accounts.
+    let indexed = match bench.store {
+        BenchStore::Redb | BenchStore::Archive => Some(bank.until_indexed(0).await.map(|()| began.elapsed())?),
+        BenchStore::Redis | BenchStore::Memory => None,
+    };
     let memory = Usage::of(&bank.processes()).memory_bytes;
     report.add_result(
         &format!(
-            "restart   {:<7} ready {} after its start, with {} transfers behind it; {} MB of memory{}, {} MB of disk",
+            "restart   {:<7} ready {} after its start{}, with {} transfers behind it; {} MB of memory{}, {} MB of disk",
             bench.store.name(),
             time(took),
+            indexed.map_or_else(String::new, |indexed| format!(" (its index {})", time(indexed))),
             grouped(transfers),
             memory >> 20,
             redis_memory_text(redis),
@@ -261,6 +268,7 @@ pub(super) async fn restart(bench: &RunBench, report: &mut BenchReport) -> Resul
         ),
         json!({
             "workload": "restart", "store": bench.store.name(), "transfers": transfers, "ready_us": micros(took),
+            "indexed_us": indexed.map(micros),
             "memory_bytes": memory, "redis_bytes": redis, "disk_bytes": disk,
         }),
     );

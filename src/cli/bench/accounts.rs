@@ -1,0 +1,49 @@
+//! The accounts with which a bank to measure begins.
+
+use crate::types::{AccountId, Hasher, NodeId};
+
+/// Opening balance of each account. No run moves that much.
+const OPENING: u64 = 1_000_000_000_000;
+
+/// The funded accounts at each home.
+#[derive(Clone, Copy)]
+pub(super) struct LoadAccounts {
+    pub(super) count: usize,
+    /// True for names such as `card:` and a UUID, instead of `u` and a number.
+    pub(super) have_uuids: bool,
+}
+
+impl LoadAccounts {
+    /// The accounts of workloads that open their own.
+    pub(super) const FEW: Self = Self { count: 2, have_uuids: false };
+
+    /// Iterates over the accounts at a home.
+    pub(super) fn at(self, home: NodeId) -> impl Iterator<Item = AccountId> {
+        let name = move |number| if self.have_uuids { card_name(number) } else { format!("u{number}") };
+        (0..self.count as u64).filter_map(move |number| AccountId::new(&name(number), home).ok())
+    }
+
+    /// Returns the genesis file. Each home also has its own account, and one without money.
+    pub(super) fn genesis_file(self, nodes: &[NodeId]) -> String {
+        let names: Vec<String> = nodes.iter().map(|node| format!("\"{node}\"")).collect();
+        let mut text = format!("nodes = [{}]\n\n[accounts]\n", names.join(", "));
+        for node in nodes {
+            text.push_str(&format!("{node} = {OPENING}\n\"empty@{node}\" = 0\n"));
+            text.extend(self.at(*node).map(|account| format!("\"{account}\" = {OPENING}\n")));
+        }
+        text
+    }
+}
+
+/// Returns a name with a UUID that looks random, and depends only on the number.
+fn card_name(number: u64) -> String {
+    let hash = Hasher::new("paxbank bench").number(number).finish();
+    let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
+    let hex = format!("{random:032x}");
+    format!("card:{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+}
+
+/// Returns the account out of which a node advances money: the first of [`LoadAccounts::FEW`].
+pub(super) fn float(home: NodeId) -> AccountId {
+    LoadAccounts::FEW.at(home).next().expect("the names of these accounts are valid")
+}
