@@ -214,7 +214,9 @@ impl<V> Accounts<V> {
 
     /// Iterates over all positions, in account order.
     pub(super) fn in_order(&self) -> impl ExactSizeIterator<Item = Place> + Clone {
-        self.order.iter(|one, other| self.names.compare(one, other).is_lt())
+        let places = self.order.iter(|one, other| self.names.compare(one, other).is_lt());
+        assert_eq!(places.len(), self.len(), "the table has no account order");
+        places
     }
 
     /// Counts the accounts up to this one. The positions of the table must be in account order.

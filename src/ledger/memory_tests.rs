@@ -167,9 +167,9 @@ fn r10_an_opening_in_the_local_log_is_not_forgotten_with_the_accounts_that_do_no
 
 /// Asserts that all counts are right, and that each record counts exactly the refusals that rely on it.
 fn assert_consistent(memory: &Memory) {
-    let shelves = memory.shelves.iter().map(|(_, shelf)| shelf.len()).sum::<usize>() + memory.shared.len();
+    let shelves = memory.shelves.unordered().map(|(_, shelf)| shelf.len()).sum::<usize>() + memory.shared.len();
     assert_eq!(memory.len(), shelves);
-    let places = memory.shelves.iter().map(|(account, _)| Some(memory.shelves.place(*account).unwrap()));
+    let places = memory.shelves.unordered().map(|(account, _)| Some(memory.shelves.place(*account).unwrap()));
     for place in places.chain([None]) {
         let shelf = place.map_or(&memory.shared, |place| memory.shelves.at(place));
         assert!(memory.fullest.0.size(place) as usize >= shelf.len(), "or the fullest would be passed over");

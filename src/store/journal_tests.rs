@@ -14,7 +14,7 @@ fn genesis() -> Genesis {
 
 fn journal() -> Journal {
     let head = Head::at_genesis(&genesis());
-    Journal::resume(node("A"), Epoch { number: 1, token: 7 }, head, BTreeMap::new(), BTreeMap::new())
+    Journal::resume(node("A"), Epoch { number: 1, token: 7 }, head, BTreeMap::new(), Horizons::default())
 }
 
 fn operations(count: usize) -> Vec<Operation> {
@@ -68,7 +68,8 @@ fn waiting_entries_become_one_record_and_each_group_of_refusals_its_own() {
 fn l12_entries_that_are_ahead_of_the_chain_have_a_format_that_0_4_0_rejects() {
     let format = |level| {
         let head = Head { level, ..Head::at_genesis(&genesis()) };
-        let mut journal = Journal::resume(node("A"), Epoch { number: 1, token: 7 }, head, [].into(), [].into());
+        let mut journal =
+            Journal::resume(node("A"), Epoch { number: 1, token: 7 }, head, [].into(), Horizons::default());
         let mut extras = crate::ledger::Extras::default();
         extras.push(0, 1, 7);
         let write = journal.write(vec![log(1, 1), Record::Extras { first: Seq(1), extras: extras.clone() }]);

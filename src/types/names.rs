@@ -241,8 +241,8 @@ impl Serialize for NodeId {
 
 impl Serialize for AccountId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // Equals `Display`, but is quicker: this runs for each transfer that a client sends. Names are copied with their
-        // padding, because copies of a constant length are quick.
+        // Equals `Display`, but is quicker: this runs for each transfer that a client sends. Names are copied with
+        // their padding, because copies of a constant length are quick.
         let (name, home) = (self.name.as_bytes(), self.home.as_bytes());
         let mut text = [0; SHARE_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];
         text[..SHARE_NAME_BYTES_MAX].copy_from_slice(&self.name.0);

@@ -7,6 +7,7 @@ use crate::wire::frame::frame_of;
 
 fn round_trip(reply: &Reply) -> Reply {
     let (frame, whole) = (frame_of(reply), ReplyFrame::new(reply.tag, reply.told.clone(), Vec::new()));
+    #[cfg(feature = "node")]
     assert_eq!(whole.frame(), frame, "without serde and with it");
     assert_eq!(ReplyFrame::from_bytes(&frame[4..]).unwrap(), whole);
     codec::decode(&frame[4..]).unwrap()

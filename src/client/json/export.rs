@@ -222,7 +222,7 @@ impl GenesisLine {
     fn new(genesis: &Genesis, format: u32, height: Option<Height>) -> Self {
         let (cluster, nodes) = (genesis.id(), genesis.nodes().iter().copied().collect());
         let (unit, further_units) = (genesis.unit(), genesis.units().further().to_vec());
-        Self { format, cluster, height, nodes, opening: genesis.opening().clone(), unit, further_units }
+        Self { format, cluster, height, nodes, opening: genesis.balances_after(None).collect(), unit, further_units }
     }
 
     /// Converts the line to a genesis. Fails if its hash differs from the id in the line.

@@ -33,11 +33,11 @@ enum Booking {
 impl PeriodTally {
     pub(super) fn new(genesis: &Genesis, period_ms: Range<u64>) -> Self {
         let sums = |opening: Amount| PeriodSums { before: opening.units().into(), ..PeriodSums::default() };
-        let by_account = genesis.opening().iter().map(|(account, opening)| (*account, sums(*opening))).collect();
+        let by_account = genesis.balances().entries().map(|(account, opening)| (account, sums(*opening))).collect();
         Self {
             period_ms,
             by_account,
-            opened: genesis.opening().keys().copied().collect(),
+            opened: genesis.balances().names().collect(),
             created: BTreeMap::new(),
             has_advances: false,
         }
