@@ -9,7 +9,7 @@ use std::fmt;
 use std::hash::{BuildHasher as _, Hash, Hasher};
 use std::num::NonZeroU32;
 use std::ops::Index;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use foldhash::fast::RandomState;
 
@@ -26,7 +26,8 @@ use slots::Slots;
 /// An append-only table with one value per account.
 #[derive(Clone)]
 pub struct Accounts<V> {
-    names: Names,
+    /// Clones share the names until they add one.
+    names: Arc<Names>,
     /// The values by position. They are separate from the names, so that more of them fit into the cache.
     values: Vec<V>,
     /// The positions, in account order.
@@ -96,7 +97,7 @@ impl Place {
 impl<V> Accounts<V> {
     /// Creates an empty table.
     pub fn new() -> Self {
-        Self { names: Names::default(), values: Vec::new(), order: SortedPlaces::default(), unpacked: OnceLock::new() }
+        Self { names: Arc::default(), values: Vec::new(), order: SortedPlaces::default(), unpacked: OnceLock::new() }
     }
 
     /// Returns the number of accounts.
@@ -128,7 +129,7 @@ impl<V> Accounts<V> {
         pairs: impl Iterator<Item = [&'a AccountId; 2]> + Clone,
         found: &mut Vec<Places>,
     ) {
-        let Names { by_place, by_hash, .. } = &self.names;
+        let Names { by_place, by_hash, .. } = &*self.names;
         let mut hashes = [[0; 2]; LOOKUP_BATCH];
         for ([from, to], hashes) in pairs.clone().zip(&mut hashes) {
             *hashes = [self.names.hash(from), self.names.hash(to)];
@@ -150,9 +151,12 @@ impl<V> Accounts<V> {
     }
 
     /// Returns the position of an account. Checks the likely position first.
-    #[inline]
+    #[inline(always)]
     fn place_from(&self, account: &AccountId, likely: Option<Place>) -> Option<Place> {
-        likely.filter(|place| self.names.is_at(*place, account)).or_else(|| self.find(account))
+        match likely {
+            Some(place) if self.names.is_at(place, account) => likely,
+            _ => self.find(account),
+        }
     }
 
     /// Returns the account at a position.
@@ -194,8 +198,9 @@ impl<V> Accounts<V> {
     /// Adds an account that the table lacks, and leaves it out of `order`.
     fn append(&mut self, account: &AccountId, value: V) -> Place {
         let place = Place::new(self.len());
-        self.names.by_place.push(self.names.packer.pack(account));
-        self.names.by_hash.insert(self.names.hash(account), place);
+        let names = Arc::make_mut(&mut self.names);
+        names.by_place.push(names.packer.pack(account));
+        names.by_hash.insert(names.hash(account), place);
         self.values.push(value);
         self.unpacked.get_mut().into_iter().for_each(|unpacked| unpacked.push(*account));
         place
@@ -287,6 +292,14 @@ impl<V> Accounts<V> {
 /// nothing may iterate over such a table in that order.
 #[cfg(feature = "node")]
 impl<V> Accounts<V> {
+    /// Creates an empty table with room for this number of accounts, and some more.
+    pub(crate) fn with_room_for(count: usize) -> Self {
+        let capacity = slots::capacity_for(count);
+        let (by_place, by_hash) = (Vec::with_capacity(capacity), Slots::with_capacity(capacity));
+        let names = Arc::new(Names { by_place, by_hash, ..Names::default() });
+        Self { names, values: Vec::with_capacity(capacity), ..Self::new() }
+    }
+
     /// Appends an account. Returns false if it exists already.
     pub(crate) fn push(&mut self, account: AccountId, value: V) -> bool {
         self.find(&account).is_none().then(|| self.append(&account, value)).is_some()

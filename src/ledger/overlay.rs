@@ -107,7 +107,7 @@ impl<'a, V: Copy + Default> Overlay<'a, V> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn get(&self, account: &AccountId, place: Option<Place>) -> Option<V> {
         match place {
             Some(place) => Some(self.changed.get(place).unwrap_or_else(|| *self.base.at(place))),

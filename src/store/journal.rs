@@ -162,6 +162,7 @@ struct Draft {
     refused: Vec<(u64, Vec<Refusal>)>,
     /// The change of the stored vote: `None` leaves it as it is, and `Some(None)` deletes it.
     slot: Option<Option<Slot>>,
+    horizons: Vec<(Option<AccountId>, Horizon)>,
     fields: BTreeMap<String, Option<Payload>>,
 }
 
@@ -264,8 +265,7 @@ impl Journal {
                 self.head.refused_first = self.head.refused_first.max(first_live);
             }
             Record::Horizon { owner, id } => {
-                let horizon = Horizon { id: self.horizons.raise(owner, id) };
-                draft.fields.insert(horizon_field(owner), Some(Payload::Horizon(horizon)));
+                draft.horizons.push((owner, Horizon { id: self.horizons.raise(owner, id) }));
                 self.head.horizons = self.horizons.len() as u64;
             }
             Record::Peer { node, incarnation, newest } => {
@@ -333,7 +333,7 @@ impl Journal {
     /// Turns `draft` into one write: appends, the next part of a checkpoint, trims, and the new head. `before` is the
     /// head that the store has until this write.
     fn build_plan(&mut self, before: &Head, draft: Draft) -> Plan {
-        let Draft { blocks, log, mut extras, refused, slot, mut fields } = draft;
+        let Draft { blocks, log, mut extras, refused, slot, horizons, mut fields } = draft;
         let mut appends = Vec::new();
         for block in blocks {
             let id = block.height().0;
@@ -377,6 +377,9 @@ impl Journal {
         }
         if let Some(slot) = slot {
             fields.insert(field::SLOT.to_owned(), slot.map(Payload::Slot));
+        }
+        if !horizons.is_empty() {
+            fields.insert(field::HORIZON.to_owned(), Some(Payload::Horizons(horizons)));
         }
         self.head.write += 1;
         let head_bytes = record::head(&self.head);

@@ -3,13 +3,15 @@
 //! Encoding and hashing are most of the work of a write. The store's thread does them, and not the thread of the
 //! actors.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::journal::horizon_field;
 use super::record::{self, Horizon, Kind, RefusedBatch};
 use super::{Append, Write};
 use crate::ledger::effect::Slot;
 use crate::ledger::{Block, Checkpoint, Extras, Operation};
-use crate::types::Seq;
+use crate::types::{AccountId, Seq};
 
 /// A write of a [`Journal`](super::Journal). It is encoded to the same bytes each time, so a repeated write is
 /// identical (R13).
@@ -31,9 +33,9 @@ pub enum Payload {
     Checkpoint(Box<Checkpoint>),
     /// A vote.
     Slot(Slot),
-    /// The largest forgotten id of an account, or of all missing accounts. A busy node whose memory is full writes one
-    /// for some dozens of transfers.
-    Horizon(Horizon),
+    /// The largest forgotten ids of accounts, or of all missing accounts, in the order in which they rose. Each becomes a
+    /// field of its own. A busy node whose memory is full writes one for some dozens of transfers.
+    Horizons(Vec<(Option<AccountId>, Horizon)>),
     /// A value that is already encoded, because it is short or is compared with the stored one.
     Encoded(Vec<u8>),
 }
@@ -46,7 +48,7 @@ impl Payload {
             Self::Refused(batch) => record::refused(key, batch),
             Self::Checkpoint(part) => record::checkpoint(key, part),
             Self::Slot(slot) => record::slot(key, slot),
-            Self::Horizon(horizon) => record::encode(key, Kind::Horizon, horizon),
+            Self::Horizons(_) => unreachable!("horizons are several fields"),
             Self::Encoded(bytes) => bytes.clone(),
         }
     }
@@ -60,7 +62,7 @@ impl Plan {
             Payload::Block(block) | Payload::Slot(Slot { block, .. }) => block.entry_count(),
             Payload::Refused(batch) => batch.refusals.len(),
             Payload::Checkpoint(_) => usize::MAX,
-            Payload::Horizon(_) | Payload::Encoded(_) => 0,
+            Payload::Horizons(_) | Payload::Encoded(_) => 0,
         };
         let mut payloads = self.appends.iter().map(|append| &append.bytes).chain(self.fields.values().flatten());
         payloads.all(|payload| entries(payload) <= SMALL_ENTRIES_MAX)
@@ -72,16 +74,25 @@ impl Plan {
             let Append { stream, after, id, bytes } = append;
             Append { stream: *stream, after: *after, id: *id, bytes: bytes.encode(&stream.key(*id)) }
         };
-        let field = |(name, value): (&String, &Option<Payload>)| {
-            (name.clone(), value.as_ref().map(|payload| payload.encode(name)))
-        };
+        let mut fields = BTreeMap::new();
+        for (name, value) in &self.fields {
+            let Some(Payload::Horizons(horizons)) = value else {
+                fields.insert(name.clone(), value.as_ref().map(|payload| payload.encode(name)));
+                continue;
+            };
+            for (owner, horizon) in horizons {
+                let name = horizon_field(*owner);
+                let bytes = record::encode(&name, Kind::Horizon, horizon);
+                fields.insert(name, Some(bytes));
+            }
+        }
         Write {
             epoch: self.epoch,
             number: self.number,
             head_before: self.head_before.clone(),
             appends: self.appends.iter().map(append).collect(),
             trims: self.trims.clone(),
-            fields: self.fields.iter().map(field).collect(),
+            fields,
         }
     }
 }

@@ -18,13 +18,29 @@ pub(crate) struct AccountsBuilder<V> {
 }
 
 impl<V> AccountsBuilder<V> {
-    /// Returns the table, whose positions are in account order. Returns `None` if an account was added twice.
-    pub(crate) fn build_distinct(self) -> Option<Accounts<V>> {
-        let added = self.rows.len();
-        Some(self.build()).filter(|table| table.len() == added)
+    /// Returns the number of accounts that were added.
+    #[cfg(feature = "cli")]
+    pub(crate) fn len(&self) -> usize {
+        self.rows.len()
     }
 
-    fn build(self) -> Accounts<V> {
+    /// Returns the table, whose positions are in the order of addition. Returns `None` if an account was added twice.
+    pub(crate) fn build(self) -> Option<Accounts<V>> {
+        let Self { packer, rows } = self;
+        let (by_place, values): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
+        // Sorting copies of the names reads the memory in order.
+        let mut sorted: Vec<_> = by_place.iter().copied().zip((0..).map(Place::new)).collect();
+        sorted.sort_by(|(one, _), (other, _)| packer.compare(one, other));
+        if sorted.windows(2).any(|pair| packer.compare(&pair[0].0, &pair[1].0).is_eq()) {
+            return None;
+        }
+        let order = sorted.iter().map(|(_, place)| *place).collect();
+        drop(sorted);
+        Some(table(packer, by_place, values, order))
+    }
+
+    /// Returns the table, whose positions are in account order. If an account was added twice, the last value wins.
+    pub(crate) fn build_sorted(self) -> Accounts<V> {
         let Self { mut packer, mut rows } = self;
         rows.sort_by(|(one, _), (other, _)| packer.compare(one, other));
         rows.dedup_by(|later, earlier| {
@@ -36,16 +52,24 @@ impl<V> AccountsBuilder<V> {
         });
         let (mut by_place, values): (Vec<_>, Vec<_>) = rows.into_iter().unzip();
         packer.reorder(&mut by_place);
-        let places: Vec<_> = (0..values.len()).map(Place::new).collect();
-        let by_hash = Slots::with_capacity(capacity_for(places.len()));
-        let mut names = Names { packer, by_place, by_hash, ..Names::default() };
-        for chunk in places.chunks(LOOKUP_BATCH) {
-            let hashes = chunk.iter().map(|place| names.hash(&names.get(*place)));
-            let hashes: Vec<_> = hashes.inspect(|hash| names.by_hash.prefetch(*hash)).collect();
-            hashes.into_iter().zip(chunk).for_each(|(hash, place)| names.by_hash.insert(hash, *place));
-        }
-        Accounts { names, values, order: SortedPlaces::from_sorted(places), ..Accounts::new() }
+        let order = (0..values.len()).map(Place::new).collect();
+        table(packer, by_place, values, order)
     }
+}
+
+/// Returns the table of distinct names. `order` has their positions in account order.
+fn table<V>(packer: NamePacker, by_place: Vec<PackedName>, values: Vec<V>, order: Vec<Place>) -> Accounts<V> {
+    let (mut names, mut by_hash) =
+        (Names { packer, by_place, ..Names::default() }, Slots::with_capacity(capacity_for(values.len())));
+    let mut hashes = Vec::with_capacity(LOOKUP_BATCH);
+    for first in (0..values.len()).step_by(LOOKUP_BATCH) {
+        let places = (first..values.len().min(first + LOOKUP_BATCH)).map(Place::new);
+        hashes
+            .extend(places.clone().map(|place| names.hash(&names.get(place))).inspect(|hash| by_hash.prefetch(*hash)));
+        hashes.drain(..).zip(places).for_each(|(hash, place)| by_hash.insert(hash, place));
+    }
+    names.by_hash = by_hash;
+    Accounts { names: names.into(), values, order: SortedPlaces::from_sorted(order), ..Accounts::new() }
 }
 
 impl<V> Extend<(AccountId, V)> for AccountsBuilder<V> {
@@ -63,9 +87,9 @@ impl<V> FromIterator<(AccountId, V)> for AccountsBuilder<V> {
 }
 
 impl<V> FromIterator<(AccountId, V)> for Accounts<V> {
-    /// If an account occurs twice, the last value wins.
+    /// The positions are in account order. If an account occurs twice, the last value wins.
     fn from_iter<I: IntoIterator<Item = (AccountId, V)>>(values: I) -> Self {
-        AccountsBuilder::from_iter(values).build()
+        AccountsBuilder::from_iter(values).build_sorted()
     }
 }
 

@@ -79,7 +79,7 @@ impl ChainIndex {
     /// Reads the file up to the block at `height`, and cuts off everything after the last valid seal. Returns false if
     /// removed rows were already applied to the accounts. The file must then be read again.
     fn load(&mut self, height: Height, on_progress: &impl Fn(Height)) -> io::Result<bool> {
-        (self.accounts, self.chain_ends, self.zones, self.sorted) = Default::default();
+        self.forget_rows();
         let (mut position, mut valid_rows, mut running_checksum) = (0, 0, RowsChecksum::default());
         // The rows of the last transfer with details, as far as they were read.
         let mut transfer_rows: Vec<Row> = Vec::new();
@@ -128,6 +128,13 @@ impl ChainIndex {
         }
         self.rows.truncate(valid_rows)?;
         Ok(position == valid_rows || valid_rows == 0)
+    }
+
+    /// Empties the tables in memory.
+    fn forget_rows(&mut self) {
+        (self.accounts, self.chain_ends, self.zones, self.sorted) = Default::default();
+        // A table that grows step by step leaves gaps in the heap.
+        self.accounts = Accounts::with_room_for(self.genesis.balances().len());
     }
 
     /// Links a transfer with details into the hash chains of references and refunds. Its rows end before `end`.
@@ -203,7 +210,7 @@ impl ChainIndex {
     /// Empties the file, and adds the opening balances.
     pub(super) fn reset(&mut self) -> io::Result<()> {
         self.rows.truncate(0)?;
-        (self.accounts, self.chain_ends, self.zones, self.sorted) = Default::default();
+        self.forget_rows();
         self.push(&self.head());
         let genesis = self.genesis.clone();
         for (account, balance) in genesis.balances().entries() {

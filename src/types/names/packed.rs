@@ -83,7 +83,7 @@ impl NamePacker {
     }
 
     /// Returns true if `packed` is this account.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn matches(&self, packed: &PackedName, account: &AccountId) -> bool {
         let (start, rest) = split(account);
         packed.start == *start

@@ -18,8 +18,13 @@ pub(super) fn genesis(file: &TomlText<'_>) -> Option<Genesis> {
     let (plain, others) = separate(file.text())?;
     let GenesisSettings { nodes, units, opening } = settings(&TomlText::new(file.path(), &others)).ok()?;
     let balances = plain.into_iter().map(|line| line.balance(&units)).chain(opening.into_iter().map(Some));
-    let balances = balances.collect::<Option<AccountsBuilder<_>>>()?.build_distinct()?;
-    if balances.is_empty() { None } else { Genesis::of_table(nodes, Arc::new(balances), &units).ok() }
+    let balances = balances.collect::<Option<AccountsBuilder<_>>>()?;
+    let (listed, balances) = (balances.len(), balances.build_sorted());
+    if listed == 0 || balances.len() < listed {
+        None
+    } else {
+        Genesis::of_table(nodes, Arc::new(balances), &units).ok()
+    }
 }
 
 /// Returns the plain lines below `[accounts]`, and the text without them.
