@@ -82,7 +82,7 @@ impl Genesis {
         balances: Arc<Accounts<Amount>>,
         units: &UnitTable,
     ) -> Result<Self, GenesisError> {
-        if nodes.len() % 2 == 0 {
+        if nodes.len().is_multiple_of(2) {
             return Err(GenesisError::EvenNodes(nodes.len()));
         }
         if nodes.len() > NODES_MAX {
