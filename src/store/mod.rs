@@ -172,6 +172,14 @@ pub trait Store: Send {
     /// Errors of the container. The values are not checked.
     fn fields(&mut self) -> Result<BTreeMap<String, Vec<u8>>, StoreError>;
 
+    /// Returns one field. A large bank has a field for each account, so a store may have a quicker way to it.
+    ///
+    /// # Errors
+    /// Like [`Store::fields`].
+    fn read_field(&mut self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        Ok(self.fields()?.remove(name))
+    }
+
     /// Returns the records of a stream with ids in `from..=to`, in the order of their ids.
     ///
     /// Stops after the record that exceeds `bytes_max`, so at least one record is returned if there is one.

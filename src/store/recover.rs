@@ -118,9 +118,8 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
 /// # Errors
 /// [`StoreError::OtherBank`] if it belongs to another node or bank, and any read error.
 pub fn check_owner(store: &mut dyn Store, me: NodeId, bank: Hash) -> Result<(), StoreError> {
-    let fields = store.fields()?;
-    let Some(bytes) = fields.get(field::IDENTITY) else { return Ok(()) };
-    let found: Identity = record::decode(field::IDENTITY, Kind::Identity, bytes)?;
+    let Some(bytes) = store.read_field(field::IDENTITY)? else { return Ok(()) };
+    let found: Identity = record::decode(field::IDENTITY, Kind::Identity, &bytes)?;
     if found.node == me && found.bank == bank {
         return Ok(());
     }

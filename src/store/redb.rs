@@ -32,7 +32,7 @@ use self::places::WalFile;
 use self::scrub::Scrub;
 use self::segment::{MergedView, Segment, UnfoldedSegments};
 use self::wal::{AppendError, Wal, WalError};
-use super::check::{WriteCheck, check_write, encode_epoch, next_epoch};
+use super::check::{CheckedStore as _, WriteCheck, check_write, encode_epoch, next_epoch};
 use super::record::{WalHeader, WalState};
 use super::{DamagedBlocks, Store, StoreError, Stream, Write, field};
 use crate::types::{Epoch, Hash};
@@ -358,6 +358,10 @@ impl Store for RedbStore {
             }
             Ok(fields)
         })
+    }
+
+    fn read_field(&mut self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
+        self.with_view(StoreError::Unread, |view| view.field(name))
     }
 
     fn read(

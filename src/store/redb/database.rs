@@ -257,13 +257,10 @@ impl Snapshot<'_> {
     }
 
     pub(super) fn fields(&self) -> Result<BTreeMap<String, Vec<u8>>, StoreError> {
-        let mut fields = BTreeMap::new();
-        let Some(table) = self.table(FIELDS)? else { return Ok(fields) };
-        for entry in table.iter().map_err(|error| self.failed(error))? {
-            let (name, bytes) = entry.map_err(|error| self.failed(error))?;
-            fields.insert(name.value().to_owned(), bytes.value().to_vec());
-        }
-        Ok(fields)
+        let Some(table) = self.table(FIELDS)? else { return Ok(BTreeMap::new()) };
+        let entries = table.iter().map_err(|error| self.failed(error))?;
+        let fields = entries.map(|entry| entry.map(|(name, bytes)| (name.value().to_owned(), bytes.value().to_vec())));
+        fields.collect::<Result<_, _>>().map_err(|error| self.failed(error))
     }
 
     /// Calls `each` for the records of a stream with ids in `from..=to`, in order, until it returns false.

@@ -40,8 +40,7 @@ impl RedbStore {
         if let Some((id, bytes)) = self.read(Stream::Chain, height + 1, height + 1, 0)?.pop() {
             return Ok(record::decode_block(&Stream::Chain.key(id), &bytes)?.parent());
         }
-        let fields = self.fields()?;
-        let head = fields.get(field::HEAD).ok_or_else(|| StoreError::missing(field::HEAD))?;
-        Ok(record::decode::<Head>(field::HEAD, Kind::Head, head)?.tip)
+        let head = self.read_field(field::HEAD)?.ok_or_else(|| StoreError::missing(field::HEAD))?;
+        Ok(record::decode::<Head>(field::HEAD, Kind::Head, &head)?.tip)
     }
 }
