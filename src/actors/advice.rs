@@ -44,6 +44,9 @@ pub(crate) fn halt_text(reason: &HaltReason) -> String {
 /// Returns the reason why a link rejects its peer, with the command that lets the bank accept it.
 pub(crate) fn link_refusal_text(refusal: &LinkRefusal) -> String {
     match refusal {
+        LinkRefusal::Incarnation { peer, known: ENDED_STORE, .. } => {
+            format!("{peer} has a store that the bank does not know: run {}", paxbank("members replace").arg(peer))
+        }
         LinkRefusal::Incarnation { peer, .. } => {
             format!("{refusal}; for a new one, run {}", paxbank("members replace").arg(peer))
         }

@@ -322,7 +322,11 @@ impl Link {
             // If this node lacks a change of the nodes that the peer has, that change may have given the peer its new
             // store. So another incarnation is no reason to refuse it.
             let is_behind = hello.members > self.members.changed();
-            let other = self.known.incarnation.filter(|known| *known != hello.incarnation && !is_behind);
+            // After a change of the nodes, only a block admits a new store (R16). The operator gets to see the first
+            // store of a founder that comes so late, like any other that waits for its block.
+            let is_late = !hello.votes && self.members.changed() > Height(0);
+            let known = self.known.incarnation.or(is_late.then_some(ENDED_STORE));
+            let other = known.filter(|known| *known != hello.incarnation && !is_behind);
             other.map(|known| LinkRefusal::Incarnation { peer, found: hello.incarnation, known })
         }
     }

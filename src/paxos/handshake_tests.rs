@@ -478,3 +478,16 @@ fn r16_a_peer_that_knows_of_a_later_change_is_right_about_itself() {
     let _ = a.on_replaced(&c, Height(4));
     assert!(a.is_up() && a.hello().known.incarnation == Some(Incarnation(71)), "this node only catches up");
 }
+
+#[test]
+fn r16_a_store_that_nobody_has_met_waits_for_a_block_once_the_nodes_have_changed() {
+    let mut a = link("A", "B", 1);
+    let voter = hello_of(&link("B", "A", 1).on_connection(true));
+    let baby = Hello { votes: false, ..voter.clone() };
+    assert_eq!(a.judge(&baby), Ok(()));
+    let _ = a.on_replaced(&Replacement::new(node("C"), Incarnation(70), 1.into(), [].into()), Height(4));
+    assert!(matches!(a.judge(&baby), Err(LinkRefusal::Incarnation { .. })));
+    assert_eq!(a.judge(&voter), Ok(()), "it was admitted before the change");
+    let _ = a.on_replaced(&Replacement::new(node("B"), baby.incarnation, 1.into(), [].into()), Height(5));
+    assert_eq!(a.judge(&baby), Ok(()));
+}

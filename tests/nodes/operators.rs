@@ -161,6 +161,31 @@ async fn a_new_bank_waits_for_all_nodes_unless_admission_is_forced() {
 }
 
 #[tokio::test]
+async fn a_founder_that_comes_after_a_change_of_members_is_let_in_by_the_operator() {
+    for (late, others) in [("C", ["A", "B"]), ("A", ["B", "C"])] {
+        let mut bank = Bank::prepared(Stores::Redb, 100).await;
+        for name in others {
+            let arguments = [bank.arguments(name), vec![format!("--force-admission={late}")]].concat();
+            bank.run_with(name, &arguments).await;
+        }
+        for name in others {
+            bank.ready(name).await;
+        }
+        bank.approved(&bank.client(), "B", late, 5, Wait::Settled).await;
+        for command in [&["upgrade", "--without", late][..], &["members", "voters", "B"]] {
+            let (code, reply) = bank.json(command).await;
+            assert_eq!(code, 0, "{reply}");
+        }
+
+        bank.run(late).await;
+        bank.nodes[late].logged(&format!("run paxbank members replace {late}")).await;
+        let (code, reply) = bank.json(&["members", "replace", late, "--yes", "--deadline", "50s"]).await;
+        assert_eq!(code, 0, "{reply}");
+        bank.approved(&bank.client(), late, "B", 105, Wait::Settled).await;
+    }
+}
+
+#[tokio::test]
 async fn one_transfer_can_be_followed_through_the_logs_of_all_nodes() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
     bank.level = "debug";
