@@ -12,6 +12,7 @@ use super::error::{ClientError, NodeError};
 use super::{Client, millis, moment_after};
 use crate::ledger::Genesis;
 use crate::types::{AccountId, Height, NodeId, UnitTable};
+use crate::wire::calls::Route;
 use crate::wire::client::{Balance, CallBody, Failure, FailureCode, ReadLevel, ReplyBody};
 
 /// An answer, and the node that it came from.
@@ -335,9 +336,14 @@ impl Client {
                 }
                 Err(missing) => missing.error,
             };
+            // The deadline may have left no time for the last attempt. Other calls than lookups may still take effect.
+            let is_cut_short = matches!(*error, NodeError::Silent { .. })
+                && Instant::now() >= until
+                && matches!(ask(Duration::ZERO).row().route, Route::Lookup);
             // A reachable node's error explains more than an unreachable node's.
             let last = match (ClientError::of(error), previous.take()) {
                 (ClientError::NoNode(_), Some(late @ ClientError::Late(_))) => late,
+                (_, Some(late @ ClientError::Late(_))) if is_cut_short => late,
                 (last, _) => last,
             };
             if matches!(last, ClientError::Failed(_)) {

@@ -89,6 +89,22 @@ async fn a_settled_read_fails_over_to_other_nodes_and_never_goes_back_in_height(
 }
 
 #[tokio::test]
+async fn a_read_keeps_the_reason_of_a_node_if_the_deadline_ends_its_last_attempt() {
+    for is_read in [true, false] {
+        let mut bank = Bank::new().await;
+        let mut answers = vec![failed(FailureCode::NotReady)];
+        let a = bank.start("A", move |_| std::mem::take(&mut answers));
+        let client = client([&a.address]);
+        let error = match is_read {
+            true => client.balance("A".parse().unwrap(), ReadLevel::Local, SHORT).await.unwrap_err(),
+            false => client.settle(Some(node("A")), SHORT).await.unwrap_err(),
+        };
+        // A call that changes something may still do so, which the earlier reason would deny.
+        assert_eq!(error.code(), if is_read { "not_ready" } else { "timed_out" }, "{error}");
+    }
+}
+
+#[tokio::test]
 async fn a_whole_balance_comes_from_a_new_node_if_the_home_is_down_and_the_next_node_is_old() {
     let mut bank = Bank::new().await;
     bank.close("A");
