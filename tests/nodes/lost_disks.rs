@@ -83,6 +83,8 @@ async fn a_node_whose_store_went_back_stops() {
     assert_stopped(&mut bank, "C", "or the store went back").await;
     bank.run("C").await;
     bank.ready("C").await;
+    // A process has no log before its first write.
+    bank.approved(&client, "C", "A", 7, Wait::Settled).await;
     bank.kill("C").await;
     std::fs::copy(&copy, &file).unwrap();
     std::fs::remove_file(bank.store_directory("C").join("C.redb.wal")).unwrap();
