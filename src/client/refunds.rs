@@ -20,7 +20,7 @@ const SEARCHES_MAX: usize = 16;
 
 impl Referred {
     /// Returns true if the whole amount is refunded.
-    pub(super) fn is_refunded(&self) -> bool {
+    pub(crate) fn is_refunded(&self) -> bool {
         self.refunded.is_some_and(|refunded| refunded >= self.amount)
     }
 

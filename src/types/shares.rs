@@ -64,6 +64,13 @@ impl AccountId {
         self.is_extended() && !self.purse().is_extended()
     }
 
+    /// Returns true if the shares of this account have extended names, although its own name is not extended.
+    #[cfg(feature = "node")]
+    pub(crate) fn has_extended_shares(self) -> bool {
+        let share = Self::of_parts(&[self.name(), OF, self.home().as_str()], self.home());
+        !self.is_extended() && !self.is_share() && share.is_some_and(|share| share.is_extended())
+    }
+
     fn whole(self) -> Option<Self> {
         // The fast path of nearly all names.
         if !self.has_dot() {

@@ -1,7 +1,11 @@
 //! Tests of extended names with the clients of earlier releases, and in the largest call.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
-use paxos_banking::ledger::{Details, Wait};
+use paxos_banking::ledger::{Answer, Details, Verdict, Wait};
+use paxos_banking::node::server::Server;
 use paxos_banking::types::{AccountId, Amount, Height, Seq};
 use paxos_banking::wire::client::{
     AccountsQuery, CALL_LIMITS, Call, CallBody, FailureCode, PaymentsQuery, ReadLevel, ReplyBody, StatementQuery,
@@ -89,6 +93,68 @@ async fn n3_an_earlier_client_gets_no_extended_name_and_no_wrong_sum() {
     assert_too_old(&mut older, CallBody::Balance { account: account(CARD), read, seen, within_ms }).await;
     let own = CallBody::Balance { account: account("A"), read, seen, within_ms };
     assert!(matches!(older.ask(own).await, ReplyBody::Balance(_)));
+}
+
+/// Starts a bank with indexes, in which the card has paid the order `R-1` at B.
+async fn bank_with_a_sale_at_b(directory: &Path) -> (BTreeMap<&'static str, Server>, Client, Payment) {
+    let store = || format!("redb:{}", directory.display()).parse().unwrap();
+    let servers = three_of(|plan| Plan { store: store(), ..plan }, None).await;
+    let new = Client::new([servers["A"].client_address().to_string()], ClientOptions::default()).unwrap();
+    open(&new, CARD).await;
+    pay(&new, account("A"), CARD, 50, Details::default()).await;
+    // A client would send an order with a reference to the home.
+    let (id, share, amount) = (new.new_id(), account(CARD).at(node("B")).unwrap(), Amount::new(10));
+    let sale = Payment::new(id, share, account("C"), amount).with(Details::new("R-1", "", None).unwrap());
+    let (transfers, details) = (vec![Transfer(id, share, sale.to, amount)], vec![(0, sale.details.clone())]);
+    let mut till = client_of_version(servers["B"].client_address(), 7).await;
+    let pay = CallBody::Pay { wait: Wait::Settled, within_ms: 30_000, until_ms: u64::MAX, transfers, details };
+    let tag = till.send(pay).await;
+    assert!(matches!(till.outcomes(tag, 1).await[&0], Answer::Approved(_)));
+    (servers, new, sale)
+}
+
+#[actix_rt::test]
+async fn n3_an_earlier_client_is_never_told_that_a_payment_at_another_site_is_cancelled() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut servers, new, sale) = bank_with_a_sale_at_b(directory.path()).await;
+    let at_home = pay(&new, account(CARD), "C", 1, Details::default()).await;
+    let unused = account("another-card-that-stays-at-home@A");
+    open(&new, &unused.to_string()).await;
+    let cancel = async |old: &mut bank::Client, id, account| {
+        let tag = old.send(CallBody::Cancel { id, account }).await;
+        old.outcomes(tag, 1).await.remove(&0).unwrap()
+    };
+    for version in [3, 6] {
+        let mut old = client_of_version(servers["A"].client_address(), version).await;
+        assert_too_old(&mut old, CallBody::Cancel { id: sale.id, account: account(CARD) }).await;
+        assert!(matches!(cancel(&mut old, at_home.id, account(CARD)).await, Answer::Approved(_)));
+        assert!(matches!(cancel(&mut old, new.new_id(), unused).await, Answer::Refused(_)));
+    }
+
+    // The home remembers this as a refusal.
+    let mut old = client_of_version(servers["A"].client_address(), 6).await;
+    new.cancel_at(sale.id, account(CARD), PATIENCE).await.unwrap();
+    let ReplyBody::Traces { traces, .. } = old.ask(CallBody::Trace { id: sale.id }).await else { panic!() };
+    let [found] = &traces[..] else { panic!("{traces:?}") };
+    assert!(found.from == account(CARD) && matches!(found.verdict, Verdict::Approved(_)), "{found:?}");
+
+    // A site that is cut off may have lent the money.
+    servers.remove("B").unwrap().stop().await;
+    assert_too_old(&mut old, CallBody::Cancel { id: new.new_id(), account: unused }).await;
+}
+
+#[actix_rt::test]
+async fn n3_an_earlier_client_finds_the_refunds_of_a_payment_at_another_site() {
+    let directory = tempfile::tempdir().unwrap();
+    let (servers, new, sale) = bank_with_a_sale_at_b(directory.path()).await;
+    let refund = new.pay(&sale.refund(new.new_id(), Amount::new(4)), Wait::Settled, PATIENCE).await.unwrap();
+    assert!(matches!(refund.outcome, Outcome::Approved(_)), "{refund:?}");
+    let mut old = client_of_version(servers["C"].client_address(), 6).await;
+    let expected = (account(CARD), Some(Amount::new(4)));
+    let ReplyBody::Referred(found) = old.ask(CallBody::Refer { reference: "R-1".into() }).await else { panic!() };
+    assert_eq!(found.iter().map(|paid| (paid.from, paid.refunded)).collect::<Vec<_>>(), [expected]);
+    let ReplyBody::Traces { traces, .. } = old.ask(CallBody::Trace { id: sale.id }).await else { panic!() };
+    assert_eq!(traces.iter().map(|paid| (paid.from, paid.refunded)).collect::<Vec<_>>(), [expected]);
 }
 
 #[test]

@@ -3,19 +3,23 @@
 
 use std::time::Duration;
 
+use super::caller::Reads;
 use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own_unit};
 use super::{Service, failure};
 use crate::ledger::block::NODES_MAX;
 use crate::ledger::level::program_for;
 use crate::ledger::{Found, LEVEL_FIFTH, LEVEL_WITH_UNIT, Verdict};
-use crate::types::{AccountId, Height, Unit};
+use crate::types::{AccountId, Height, TransferId, Unit};
 use crate::wire::client::{
-    CallBody, Failure, FailureCode, Levels, READS_EXTENDED, ReadLevel, ReplyBody, StatementPage, Status, Welcome,
-    client_protocol_for,
+    CallBody, Failure, FailureCode, Known, Levels, READS_EXTENDED, ReadLevel, Referred, ReplyBody, StatementPage,
+    Status, Welcome, client_protocol_for,
 };
 
 /// Replaces the extended name of a share in a balance. Clients tell the parts apart by their sites.
 const UNNAMED_SHARE: &str = "..";
+
+/// Time limit for the settlement that shows whether an account has paid at other sites.
+const SETTLED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Checks that the version of the client has the names and units in its call.
 pub(super) fn check_version(ask: &CallBody, client_version: u32) -> Result<(), Failure> {
@@ -76,6 +80,28 @@ impl Service {
         if has_other_unit || uses_own_unit(client_version, own) { Ok(()) } else { Err(unusable_unit("this bank", own)) }
     }
 
+    /// Returns true if an account can have shares that a client of this version cannot name.
+    pub(super) fn hides_shares(&self, account: AccountId, client_version: u32) -> bool {
+        client_version < READS_EXTENDED && self.ports.ordinary.level() >= LEVEL_FIFTH && account.has_extended_shares()
+    }
+
+    /// Checks that the answer of this node is the whole truth about a cancelled id. A client that cannot name the
+    /// shares of the account asks no other site, and takes a refusal for that of all sites.
+    pub(super) async fn check_cancel(&self, id: TransferId, account: AccountId) -> Result<(), Failure> {
+        let recalled = self.recall(vec![(id, account)], &Reads::All).await?;
+        if matches!(&recalled, ReplyBody::Recalled { known, .. } if matches!(known[..], [Known::Approved])) {
+            return Ok(());
+        }
+        self.check_ready().await?;
+        // A site that lends money pays before the chain has the share.
+        let has_heard_all = self.collect(SETTLED_WITHIN).await.is_ok_and(|collected| collected.not_heard.is_empty());
+        match self.has_extended_share(account).await {
+            Err(failure) if failure.code != FailureCode::UnknownAccount => Err(failure),
+            Ok(false) | Err(_) if has_heard_all => Ok(()),
+            _ => Err(unreadable(&format!("{account} may have paid at another site, where it"))),
+        }
+    }
+
     async fn has_extended_share(&self, account: AccountId) -> Result<bool, Failure> {
         if self.ports.ordinary.level() < LEVEL_FIFTH {
             return Ok(false);
@@ -112,12 +138,15 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
         ReplyBody::Traces { traces, .. } => {
             // An id is cancelled at all sites, and the home of the account reports that under a short name.
             traces.retain(|found| !(found.from.is_extended_share() && found.was_never_seen()));
+            name_accounts_in_traces(traces);
             // These programs would take a payment of 0 for the release of a hold.
             let is_nothing =
                 |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.action().level() >= LEVEL_FIFTH;
             retain_some(traces, |found| are_short([found.from, found.to]) && !is_nothing(found))
         }
-        ReplyBody::Referred(found) => retain_some(found, |payment| are_short([payment.from, payment.to])),
+        ReplyBody::Referred(found) => {
+            name_accounts_in_payments(found) && retain_some(found, |payment| are_short([payment.from, payment.to]))
+        }
         ReplyBody::Statement(page) => name_accounts_of_shares(page),
         ReplyBody::Accounts(page) => !page.accounts.iter().any(|listed| listed.account.is_extended()),
         ReplyBody::Entries { extras, .. } if extras.level() >= LEVEL_FIFTH => false,
@@ -135,6 +164,40 @@ fn retain_some<T>(found: &mut Vec<T>, is_readable: impl Fn(&T) -> bool) -> bool 
     let was_empty = found.is_empty();
     found.retain(is_readable);
     was_empty || !found.is_empty()
+}
+
+/// Replaces the extended names of shares in approved payments by their accounts. A hold keeps its name, because the
+/// client could not charge it.
+fn name_accounts_in_traces(traces: &mut Vec<Found>) {
+    let is_approved = |found: &Found| matches!(found.verdict, Verdict::Approved(_));
+    let at_sites = traces.iter().filter(|found| is_approved(found) && found.from.is_extended_share());
+    let payers: Vec<_> = at_sites.map(|found| found.from.purse()).collect();
+    // The client would take the refusal of the home for that of all sites.
+    traces.retain(|found| is_approved(found) || !payers.contains(&found.from));
+    for found in traces.iter_mut().filter(|found| is_approved(found) && found.action().is_plain()) {
+        name_accounts([&mut found.trace.from, &mut found.trace.to]);
+    }
+}
+
+/// Replaces the extended names of shares in payments with one reference by their accounts. Returns false if that would
+/// hide that two sites have paid the order.
+fn name_accounts_in_payments(payments: &mut [Referred]) -> bool {
+    let is_paid_twice = |one: &Referred, other: &Referred| {
+        let is_other_part = one.from != other.from && one.from.purse() == other.from.purse();
+        is_other_part && one.from.is_extended_share() && !(one.is_refunded() && other.is_refunded())
+    };
+    if payments.iter().any(|one| payments.iter().any(|other| is_paid_twice(one, other))) {
+        return false;
+    }
+    payments.iter_mut().for_each(|payment| name_accounts([&mut payment.from, &mut payment.to]));
+    true
+}
+
+/// Replaces extended shares by their accounts, unless the payment is a move between the parts of one account.
+fn name_accounts([from, to]: [&mut AccountId; 2]) {
+    if from.purse() != to.purse() {
+        [from, to].into_iter().filter(|part| part.is_extended_share()).for_each(|share| *share = share.purse());
+    }
 }
 
 /// Replaces the extended names of shares in a statement by their accounts. Returns false if others remain, because a

@@ -105,6 +105,11 @@ impl ClientConnection {
                 self.ready.push_back(slot);
                 self.flush();
             }
+            Ok(Order::Cancel { id, account }) if self.service.hides_shares(account, self.pulse.newest_version()) => {
+                let service = self.service.clone();
+                let checked = async move { service.check_cancel(id, account).await.and(order) };
+                ctx.spawn(checked.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
+            }
             // Every format level has room for these, except for their names.
             Ok(ref plain @ (Order::Transfers(..) | Order::Open(_) | Order::Cancel { .. }))
                 if self.service.has_room_for_names(plain) =>
