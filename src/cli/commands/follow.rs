@@ -1,15 +1,19 @@
-//! `paxbank follow`: prints new blocks or their payments as they are settled, or sends the payments to a URL.
+//! `paxbank follow`: prints new blocks or their payments as they are settled, or sends the payments to a URL
+//! or a command.
 
 mod endpoint;
 mod event;
 mod headers;
 mod lines;
+mod outlet;
 mod position;
 mod secrets;
+mod stdout;
 mod webhook;
 
 use std::num::NonZeroU64;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -34,6 +38,7 @@ const EXAMPLES: &str = "Examples:
   paxbank follow --from 1 --count 10 | jq .entries
   paxbank follow --payments --from 1 --position feed.position >> payments.jsonl
   paxbank follow --payments --after msg_23016ec9a41b77d0_12_0
+  paxbank follow --payments --from 1 --position feed.position --exec ./store-payments
   paxbank follow --post https://shop.example/paid --secret-file secret --position shop.position
   paxbank follow --position shop.position --skip msg_23016ec9a41b77d0_12_0";
 
@@ -44,14 +49,19 @@ If all are down, the command reports that on stderr and resumes as soon as one i
 
 With --payments, each line is a payment, without the moves between the sites of an account. A reader that stores the
 position of each line with it, and continues --after the last one, gets each payment once. The file of --position only
-records what was printed: after a kill a line can come twice, and lines that a pipe still held are not printed again.
+records what was printed: after a kill lines can come twice, and lines that a pipe still held are not printed again.
+If the output is a file, it is synced before the position moves.
+
+With --exec, a command gets up to 1,000 lines at a time, and the position moves when it has ended with status 0. After a
+failure it gets the same lines again. With --after, the failure ends this command instead, so that a script can ask the
+reader for its position. PAXBANK_AFTER has the position of the line before the batch, if that is known.
 
 With --post, each payment is one request, in the order of the chain. It is repeated until the receiver answers 2xx, also
 after a restart of either side, so it can arrive twice: with the same header webhook-id. docs/webhooks.md has a receiver.
 A payment that the receiver rejects holds up all later ones, until it is accepted, or left out with --skip.
 
-Exit status: 0 after Ctrl-C, SIGTERM or --count, or when its output is closed; 1 the receiver answered 410, 2
-wrong use, 3 no node reachable at the start, 5 a block does not follow on the one before.";
+Exit status: 0 after Ctrl-C, SIGTERM or --count, or when its output is closed; 1 the receiver answered 410, or
+--exec failed with --after; 2 wrong use, 3 no node reachable at the start, 5 a block does not follow on the one before.";
 
 /// Longest pause between two requests while no node answers.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
@@ -119,13 +129,37 @@ impl Destination {
     /// Passes a block on. Blocks before `first` are only compared with the position. Breaks when nothing is `left`.
     async fn take(&mut self, block: &Block, first: Height, left: &mut Option<u64>) -> Result<ControlFlow<()>, Failure> {
         match self {
-            Self::PaymentLines(lines) => return lines.print_block(block, left),
+            Self::PaymentLines(lines) => return lines.add_block(block, left).await,
             Self::Webhook(webhook) => webhook.deliver_block(block).await?,
             Self::BlockLines if block.height() >= first => say(&block_json(block).to_string()),
             Self::BlockLines => {}
         }
         *left = left.map(|left| left - u64::from(block.height() >= first));
         Ok(if *left == Some(0) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+    }
+
+    /// Passes a page of blocks on, and leaves no line waiting. Breaks when nothing is `left`.
+    async fn take_page(
+        &mut self,
+        feed: &mut ChainFollower,
+        blocks: &[Arc<Block>],
+        first: Height,
+        left: &mut Option<u64>,
+    ) -> Result<ControlFlow<()>, Failure> {
+        let mut flow = ControlFlow::Continue(());
+        for block in blocks {
+            feed.step(block)?;
+            flow = self.take(block, first, left).await?;
+            if flow.is_break() {
+                break;
+            }
+            // Lets the task notice a signal between two lines, even if there are many blocks.
+            yield_now().await;
+        }
+        if let Self::PaymentLines(lines) = self {
+            lines.flush().await?;
+        }
+        Ok(flow)
     }
 }
 
@@ -140,6 +174,7 @@ impl Follow {
             biased;
             // Lines are written without an await, so a signal never leaves a partial line.
             _ = signals.next() => {}
+            () = stdout::closed(), if !self.webhook.has_url() && !self.lines.has_command() => {}
             followed = self.follow(client) => followed?,
         }
         Ok(Finished { report: None, status: 0 })
@@ -179,14 +214,8 @@ impl Follow {
                     ));
                 }
                 sleep(pause).await;
-            }
-            for block in blocks.iter() {
-                feed.step(block)?;
-                if destination.take(block, first, &mut left).await?.is_break() {
-                    return Ok(());
-                }
-                // Lets the task notice a signal between two lines, even if there are many blocks.
-                yield_now().await;
+            } else if destination.take_page(&mut feed, &blocks, first, &mut left).await?.is_break() {
+                return Ok(());
             }
         }
     }

@@ -8,11 +8,11 @@ use std::future::poll_fn;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use hyper::body::{Body as _, Incoming};
 use hyper::client::conn::http1::{Builder, SendRequest};
-use hyper::header::{CONTENT_TYPE, HOST, HeaderMap, HeaderValue, RETRY_AFTER, USER_AGENT};
+use hyper::header::{CONTENT_TYPE, DATE, HOST, HeaderMap, HeaderValue, RETRY_AFTER, USER_AGENT};
 use hyper::{Method, Request, Response, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
@@ -21,10 +21,11 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
-use url::{Position, Url};
+use url::{ParseError, Position, Url};
 
 use crate::wire::access::advice::{Trust, certificate_advice, tls_cause};
 use crate::wire::connect::connect;
+use crate::wire::wall_clock_ms;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit of a request. Standard Webhooks recommends 15 to 30 seconds.
@@ -52,14 +53,25 @@ pub(super) struct Endpoint {
 /// The head of a response.
 pub(super) struct ResponseHead {
     pub(super) status: u16,
-    /// The header `Retry-After`, if it has a number of seconds.
+    /// The pause that the header `Retry-After` asks for.
     pub(super) retry_after: Option<Duration>,
 }
 
 /// Parses the URL of a receiver.
 pub(super) fn parse_url(text: &str) -> Result<Url, String> {
-    let url = Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
-    let url = url.ok_or("give a URL such as https://shop.example/paid, or one with http://")?;
+    const EXAMPLE: &str = "give a URL such as https://shop.example/paid, or one with http://";
+    let url = Url::parse(text).map_err(|error| match error {
+        // This program has no tables for international domain names: see `idna_adapter` in Cargo.toml.
+        ParseError::IdnaError if !text.is_ascii() => {
+            "the host has letters outside ASCII; give it in Punycode: xn--bcher-kva.example for bücher.example"
+                .to_owned()
+        }
+        ParseError::RelativeUrlWithoutBase => EXAMPLE.to_owned(),
+        error => format!("{error}; {EXAMPLE}"),
+    })?;
+    if !["http", "https"].contains(&url.scheme()) {
+        return Err(EXAMPLE.to_owned());
+    }
     if !url.username().is_empty() || url.password().is_some() {
         return Err("leave user and password out; --header-file can have a header Authorization".to_owned());
     }
@@ -95,8 +107,7 @@ impl Endpoint {
         let late = |_| format!("no response in {} s", REQUEST_TIMEOUT.as_secs());
         let sent = timeout(REQUEST_TIMEOUT, self.send(request)).await.map_err(late)?;
         let (connection, response) = sent.map_err(|error| self.explain(&*error))?;
-        let seconds = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.trim().parse().ok());
-        let head = ResponseHead { status: response.status().as_u16(), retry_after: seconds.map(Duration::from_secs) };
+        let head = ResponseHead { status: response.status().as_u16(), retry_after: retry_after(response.headers()) };
         if matches!(timeout(BODY_TIMEOUT, discard(response.into_body())).await, Ok(Ok(()))) {
             self.idle = Some((connection, Instant::now()));
         }
@@ -175,6 +186,18 @@ impl Drop for Connection {
     }
 }
 
+/// Returns the pause that a response asks for, in seconds or until a date (RFC 9110, section 10.2.3).
+fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+    let text = |name| Some(headers.get(name)?.to_str().ok()?.trim());
+    let since_1970 = |text| httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok();
+    let value = text(RETRY_AFTER)?;
+    value.parse().map(Duration::from_secs).ok().or_else(|| {
+        // The date is one of the receiver's clock, which may differ from that of this machine.
+        let now = text(DATE).and_then(since_1970).unwrap_or_else(|| Duration::from_millis(wall_clock_ms()));
+        Some(since_1970(value)?.saturating_sub(now))
+    })
+}
+
 /// Reads a body to its end.
 async fn discard(mut body: Incoming) -> hyper::Result<()> {
     while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
@@ -214,6 +237,15 @@ mod tests {
 
     /// Sends a request that must arrive on a new connection, and gets `response` there.
     async fn post(endpoint: &mut Endpoint, listener: &TcpListener, response: &str) -> (Result<u16, String>, TcpStream) {
+        let (head, stream) = post_for_head(endpoint, listener, response).await;
+        (head.map(|head| head.status), stream)
+    }
+
+    async fn post_for_head(
+        endpoint: &mut Endpoint,
+        listener: &TcpListener,
+        response: &str,
+    ) -> (Result<ResponseHead, String>, TcpStream) {
         let serve = async {
             let (mut stream, _) = listener.accept().await.unwrap();
             while stream.read_u8().await.unwrap() != b'}' {}
@@ -221,8 +253,7 @@ mod tests {
             stream
         };
         let both = futures_util::future::join(endpoint.post(HeaderMap::new(), "{}"), serve);
-        let (head, stream) = timeout(REQUEST_TIMEOUT / 2, both).await.expect("a new connection");
-        (head.map(|head| head.status), stream)
+        timeout(REQUEST_TIMEOUT / 2, both).await.expect("a new connection")
     }
 
     #[tokio::test]
@@ -260,6 +291,31 @@ mod tests {
         let (_, _silent) = post(&mut endpoint, &listener, OK).await;
         endpoint.idle.as_mut().unwrap().1 -= IDLE_MAX;
         assert_eq!(post(&mut endpoint, &listener, OK).await.0, Ok(200));
+    }
+
+    #[tokio::test]
+    async fn retry_after_is_seconds_or_a_date_of_the_receivers_clock() {
+        const NOW: &str = "Date: Sun, 06 Nov 1994 08:49:07 GMT\r\n";
+        let pause = async |headers: String| {
+            let (mut endpoint, listener) = endpoint().await;
+            let response = format!("HTTP/1.1 503 Busy\r\n{headers}\r\nContent-Length: 0\r\n\r\n");
+            post_for_head(&mut endpoint, &listener, &response).await.0.unwrap().retry_after.map(|pause| pause.as_secs())
+        };
+        for value in
+            ["30", "Sun, 06 Nov 1994 08:49:37 GMT", "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994"]
+        {
+            assert_eq!(pause(format!("{NOW}Retry-After: {value}")).await, Some(30), "{value}");
+        }
+        assert_eq!(pause("Retry-After: Sun, 06 Nov 1994 08:49:37 GMT".to_owned()).await, Some(0));
+        assert!(pause("Retry-After: Fri, 31 Dec 2100 23:59:59 GMT".to_owned()).await > Some(3_600));
+        assert_eq!(pause("Retry-After: soon".to_owned()).await, None);
+    }
+
+    #[test]
+    fn a_host_with_umlauts_is_rejected_with_the_form_that_works() {
+        assert!(parse_url("https://müller.example/paid").unwrap_err().contains("Punycode"));
+        assert_eq!(parse_url("https://xn--mller-kva.example/ü").unwrap().host_str(), Some("xn--mller-kva.example"));
+        assert!(parse_url("https://shop.example:99999").unwrap_err().starts_with("invalid port number"));
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! `paxbank follow --payments`: prints each settled payment as a line of JSON.
+//! `paxbank follow --payments`: prints each settled payment as a line of JSON, or hands the lines to a command.
 //!
 //! Each line has its position, which is the `webhook-id` of the payment. A reader that stores the position together
-//! with the payment, and continues `--after` it, gets each payment once. A position file only knows what was printed.
+//! with the payment, and continues `--after` it, gets each payment once. A position file only knows what was delivered.
 
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -9,9 +9,11 @@ use std::path::Path;
 use clap::Args;
 
 use super::event::payment_event;
+use super::outlet::{BatchCommand, Outlet};
 use super::position::{ChainPosition, PositionFile};
+use super::stdout::OutputFile;
+use crate::cli::Failure;
 use crate::cli::commands::forks::beyond_fork;
-use crate::cli::{Failure, say};
 use crate::client::Client;
 use crate::ledger::Block;
 use crate::types::{AccountId, Hash, Height};
@@ -25,6 +27,9 @@ pub(super) struct LinesArgs {
     /// Continue after the line with this position, whatever --from says. An empty text stands for no position.
     #[arg(long, value_name = "POSITION", value_parser = parse_after, requires = "payments", conflicts_with = "position")]
     after: Option<After>,
+    /// Print nothing, and run this shell command with each batch of lines as its input. Status 0 accepts them.
+    #[arg(long, value_name = "COMMAND", value_parser = parse_command, requires = "payments")]
+    exec: Option<String>,
 }
 
 /// The value of `--after`. It is empty when a script asks a new table for its last position.
@@ -55,8 +60,14 @@ fn parse_after(text: &str) -> Result<After, String> {
     }
 }
 
+/// Rejects an empty command, such as an unset variable. It would accept all payments, and store none.
+fn parse_command(text: &str) -> Result<String, &'static str> {
+    if text.trim().is_empty() { Err("give a command that stores the lines of its input") } else { Ok(text.to_owned()) }
+}
+
 /// The start of a printer that has not asked the bank yet.
 pub(super) struct LinesSetup {
+    outlet: Outlet,
     file: Option<PositionFile>,
     stored: Option<ChainPosition>,
     after: Option<PrintedLine>,
@@ -65,8 +76,15 @@ pub(super) struct LinesSetup {
 /// The printer of payments.
 pub(super) struct PaymentLines {
     accounts: Vec<AccountId>,
+    outlet: Outlet,
     file: Option<PositionFile>,
+    /// The position after `batch`.
     pub(super) position: ChainPosition,
+    /// Lines that are not delivered yet.
+    batch: Vec<String>,
+    /// The position of the newest line, and of the last one before `batch`.
+    newest_line: Option<String>,
+    delivered_line: Option<String>,
     /// The line of `--after`, until its block has been compared with it.
     unchecked: Option<PrintedLine>,
 }
@@ -78,7 +96,20 @@ impl LinesArgs {
             return Ok(None);
         }
         let (file, stored) = position.map(PositionFile::open).transpose()?.unzip();
-        Ok(Some(LinesSetup { file, stored: stored.flatten(), after: self.after.clone().and_then(|after| after.0) }))
+        let outlet = match (self.exec.clone(), &file) {
+            (Some(script), _) => Outlet::Command(BatchCommand { script, retries: self.after.is_none() }),
+            (None, Some(_)) => OutputFile::open()
+                .map_err(|error| Failure::usage(format!("the output cannot be written: {error}")))?
+                .map_or(Outlet::Stream, Outlet::File),
+            (None, None) => Outlet::Stream,
+        };
+        let after = self.after.clone().and_then(|after| after.0);
+        Ok(Some(LinesSetup { outlet, file, stored: stored.flatten(), after }))
+    }
+
+    /// Returns true if the lines go to a command, and not to stdout.
+    pub(super) fn has_command(&self) -> bool {
+        self.exec.is_some()
     }
 }
 
@@ -99,8 +130,18 @@ impl LinesSetup {
         if let Some(line) = &self.after {
             (position.entry, position.hash) = ((line.entry as usize).saturating_add(1), None);
         }
-        let mut lines = PaymentLines { accounts: accounts.to_vec(), file: self.file, position, unchecked: self.after };
-        lines.save()?;
+        let last_line = self.after.as_ref().map(|line| line.text.clone());
+        let mut lines = PaymentLines {
+            accounts: accounts.to_vec(),
+            outlet: self.outlet,
+            file: self.file,
+            position,
+            batch: Vec::new(),
+            newest_line: last_line.clone(),
+            delivered_line: last_line,
+            unchecked: self.after,
+        };
+        lines.flush().await?;
         // Without its first position, a restart would begin at the end of the chain, and skip payments.
         lines.file.as_ref().map_or(Ok(()), PositionFile::sync)?;
         Ok(lines)
@@ -118,9 +159,13 @@ impl PaymentLines {
         }
     }
 
-    /// Prints the payments of the next block that an earlier run has not printed. Counts them down in `left`, and
-    /// breaks after the last one.
-    pub(super) fn print_block(&mut self, block: &Block, left: &mut Option<u64>) -> Result<ControlFlow<()>, Failure> {
+    /// Adds the payments of the next block that an earlier run has not delivered, and delivers full batches. Counts
+    /// them down in `left`, and breaks after the last one.
+    pub(super) async fn add_block(
+        &mut self,
+        block: &Block,
+        left: &mut Option<u64>,
+    ) -> Result<ControlFlow<()>, Failure> {
         if let Some(line) = self.unchecked.take_if(|line| line.height == block.height())
             && self.position.webhook_id(block, line.entry as usize) != line.text
         {
@@ -129,10 +174,14 @@ impl PaymentLines {
         if self.position.reach(block)? {
             for (index, entry) in block.entries().enumerate().skip(self.position.entry) {
                 let Some(mut event) = payment_event(&self.accounts, block.height(), entry) else { continue };
-                event["position"] = self.position.webhook_id(block, index).into();
-                say(&event.to_string());
+                let id = self.position.webhook_id(block, index);
+                event["position"] = id.as_str().into();
+                self.batch.push(event.to_string());
+                self.newest_line = Some(id);
                 self.position.move_to(block, index + 1);
-                self.save()?;
+                if self.batch.len() >= self.outlet.batch_max() {
+                    self.flush().await?;
+                }
                 *left = left.map(|left| left - 1);
                 if *left == Some(0) {
                     return Ok(ControlFlow::Break(()));
@@ -140,10 +189,16 @@ impl PaymentLines {
             }
             self.position.move_past(block);
         }
-        self.save().map(ControlFlow::Continue)
+        Ok(ControlFlow::Continue(()))
     }
 
-    fn save(&mut self) -> Result<(), Failure> {
+    /// Delivers the waiting lines, and only then records the position after them.
+    pub(super) async fn flush(&mut self) -> Result<(), Failure> {
+        if !self.batch.is_empty() {
+            self.outlet.deliver(&self.batch, self.delivered_line.as_deref()).await?;
+            self.batch.clear();
+            self.delivered_line.clone_from(&self.newest_line);
+        }
         self.file.as_mut().map_or(Ok(()), |file| file.write(&self.position))
     }
 }

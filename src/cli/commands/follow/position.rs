@@ -210,7 +210,7 @@ fn read(file: &File, path: &Path) -> Result<Option<ChainPosition>, Failure> {
     let position = serde_json::from_slice(&bytes).ok().filter(is_valid);
     if position.is_none() && !bytes.is_empty() {
         let shown = path.display();
-        return Err(Failure::usage(format!("{shown} is not a position of paxbank follow --post; give another name")));
+        return Err(Failure::usage(format!("{shown} is not a position of paxbank follow; give another name")));
     }
     Ok(position)
 }

@@ -93,6 +93,11 @@ struct Message {
 }
 
 impl WebhookArgs {
+    /// Returns true if the payments go to a URL, and not to stdout.
+    pub(super) fn has_url(&self) -> bool {
+        self.post.is_some()
+    }
+
     /// Carries out `--skip`. Returns `None` without that flag.
     pub(super) fn skip(&self) -> Result<Option<Report>, Failure> {
         let (Some(id), Some(path)) = (&self.skip, &self.position) else { return Ok(None) };

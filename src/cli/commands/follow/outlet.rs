@@ -1,0 +1,101 @@
+//! The places to which `paxbank follow --payments` hands its lines: stdout, or a command.
+//!
+//! The position moves only after [`Outlet::deliver`] has returned, so a failure repeats lines, and never skips one.
+
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use tokio::process::Command;
+use tokio::time::sleep;
+
+use super::stdout::OutputFile;
+use crate::cli::{Failure, remark, say};
+
+/// Maximum number of lines that share one sync of a file, or one run of a command.
+const BATCH_LINES_MAX: usize = 1_000;
+/// The pause after a failed command. It doubles with each failure in a row.
+const RETRY_MIN: Duration = Duration::from_millis(500);
+const RETRY_MAX: Duration = Duration::from_secs(60);
+/// The variable in which a command gets the position of the line before its batch.
+const AFTER_VARIABLE: &str = "PAXBANK_AFTER";
+
+/// The receiver of lines.
+pub(super) enum Outlet {
+    /// Stdout, which is never synced.
+    Stream,
+    /// The file behind stdout, if a position file must not get ahead of it.
+    File(OutputFile),
+    Command(BatchCommand),
+}
+
+/// The command of `--exec`.
+pub(super) struct BatchCommand {
+    pub(super) script: String,
+    /// False if the reader keeps the position. After a failure, only the reader knows where to continue.
+    pub(super) retries: bool,
+}
+
+impl Outlet {
+    /// Returns the maximum number of lines of one delivery.
+    pub(super) fn batch_max(&self) -> usize {
+        match self {
+            Self::Stream => 1,
+            Self::File(_) | Self::Command(_) => BATCH_LINES_MAX,
+        }
+    }
+
+    /// Returns when the receiver has these lines. `after` is the position of the line before them, if that is known.
+    pub(super) async fn deliver(&self, lines: &[String], after: Option<&str>) -> Result<(), Failure> {
+        let text = lines.join("\n");
+        match self {
+            Self::Stream => say(&text),
+            Self::File(file) => {
+                say(&text);
+                file.sync().map_err(|error| Failure::usage(format!("the output cannot be synced: {error}")))?;
+            }
+            Self::Command(command) => command.deliver(&text, after).await?,
+        }
+        Ok(())
+    }
+}
+
+impl BatchCommand {
+    async fn deliver(&self, text: &str, after: Option<&str>) -> Result<(), Failure> {
+        let mut pause = RETRY_MIN;
+        loop {
+            let why = match self.run(text, after).await {
+                Ok(status) if status.success() => break,
+                Ok(status) => format!("the command of --exec has failed ({status})"),
+                Err(error) => format!("the command of --exec cannot be run: {error}"),
+            };
+            if !self.retries {
+                let message = format!("{why}; continue --after the last line that it has stored");
+                return Err(Failure { code: "command_failed", status: 1, message });
+            }
+            remark(format_args!("{why}; later payments wait; retrying in {:.1} s", pause.as_secs_f64()));
+            sleep(pause).await;
+            pause = (pause * 2).min(RETRY_MAX);
+        }
+        if pause > RETRY_MIN {
+            remark("the command of --exec has succeeded");
+        }
+        Ok(())
+    }
+
+    async fn run(&self, text: &str, after: Option<&str>) -> io::Result<ExitStatus> {
+        let [shell, flag] = if cfg!(windows) { ["cmd", "/C"] } else { ["sh", "-c"] };
+        let mut command = Command::new(shell);
+        command.args([flag, &self.script]).env(AFTER_VARIABLE, after.unwrap_or_default());
+        command.stdin(input_file(text)?).kill_on_drop(true).status().await
+    }
+}
+
+/// Returns a temporary file with these lines. A pipe would give the command half a line if this process is killed.
+fn input_file(text: &str) -> io::Result<File> {
+    let mut file = tempfile::tempfile()?;
+    writeln!(file, "{text}")?;
+    file.rewind()?;
+    Ok(file)
+}

@@ -1,0 +1,87 @@
+//! The other end of stdout: a reader that may go away, or a file that must survive a power failure.
+
+use std::fs::File;
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
+
+use crate::cli::remark;
+use crate::store::durable;
+
+/// The beginning of each line with a payment.
+const LINE_START: &[u8] = b"{\"data\":";
+/// The length of the end of a file that is searched for a torn line. No batch of lines is that long.
+const TAIL_BYTES: u64 = 1 << 22;
+
+/// Returns when stdout is a pipe or a socket whose reader has gone. A write would show that too, but a quiet bank has
+/// nothing to write.
+#[cfg(unix)]
+pub(super) async fn closed() {
+    use std::os::fd::AsFd as _;
+
+    use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+
+    const INTERVAL: std::time::Duration = std::time::Duration::from_millis(250);
+    let stdout = io::stdout();
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let mut watched = [PollFd::new(stdout.as_fd(), PollFlags::POLLOUT)];
+        let events = poll(&mut watched, PollTimeout::ZERO).ok().and_then(|_| watched[0].revents());
+        if events.is_some_and(|events| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP)) {
+            return;
+        }
+    }
+}
+
+#[cfg(not(unix))]
+pub(super) async fn closed() {
+    std::future::pending().await
+}
+
+/// The regular file to which stdout was redirected.
+pub(super) struct OutputFile(File);
+
+impl OutputFile {
+    /// Returns the file, ready for further lines, or `None` if stdout is something else.
+    pub(super) fn open() -> io::Result<Option<Self>> {
+        #[cfg(unix)]
+        let file = File::from(std::os::fd::AsFd::as_fd(&io::stdout()).try_clone_to_owned()?);
+        #[cfg(windows)]
+        let file = File::from(std::os::windows::io::AsHandle::as_handle(&io::stdout()).try_clone_to_owned()?);
+        if !file.metadata()?.is_file() {
+            return Ok(None);
+        }
+        let mut output = Self(file);
+        // The shell has opened the file for writing only. Linux knows its name.
+        if let Ok(path) = std::fs::read_link("/proc/self/fd/1")
+            && let Ok(readable) = File::open(&path)
+        {
+            output.end_last_line(readable)?;
+            // The directory may be closed to this user. The usual file systems sync a new name with its file.
+            drop(durable::sync_name(&path));
+        }
+        Ok(Some(output))
+    }
+
+    pub(super) fn sync(&self) -> io::Result<()> {
+        self.0.sync_data()
+    }
+
+    /// Removes an incomplete last payment, which the position has not passed. Any other last line gets its line feed.
+    fn end_last_line(&mut self, mut readable: File) -> io::Result<()> {
+        let start = readable.seek(SeekFrom::Start(readable.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
+        let mut tail = Vec::new();
+        readable.take(TAIL_BYTES).read_to_end(&mut tail)?;
+        let whole = tail.iter().rposition(|byte| *byte == b'\n').map_or(0, |line_feed| line_feed + 1);
+        let torn = &tail[whole..];
+        if torn.is_empty() {
+            return Ok(());
+        }
+        // After a power failure, the unwritten end of a file may consist of zeros.
+        let is_payment = torn.iter().zip(LINE_START).all(|(byte, expected)| byte == expected || *byte == 0);
+        if !is_payment || serde_json::from_slice::<serde_json::Value>(torn).is_ok() {
+            return self.0.write_all(b"\n");
+        }
+        remark("removing an incomplete line from the end of the output");
+        self.0.set_len(start + whole as u64)?;
+        self.0.seek(SeekFrom::End(0)).map(drop)
+    }
+}
