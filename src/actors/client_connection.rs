@@ -29,7 +29,7 @@ use actix::{
     Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle,
 };
 use tokio::net::TcpStream;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tracing::debug;
 
@@ -52,6 +52,7 @@ pub(crate) mod audit;
 mod caller;
 mod calls;
 mod floats;
+mod forwarding;
 mod lists;
 mod members;
 mod older_clients;
@@ -130,6 +131,8 @@ pub struct ClientConnection {
     /// The socket, until the actor starts and splits it between reader and writer.
     stream: Option<TcpStream>,
     access: Option<Access>,
+    /// One permit for each connection that the node may still forward.
+    forwards: Arc<Semaphore>,
     /// The client's identity, which determines its rights.
     caller: Caller,
     /// The client's address, for the audit log.
@@ -201,6 +204,7 @@ impl ClientConnection {
             statements: Err(NO_INDEX),
             stream: Some(stream),
             access: None,
+            forwards: Arc::new(Semaphore::new(0)),
             caller: Caller::Anybody,
             from: None,
             introduced: None,
@@ -240,6 +244,13 @@ impl ClientConnection {
     #[must_use]
     pub(crate) fn with_access(mut self, access: Option<Access>) -> Self {
         self.access = access;
+        self
+    }
+
+    /// Forwards the connection to a peer if the client asks for that, and one of these permits is free.
+    #[must_use]
+    pub(crate) fn with_forwards(mut self, forwards: Arc<Semaphore>) -> Self {
+        self.forwards = forwards;
         self
     }
 

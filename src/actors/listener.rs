@@ -11,7 +11,7 @@ use actix::{
     Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, MessageResult, Recipient,
 };
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 use tracing::debug;
 
 use super::accept::{LogLimiter, accept};
@@ -33,6 +33,9 @@ pub const CLIENTS_MAX: usize = 512;
 /// beyond this share are disconnected before other idle clients.
 const STRANGERS_ONE_IN: usize = 8;
 
+/// One in this number of connections may be forwarded to a peer, for which it needs a second file.
+const FORWARDED_ONE_IN: usize = 4;
+
 struct ConnectedClient {
     connection: Addr<ClientConnection>,
     pulse: Rc<Pulse>,
@@ -48,6 +51,8 @@ pub struct ListenerActor {
     counts: Option<Arc<Counts>>,
     clients: BTreeMap<u64, ConnectedClient>,
     clients_max: usize,
+    /// One permit for each connection that may still be forwarded.
+    forwards: Arc<Semaphore>,
     /// The number of the newest connection. Numbers begin at 1, and are the keys of `clients`.
     last: u64,
     /// The task of each listener. Empty once the node accepts no more clients.
@@ -59,6 +64,7 @@ pub struct ListenerActor {
 impl ListenerActor {
     /// Returns an actor that accepts clients of `service` on `listener`.
     pub fn new(listener: TcpListener, service: Service) -> Self {
+        let clients_max = clients_max(files_max());
         Self {
             listeners: vec![listener],
             service,
@@ -67,7 +73,8 @@ impl ListenerActor {
             access: None,
             counts: None,
             clients: BTreeMap::new(),
-            clients_max: clients_max(files_max()),
+            clients_max,
+            forwards: Arc::new(Semaphore::new(clients_max / FORWARDED_ONE_IN)),
             last: 0,
             accepting: Vec::new(),
             drained: None,
@@ -203,6 +210,7 @@ impl Handler<AcceptedStream> for ListenerActor {
             .with_clock(self.clock.clone())
             .with_statements(self.statements.clone())
             .with_access(self.access.clone())
+            .with_forwards(self.forwards.clone())
             .with_counts(self.counts.clone());
         let pulse = connection.pulse();
         self.clients.insert(self.last, ConnectedClient { connection: connection.start(), pulse });

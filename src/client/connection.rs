@@ -62,13 +62,14 @@ pub(super) struct NodeConnection {
 }
 
 impl NodeConnection {
-    /// Connects with `address`, which was resolved to `found`, and reads the greeting.
+    /// Connects with `address`, which was resolved to `found`, and reads the greeting. With `forward_to`, `found`
+    /// belongs to a node that forwards the connection.
     ///
     /// Each of these two steps may take as long as `within`. Over a slow connection the greeting may take longer.
     /// The further units in the greeting are returned, because the node may belong to another bank.
     pub(super) async fn open(
         address: &str,
-        found: &[SocketAddr],
+        (found, forward_to): (&[SocketAddr], Option<NodeId>),
         within: Duration,
         (greeter, units): (&Greeter, &Arc<KnownUnits>),
     ) -> Result<(Self, Greeting), NodeError> {
@@ -78,7 +79,7 @@ impl NodeConnection {
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
         let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
         let greeted_at = Instant::now();
-        let greeted = timeout(within, greeter.greet(address, stream)).await;
+        let greeted = timeout(within, greeter.greet(address, stream, forward_to)).await;
         let (reader, writer, greeting) =
             greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
         let welcome = &greeting.welcome;

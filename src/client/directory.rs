@@ -2,6 +2,7 @@
 //!
 //! Addresses are learned from the nodes themselves.
 
+mod forwarded;
 mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,7 @@ use super::greeting::{Greeter, Greeting};
 use super::units::KnownUnits;
 use crate::ledger::{Fork, Lineage};
 use crate::types::{Hash, NodeId};
-use crate::wire::client::Welcome;
+use crate::wire::client::{Status, Welcome};
 use crate::wire::connect::look_up;
 
 /// Time for which the client remembers that a node was silent.
@@ -55,6 +56,10 @@ struct KnownNodes {
     homes: BTreeMap<NodeId, Option<String>>,
     /// Nodes that answered at the given addresses, by address.
     at_given: BTreeMap<String, NodeId>,
+    /// True if one of these nodes advertises another address, so the client may be outside the bank's network.
+    is_outside: bool,
+    /// The peers with a working link, by the node that has reported them.
+    links: BTreeMap<NodeId, BTreeSet<NodeId>>,
     live: BTreeMap<NodeId, Arc<NodeConnection>>,
     /// The heir of each node that has left the bank: the node that serves its customers now.
     heirs: BTreeMap<NodeId, NodeId>,
@@ -79,6 +84,10 @@ impl Directory {
 
     pub(super) fn given(&self) -> &[String] {
         &self.given
+    }
+
+    fn is_given(&self, address: &str) -> bool {
+        self.given.iter().any(|given| given == address)
     }
 
     /// Returns the nodes that answered at the given addresses.
@@ -229,8 +238,8 @@ impl Directory {
         expected: Option<NodeId>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
-        let found = self.look_up(address, until).await?;
-        let opened = self.open_at(address, &found, expected, until).await?;
+        let direct = async { self.open_at(address, &self.look_up(address, until).await?, expected, until).await };
+        let opened = self.or_forwarded(direct, address, expected, until).await?;
         Ok(self.live(Some(opened.node())).unwrap_or(opened))
     }
 
@@ -243,9 +252,19 @@ impl Directory {
         expected: Option<NodeId>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
+        self.open_by((address, expected), (found, None), until).await
+    }
+
+    /// Like [`Self::open_at`]. If `route` names a node, its socket addresses are those of a gateway to that node.
+    async fn open_by(
+        &self,
+        (address, expected): (&str, Option<NodeId>),
+        route: (&[SocketAddr], Option<NodeId>),
+        until: Instant,
+    ) -> Result<Arc<NodeConnection>, NodeError> {
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened =
-            timeout_at(until, NodeConnection::open(address, found, within, (&self.greeter, &self.units))).await;
+            timeout_at(until, NodeConnection::open(address, route, within, (&self.greeter, &self.units))).await;
         let (connection, Greeting { welcome, further, earlier }) = opened.unwrap_or_else(|_| {
             let why = format!("no answer within {within:.1?}");
             Err(NodeError::Unreachable { address: address.to_owned(), why })
@@ -265,8 +284,9 @@ impl Directory {
             if !earlier.is_empty() {
                 known.earlier = earlier;
             }
-            if self.given.iter().any(|given| given == address) {
+            if self.is_given(address) {
                 known.at_given.insert(address.to_owned(), node);
+                known.is_outside |= homes.get(&node).and_then(Option::as_deref) != Some(address);
             }
             let connection = Arc::new(connection);
             known.silent.remove(&node);
@@ -281,6 +301,12 @@ impl Directory {
         locked(&self.known).heirs.extend(heirs);
         locked(&self.known).homes.insert(node, Some(connection.address().to_owned()));
         Ok(connection)
+    }
+
+    /// Records the clock and the links that a node has reported.
+    pub(super) fn learn_status(&self, status: &Status) {
+        self.clocks.learn(status);
+        locked(&self.known).links.insert(status.node, status.peers_up.clone());
     }
 
     /// Adopts the addresses that `reporter` reported for other nodes. Keeps the addresses of connected nodes.

@@ -9,14 +9,15 @@ use tokio::net::TcpStream;
 use super::connection::{REPLY_LIMITS, locked};
 use super::error::NodeError;
 use crate::ledger::Fork;
-use crate::types::FurtherUnit;
+use crate::types::{FurtherUnit, NodeId, codec};
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Identity, Party};
 use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, ReplyBody, ReplyFrame, Welcome,
     common_version,
 };
-use crate::wire::frame::{FrameError, read_value, write_frame};
+use crate::wire::forward::{ForwardCall, Forwarded};
+use crate::wire::frame::{FrameError, read_frame, write_frame};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 
 /// Returns the first call of a client.
@@ -62,11 +63,13 @@ impl Greeter {
         Some(current.clone())
     }
 
-    /// Sends the `hello` over a new connection, and reads the answer.
+    /// Sends the `hello` over a new connection, and reads the answer. With `forward_to`, asks the node at the other
+    /// end to forward the connection, and then greets that node.
     pub(super) async fn greet(
         &self,
         address: &str,
         stream: TcpStream,
+        forward_to: Option<NodeId>,
     ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let version = |why| NodeError::Version { address: address.to_owned(), why };
@@ -88,16 +91,25 @@ impl Greeter {
         let (reader, mut writer) = socket.into_split();
         let mut reader = BufReader::with_capacity(1 << 16, reader);
         let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token());
-        let hello = Call { tag: 0, ask: greeting(token) };
-        write_frame(&mut writer, &hello).await.map_err(|error| unreachable(error.to_string()))?;
+        let (tag, ask) = (0, greeting(token));
+        let written = match forward_to {
+            Some(forward_to) => write_frame(&mut writer, &ForwardCall { tag, ask, forward_to }).await,
+            None => write_frame(&mut writer, &Call { tag, ask }).await,
+        };
+        written.map_err(|error| unreachable(error.to_string()))?;
+        let frame = read_frame(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
+            // A node that rejects this client's certificate says so in place of an answer.
+            (Some((identity, _)), FrameError::Io(error)) if is_tls_error(&error) => {
+                version(tls::trouble(&error, identity))
+            }
+            (_, error) => unreachable(explain_missing_welcome(&error)),
+        })?;
+        if forward_to.is_some() && codec::decode::<Forwarded>(&frame).is_ok() {
+            let stream = reader.into_inner().into_tcp(writer).map_err(|error| unreachable(error.to_string()))?;
+            return Box::pin(self.greet(address, stream, None)).await;
+        }
         let reply: ReplyFrame =
-            read_value(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
-                // A node that rejects this client's certificate says so in place of an answer.
-                (Some((identity, _)), FrameError::Io(error)) if is_tls_error(&error) => {
-                    version(tls::trouble(&error, identity))
-                }
-                (_, error) => unreachable(explain_missing_welcome(&error)),
-            })?;
+            codec::decode(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
         let welcome = match reply.told {
             ReplyBody::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
             ReplyBody::Welcome(Welcome { version: theirs, .. }) => {

@@ -184,17 +184,22 @@ impl Client {
         address: &str,
         expected: Option<NodeId>,
     ) -> Result<(Status, Option<ClockLead>), NodeError> {
-        let found = self.directory.look_up(address, Instant::now() + LOOKUP_WITHIN).await?;
-        let began = Instant::now();
+        let mut began = Instant::now();
+        let forwarded_by = began + FAR_WITHIN;
+        let direct = async {
+            let found = self.directory.look_up(address, Instant::now() + LOOKUP_WITHIN).await?;
+            began = Instant::now();
+            self.directory.open_at(address, &found, expected, began + FAR_WITHIN).await
+        };
+        let connection = self.directory.or_forwarded(direct, address, expected, forwarded_by).await?;
         let until = began + FAR_WITHIN;
-        let connection = self.directory.open_at(address, &found, expected, until).await?;
         // Connecting took two round trips, and the request takes one.
         let until = until.min(Instant::now() + STATUS_WITHIN.max(began.elapsed() * 2));
         let node = connection.node();
         let asked_ms = wall_clock_ms();
         match connection.ask(until, |_| CallBody::Status).await {
             Ok(ReplyBody::Status(status)) if status.node == node => {
-                self.directory.clocks.learn(&status);
+                self.directory.learn_status(&status);
                 let clock = status.clock_ms.map(|reported_ms| ClockLead::new(reported_ms, asked_ms, wall_clock_ms()));
                 Ok((status, clock))
             }

@@ -5,6 +5,7 @@
 //! - `CallBody::row` in `calls.rs`: name, first version, right, audit line, weight and handler of each call.
 //! - [`client::common_version`]: the version of the protocol that a connection uses.
 //! - `connect`, `socket`: connections with and without TLS. [`access`]: who connects, and what they may do.
+//! - `forward`: a connection that one node forwards to another.
 //!
 //! [`crate::paxos::Message`] has the messages between nodes. `docs/internals/wire` describes every byte, and
 //! `tests/wire_golden` checks that page.
@@ -18,6 +19,7 @@ pub mod client;
 pub mod connect;
 mod envelope;
 mod failure;
+pub(crate) mod forward;
 pub mod frame;
 mod gaps;
 mod genesis;

@@ -55,6 +55,20 @@ pub enum ReadHalf {
     Secured(tokio::io::ReadHalf<TlsStream<TcpStream>>),
 }
 
+impl ReadHalf {
+    /// Joins the halves of a connection, and leaves its TLS session without a further byte. No data may be under way.
+    pub(crate) fn into_tcp(self, to: WriteHalf) -> io::Result<TcpStream> {
+        match (self, to) {
+            (Self::Plain(from), WriteHalf::Plain(to)) => from.reunite(to).map_err(io::Error::other),
+            (Self::Secured(from), WriteHalf::Secured(to)) => Ok(match from.unsplit(to.into_inner()) {
+                TlsStream::Client(stream) => stream.into_inner().0,
+                TlsStream::Server(stream) => stream.into_inner().0,
+            }),
+            _ => Err(io::Error::other("the halves belong to different connections")),
+        }
+    }
+}
+
 impl AsyncRead for ReadHalf {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {

@@ -34,6 +34,7 @@ mod disasters;
 mod feed;
 mod first_uses;
 mod followers;
+mod forwarded;
 mod growing;
 mod holds;
 #[cfg(feature = "http")]

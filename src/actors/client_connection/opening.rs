@@ -7,12 +7,13 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::caller::{Authentication, Caller};
+use super::forwarding::Forwarder;
 use super::questions::{Answerer, QuestionQueues};
-use super::socket::{CallReader, FrameWriter, HELLO_WITHIN};
+use super::socket::{CallReader, FrameWriter, HELLO_WITHIN, read_first_frame};
 use super::{ANSWERS_MAX, ClientConnection, QUESTION, WINDOW};
 use crate::actors::task::Task;
 use crate::wire::access::served::Whose;
-use crate::wire::socket::Socket;
+use crate::wire::socket::{Socket, WriteHalf};
 
 impl ClientConnection {
     pub(super) fn open_socket(&mut self, stream: TcpStream, ctx: &mut Context<Self>) {
@@ -42,9 +43,31 @@ impl ClientConnection {
         }));
     }
 
-    /// Starts the reader, the writer and the answerers of an open connection.
+    /// Reads the first frame of an open connection, which decides whether this node serves or forwards it.
     fn begin(&mut self, socket: Socket, ctx: &mut Context<Self>) {
-        let (from, to) = socket.into_split();
+        let (mut from, to) = socket.into_split();
+        let (status, places) = (self.service.ports.status.clone(), self.forwards.clone());
+        let (forwarder, pulse) = (Forwarder { caller: self.caller.clone(), status, places }, self.pulse.clone());
+        let begun = async move {
+            let first = read_first_frame(&mut from).await;
+            if let Ok(frame) = &first
+                && let Some(forwarding) = forwarder.connect(frame).await
+            {
+                if let Err(error) = forwarding.run(from, to, pulse).await {
+                    debug!(%error, "a forwarded connection has failed");
+                }
+                return None;
+            }
+            Some((CallReader::new(first, from, pulse), to))
+        };
+        ctx.spawn(begun.into_actor(self).map(|begun, actor, ctx| match begun {
+            Some((reader, to)) => actor.serve(reader, to, ctx),
+            None => actor.end(ctx),
+        }));
+    }
+
+    /// Starts the reader, the writer and the answerers.
+    fn serve(&mut self, reader: CallReader, to: WriteHalf, ctx: &mut Context<Self>) {
         let (replies, answers) = mpsc::channel(ANSWERS_MAX);
         let (writer, outcomes) = FrameWriter::new(to, answers, self.pulse.clone());
         self.writer = Some(Task::spawn(writer.run(ctx.address())));
@@ -58,6 +81,6 @@ impl ClientConnection {
         let ((recalls, of_recalls), (others, of_others)) = (answerer(), answerer());
         self.answerers = Some([of_recalls, of_others].map(|answerer| Task::spawn(answerer.run())));
         self.questions = Some(QuestionQueues { recalls, others });
-        self.listen(CallReader::new(from, self.pulse.clone()), ctx);
+        self.listen(reader, ctx);
     }
 }

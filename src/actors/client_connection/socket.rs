@@ -23,15 +23,22 @@ pub(super) const HELLO_WITHIN: Duration = Duration::from_secs(10);
 /// A call with its permit from the window, or the reason why none could be read.
 pub(super) type ReadResult = Result<(CallFrame, OwnedSemaphorePermit), FrameError>;
 
+/// Reads the first frame of a connection, and no byte beyond it.
+pub(super) async fn read_first_frame(from: &mut ReadHalf) -> Result<Vec<u8>, FrameError> {
+    read_frame(from, &FrameLimits { idle: HELLO_WITHIN, ..CALL_LIMITS }).await
+}
+
 /// Reads calls in order, as long as the window has room.
 pub(super) struct CallReader {
+    /// The result of [`read_first_frame`], until it is handled.
+    first: Option<Result<Vec<u8>, FrameError>>,
     from: BufReader<ReadHalf>,
     pulse: Rc<Pulse>,
 }
 
 impl CallReader {
-    pub(super) fn new(from: ReadHalf, pulse: Rc<Pulse>) -> Self {
-        Self { from: BufReader::with_capacity(READ_BYTES, from), pulse }
+    pub(super) fn new(first: Result<Vec<u8>, FrameError>, from: ReadHalf, pulse: Rc<Pulse>) -> Self {
+        Self { first: Some(first), from: BufReader::with_capacity(READ_BYTES, from), pulse }
     }
 
     /// Reads the next call.
@@ -41,8 +48,10 @@ impl CallReader {
     }
 
     async fn read(&mut self) -> ReadResult {
-        let idle = if self.pulse.greeted() { CALL_LIMITS.idle } else { HELLO_WITHIN };
-        let frame = read_frame(&mut self.from, &FrameLimits { idle, ..CALL_LIMITS }).await?;
+        let frame = match self.first.take() {
+            Some(first) => first?,
+            None => read_frame(&mut self.from, &CALL_LIMITS).await?,
+        };
         let call = CallFrame::from_bytes(&frame)?;
         self.pulse.record_activity();
         if let CallBody::Hello { version } = call.ask {

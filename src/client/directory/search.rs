@@ -118,7 +118,7 @@ impl Directory {
         };
         let soon = until.min(Instant::now() + self.connect_within);
         if let Ok(ReplyBody::Status(status)) = connection.ask(soon, |_| CallBody::Status).await {
-            self.clocks.learn(&status);
+            self.learn_status(&status);
             self.learn(connection.node(), status.homes);
         }
         Ok(connection)
