@@ -54,6 +54,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lacks {{ $value }} blocks"
           advice: The node is too slow, or its connections are bad.
+      - alert: PaxbankBackupStale
+        # For each client whose name in the access file begins with backup.
+        expr: max by (client) (paxbank_follower_height{client=~"backup.*"}) < scalar(max(paxbank_height offset 10m))
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The export of {{ $labels.client }} lacks blocks that are 10 minutes old"
+          advice: Read the log of paxbank export --follow. After an upgrade of the bank, it needs the new program, too.
       - alert: PaxbankPaymentsSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(paxbank_payment_seconds_bucket{wait="local"}[5m]))) > 1
         for: 10m

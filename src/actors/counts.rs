@@ -1,13 +1,15 @@
 //! Counters of payments and Paxos rounds, for monitoring. A node counts nothing until its actors receive [`CountWith`].
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use actix::Message as ActixMessage;
 use tokio::time::Instant;
 
 use crate::ledger::{Answer, Answers, Cause, Reason, Wait};
+use crate::types::Height;
 
 /// The outcomes of payments, in the order of the numbers in [`Counts::payments`].
 pub const ENDS: [&str; 7] =
@@ -24,6 +26,8 @@ pub struct Counts {
     rounds: AtomicU64,
     ballots_lost: AtomicU64,
     paid_twice: AtomicU64,
+    /// The last block that each follower of the chain has, by its name in the access file.
+    followers: Mutex<BTreeMap<String, Height>>,
 }
 
 /// A histogram of the time from a client's call to the final answer for each of its payments.
@@ -108,6 +112,17 @@ impl Counts {
 
     pub(super) fn add_paid_twice(&self, count: u64) {
         add(&self.paid_twice, count);
+    }
+
+    /// Records that a client has asked for all blocks after `height`.
+    pub(super) fn record_follower(&self, client: String, height: Height) {
+        self.followers.lock().unwrap_or_else(PoisonError::into_inner).insert(client, height);
+    }
+
+    /// Returns the height after which a client has last asked this node for all blocks, or 0.
+    #[cfg(feature = "http")]
+    pub(crate) fn follower_height(&self, client: &str) -> Height {
+        self.followers.lock().unwrap_or_else(PoisonError::into_inner).get(client).copied().unwrap_or_default()
     }
 
     /// Returns the number of settled payments whose reference another site had used for the same account (S11).

@@ -103,8 +103,8 @@ pub(super) async fn check(
 ) -> Result<ServiceResponse<impl MessageBody>, Error> {
     let guard = request.app_data::<web::Data<Guard>>().expect("the server has it");
     let mut audited = None;
-    // Monitors request these two by any address, and get only one word.
-    if !matches!(request.path(), "/livez" | "/readyz") {
+    // Monitors request these by any address, and get only one word.
+    if !matches!(request.path(), "/livez" | "/readyz" | "/readyz/caught-up") {
         audited = guard.access.is_some().then(|| AuditedRequest::of(&request));
         if let Err(problem) = guard.check(request.path(), request.headers().get(HOST), request.headers().get(ORIGIN)) {
             audited.iter_mut().for_each(|audited| audited.status = Some(problem.status_code()));

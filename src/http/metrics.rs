@@ -1,10 +1,9 @@
-//! Requests of monitors: liveness, readiness, and metrics for Prometheus.
+//! The metrics of a node for Prometheus.
 
 use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use actix_web::http::StatusCode;
 use actix_web::http::header::ContentType;
 use actix_web::{HttpResponse, get, web};
 use futures_util::future::join3;
@@ -23,49 +22,8 @@ use crate::actors::counts::{ENDS, LATENCIES_MS};
 use crate::ledger::DebtsPage;
 use crate::node::monitor::{Hindrance, Monitor};
 use crate::store::room::free_bytes;
+use crate::wire::access::Access;
 use crate::wire::client::{State, Status};
-
-/// Checks that the process responds.
-#[utoipa::path(
-    tag = "monitoring",
-    responses(
-        (status = 200, description = "The process responds.", body = String),
-        (status = 503, description = "The process is stopping.", body = String),
-    )
-)]
-#[get("/livez")]
-pub(super) async fn get_livez(server_state: web::Data<ServerState>) -> HttpResponse {
-    // A restart does not help a node that has stopped for good: its status has the reason.
-    match (server_state.metrics.monitor)().status().await {
-        Ok(_) => word(StatusCode::OK, "alive"),
-        Err(_) => word(StatusCode::SERVICE_UNAVAILABLE, "stopping"),
-    }
-}
-
-/// Checks that the node serves all of its customers.
-#[utoipa::path(
-    tag = "monitoring",
-    responses(
-        (status = 200, description = "The node is ready.", body = String),
-        (status = 503, description = "The node is not ready. The body is its state, `cannot_write` or `drained`.", body = String),
-    )
-)]
-#[get("/readyz")]
-pub(super) async fn get_readyz(server_state: web::Data<ServerState>) -> HttpResponse {
-    let monitor = (server_state.metrics.monitor)();
-    match monitor.status().await {
-        Ok(Status { state: State::Ready, .. }) => match monitor.hindrance().await {
-            None => word(StatusCode::OK, State::Ready.name()),
-            Some(hindrance) => word(StatusCode::SERVICE_UNAVAILABLE, hindrance.name()),
-        },
-        Ok(Status { state, .. }) => word(StatusCode::SERVICE_UNAVAILABLE, state.name()),
-        Err(_) => word(StatusCode::SERVICE_UNAVAILABLE, "stopping"),
-    }
-}
-
-fn word(status: StatusCode, word: &str) -> HttpResponse {
-    HttpResponse::build(status).content_type(ContentType::plaintext()).body(format!("{word}\n"))
-}
 
 /// Returns the metrics of the node for Prometheus.
 #[utoipa::path(
@@ -108,14 +66,15 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Reads the metrics of a node, and caches them.
 pub(super) struct Metrics {
-    monitor: Watched,
+    pub(super) monitor: Watched,
     disks: Vec<PathBuf>,
+    access: Option<Access>,
     last: Mutex<Option<(Instant, String)>>,
 }
 
 impl Metrics {
-    pub(super) fn new(monitor: Watched, disks: Vec<PathBuf>) -> Self {
-        Self { monitor, disks, last: Mutex::default() }
+    pub(super) fn new(monitor: Watched, disks: Vec<PathBuf>, access: Option<Access>) -> Self {
+        Self { monitor, disks, access, last: Mutex::default() }
     }
 
     async fn read(&self) -> Result<String, fmt::Error> {
@@ -124,11 +83,19 @@ impl Metrics {
             return Ok(numbers.clone());
         }
         let mut registry = Registry::with_prefix("paxbank");
-        registry.register_collector(Box::new(Numbers::read(&(self.monitor)(), &self.disks).await));
+        registry
+            .register_collector(Box::new(Numbers::read(&(self.monitor)(), &self.disks, self.chain_readers()).await));
         let mut numbers = String::new();
         text::encode(&mut numbers, &registry)?;
         *last = Some((Instant::now(), numbers.clone()));
         Ok(numbers)
+    }
+
+    /// Returns the clients that the access file allows to read the chain.
+    fn chain_readers(&self) -> Vec<String> {
+        let Some(credentials) = self.access.as_ref().map(Access::now) else { return Vec::new() };
+        let clients = credentials.rights().into_iter().flat_map(|rights| &rights.clients);
+        clients.filter(|(_, grants)| grants.may_read_all()).map(|(name, _)| name.to_string()).collect()
     }
 }
 
@@ -140,6 +107,7 @@ struct Numbers {
     unsettled: Option<u128>,
     floats: Vec<DebtsPage>,
     places: Option<(usize, usize)>,
+    chain_readers: Vec<String>,
     /// Free bytes, by directory.
     disks: Vec<(String, u64)>,
     memory: Option<u64>,
@@ -147,7 +115,7 @@ struct Numbers {
 }
 
 impl Numbers {
-    async fn read(monitor: &Monitor, disks: &[PathBuf]) -> Self {
+    async fn read(monitor: &Monitor, disks: &[PathBuf], chain_readers: Vec<String>) -> Self {
         let free = |disk: &PathBuf| Some((disk.display().to_string(), free_bytes(disk)?));
         let (status, unsettled, floats) = join3(
             timeout(STORE_TIMEOUT, monitor.whole_status()),
@@ -165,6 +133,7 @@ impl Numbers {
             unsettled: unsettled.ok().flatten(),
             floats: floats.ok().flatten().unwrap_or_default(),
             places: monitor.places().await,
+            chain_readers,
             disks: disks.iter().filter_map(free).collect(),
             memory: memory_bytes(),
             files: open_files(),
@@ -207,6 +176,7 @@ impl Collector for Numbers {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         self.payments(&mut encoder)?;
         self.bank(&mut encoder)?;
+        self.followers(&mut encoder)?;
         self.totals(&mut encoder)?;
         self.floats(&mut encoder)?;
         self.machine(&mut encoder)
@@ -271,6 +241,17 @@ impl Numbers {
         let ends = status.access.as_ref().and_then(|access| access.ends_s);
         let help = "Expiry time of this node's certificate, in seconds since 1970";
         gauge(encoder, "certificate_end_seconds", help, ends.map(to_f64))
+    }
+
+    /// Encodes 0 for a client that has not asked this node, so that a backup that never runs is noticed, too.
+    fn followers(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "The last block that a client had when it asked this node for all later ones";
+        let mut heights = encoder.encode_descriptor("follower_height", help, None, MetricType::Gauge)?;
+        for client in &self.chain_readers {
+            let height = self.monitor.counts().follower_height(client);
+            heights.encode_family(&[("client", label_value(client))])?.encode_gauge(&to_f64(height.0))?;
+        }
+        Ok(())
     }
 
     fn totals(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {

@@ -30,6 +30,7 @@ mod openapi;
 mod page;
 mod payments;
 mod place;
+mod probes;
 mod queries;
 mod report;
 mod tables;
@@ -103,7 +104,8 @@ impl Http {
                 access.clone(),
             ),
             streams: events::Streams::new(monitor.clone()),
-            metrics: metrics::Metrics::new(monitor, disks),
+            metrics: metrics::Metrics::new(monitor, disks, access.clone()),
+            catching_up: probes::CatchingUp::default(),
             tour: tour::Tour::default(),
             now: now::Now::default(),
         });
@@ -170,6 +172,7 @@ struct ServerState {
     clients: Arc<Clients>,
     streams: events::Streams,
     metrics: metrics::Metrics,
+    catching_up: probes::CatchingUp,
     tour: tour::Tour,
     now: now::Now,
 }
@@ -178,8 +181,9 @@ struct ServerState {
 fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
     config
         .service(openapi::get_document)
-        .service(metrics::get_livez)
-        .service(metrics::get_readyz)
+        .service(probes::get_livez)
+        .service(probes::get_readyz)
+        .service(probes::get_caught_up)
         .service(metrics::get_metrics)
         .service(
             utoipa_actix_web::scope("/v1")

@@ -2,12 +2,14 @@
 
 use std::process::Stdio;
 
+use paxos_banking::ledger::Wait;
 use serde_json::json;
 use tokio::time::Instant;
 
 use crate::bank::{Bank, NAMES, Stores};
 use crate::http::{Http, bank, transfer};
 use crate::process::PATIENCE;
+use crate::proxy::Way;
 
 impl Http {
     /// Waits until a load balancer and Prometheus both see the node in this state. Returns all metrics.
@@ -69,6 +71,28 @@ async fn a_node_that_was_drained_and_not_stopped_is_not_ready_and_says_why() {
     let arguments = [bank.arguments("A"), ["--http-listen", "127.0.0.1:0"].map(str::to_owned).to_vec()].concat();
     bank.run_with("A", &arguments).await;
     Http::of(&bank, "A").await.until_state("ready").await;
+}
+
+#[tokio::test]
+async fn a_restarted_node_has_caught_up_only_with_a_majority_and_stays_so_without_one() {
+    let mut bank = bank(100, &[]).await;
+    bank.kill("A").await;
+    bank.approved(&bank.client(), "B", "C", 1, Wait::Settled).await;
+    bank.set_around("A", Way::Cut);
+    let arguments = [bank.arguments("A"), ["--http-listen", "127.0.0.1:0"].map(str::to_owned).to_vec()].concat();
+    bank.run_with("A", &arguments).await;
+    let http = Http::of(&bank, "A").await;
+    http.until_state("ready").await;
+    assert_eq!(http.get("/readyz/caught-up").await, (503, json!("catching_up\n")));
+
+    bank.set_around("A", Way::Open);
+    let began = Instant::now();
+    while http.get("/readyz/caught-up").await.0 != 200 {
+        assert!(began.elapsed() < PATIENCE);
+    }
+    bank.set_around("A", Way::Cut);
+    assert!(bank.until("A", |status| status.peers_up.is_empty()).await.height.0 > 0);
+    assert_eq!(http.get("/readyz/caught-up").await, (200, json!("ready\n")));
 }
 
 #[tokio::test]

@@ -111,6 +111,7 @@ const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /openapi.json", Nothing, "/openapi.json", ""),
     ("get /livez", Nothing, "/livez", ""),
     ("get /readyz", Nothing, "/readyz", ""),
+    ("get /readyz/caught-up", Nothing, "/readyz/caught-up", ""),
     ("get /metrics", Nothing, "/metrics", ""),
     ("post /v1/transfers", Debit, "/v1/transfers", r#"{"from": "A", "to": "B", "amount": 1}"#),
     ("post /v1/batches", Debit, "/v1/batches", r#"{"transfers": [{"from": "A", "to": "B", "amount": 1}]}"#),

@@ -17,6 +17,7 @@ use super::units::KnownUnits;
 use super::{ClientConnection, OpenCall, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
 use crate::ledger::Wait;
+use crate::types::Height;
 use crate::wire::FrameError;
 use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
@@ -123,6 +124,7 @@ impl ClientConnection {
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
     fn queue(&mut self, tag: u64, ask: CallBody, known_units: KnownUnits, room: OwnedSemaphorePermit) -> bool {
         self.pulse.set_greeted();
+        self.count_follower(&ask);
         if let Some(audit) = self.audit.take() {
             audit.write_line(None);
         }
@@ -171,6 +173,15 @@ impl ClientConnection {
     fn count_payments(&mut self, slot: u32, wait: Wait) {
         if let (Some(counts), Some(call)) = (&self.counts, self.calls.get_mut(&slot)) {
             call.counted = Some(Counted::new(counts.clone(), wait));
+        }
+    }
+
+    /// Adds the progress of a follower to the metrics. It asks for the next blocks when it has stored the earlier ones.
+    fn count_follower(&self, ask: &CallBody) {
+        if let CallBody::Chain { from, to: Height(u64::MAX) } = ask
+            && let (Some(counts), Some(client)) = (&self.counts, self.caller.name())
+        {
+            counts.record_follower(client, Height(from.0.saturating_sub(1)));
         }
     }
 

@@ -20,7 +20,8 @@ The format level defines what blocks may hold. A bank raises it by itself, up to
 Run this command when all nodes have a newer program, to use what is new. docs/upgrading.md lists the levels.
 
 There is no way back. All nodes must read the new level, and no older version opens their stores afterwards. Older
-clients still pay and read balances; to read the chain they need the new version too.
+clients still pay and read balances; to read the chain they need the new version too. So update the machines of backups,
+webhooks and feeds first: an older export --follow or follow ends when the level rises.
 
 Exit status: 0 the level is in force, or already was; 2 wrong use, or a node runs too old a version; 3 not in time, or
 a node could not be reached: run it again, which is safe; 130 interrupted.";
