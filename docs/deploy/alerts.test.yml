@@ -1,5 +1,5 @@
 # Situations, and which alerts they raise: promtool test rules docs/deploy/alerts.test.yml
-rule_files: [alerts.yml]
+rule_files: [alerts.yml, kubernetes/alerts.yml]
 evaluation_interval: 1m
 tests:
   - interval: 1m
@@ -117,3 +117,32 @@ tests:
             exp_annotations:
               summary: The certificate of b ends in 23h 55m 0s
               advice: paxbank certs renew makes a new one.
+  - interval: 1m
+    input_series:
+      - series: 'up{job="paxbank", instance="paxbank-0"}'
+        values: "1x30"
+      # One pod is gone, and paxbank-2 has never been scheduled.
+      - series: 'up{job="paxbank", instance="paxbank-1"}'
+        values: "1x10 stale"
+      - series: 'paxbank_height{instance="paxbank-0"}'
+        values: "0+5x30"
+      # This backup reads from another node for a while. The second one has ended.
+      - series: 'paxbank_follower_height{client="backup", instance="paxbank-0"}'
+        values: "0x10 55+5x19"
+      - series: 'paxbank_follower_height{client="backup", instance="paxbank-1"}'
+        values: "0+5x10 stale"
+      - series: 'paxbank_follower_height{client="backup-2", instance="paxbank-0"}'
+        values: "0 5 10x28"
+      - series: 'paxbank_follower_height{client="admin", instance="paxbank-0"}'
+        values: "0x30"
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (alertname, instance, client) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankPodMissing", instance="paxbank-2"}', value: 1 }
+      - eval_time: 25m
+        expr: count by (alertname, instance, client) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankPodMissing", instance="paxbank-1"}', value: 1 }
+          - { labels: '{alertname="PaxbankPodMissing", instance="paxbank-2"}', value: 1 }
+          - { labels: '{alertname="PaxbankBackupStale", client="backup-2"}', value: 1 }

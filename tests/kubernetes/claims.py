@@ -5,11 +5,13 @@ import os
 import shutil
 import subprocess
 import time
+import urllib.parse
 import urllib.request
 from pathlib import Path
 
 import yaml
 from cluster import Cluster, run, selects
+from outside import Outside
 
 MANIFESTS = Path("docs/deploy/kubernetes")
 
@@ -42,7 +44,8 @@ def render():
     run("bash", "-c", OFFLINE + certificates)
     token = json.loads(run("paxbank", "certs", "token", "--output", "json"))
     Path("keys/access.toml").write_text(
-        f'[client.admin]\nread = ["*@*"]\nopen = ["*@*"]\ndebit = ["*@*"]\n\n[client.monitor]\ntokens = ["{token["fingerprint"]}"]\n')
+        '[client.admin]\nread = ["*@*"]\nopen = ["*@*"]\ndebit = ["*@*"]\nmay = ["settle", "members"]\n'
+        f'[client.backup]\nread = ["*@*"]\n[client.monitor]\ntokens = ["{token["fingerprint"]}"]\n')
     return [one for one in yaml.safe_load_all(run("bash", "-c", OFFLINE + "\n".join(others))) if one], token["token"]
 
 
@@ -52,7 +55,13 @@ def check_objects(cluster):
     (budget,) = cluster.all("PodDisruptionBudget")
     (spread,) = spec["template"]["spec"]["topologySpreadConstraints"]
     assert (budget["spec"]["maxUnavailable"], spread["topologyKey"]) == (1, "topology.kubernetes.io/zone")
-    for selector in [spec["selector"], budget["spec"]["selector"], spread["labelSelector"]]:
+    (apart,) = spec["template"]["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert apart["topologyKey"] == "kubernetes.io/hostname"
+    for one in cluster.all("StatefulSet"):
+        (container,) = one["spec"]["template"]["spec"]["containers"]
+        assert container["image"].endswith(":" + run("paxbank", "--version").split()[1]), container["image"]
+        assert container["resources"]["limits"]["memory"]
+    for selector in [spec["selector"], budget["spec"]["selector"], spread["labelSelector"], apart["labelSelector"]]:
         assert selects(selector["matchLabels"], cluster.labels), selector
     ports = {port["name"] for port in spec["template"]["spec"]["containers"][0]["ports"]}
     for service in cluster.all("Service"):
@@ -67,6 +76,54 @@ def paxbank(pod, command):
     return json.loads(run("paxbank", *command.split(), "--deadline", "60s", "--output", "json", env=os.environ | variables))
 
 
+def check_keys(pod, own):
+    keys = [file.read_bytes() for file in (pod.root / "etc/paxbank").rglob("*.pem")]
+    assert set(keys) == {Path(f"keys/{own}.pem").read_bytes()}, f"{pod.name} has other keys than its own"
+
+
+def check_one_port(cluster, outside):
+    """Runs commands on a machine that reaches one pod through a forwarded port, or any pod through a load balancer."""
+    forwarded = outside.forward(8001, lambda: [cluster.pods["paxbank-0"]])
+    balanced = outside.expose(cluster, "paxbank-outside") + ":8001"
+    # With the cluster's names, the machine finds the addresses of the pods, and its packets to them are dropped.
+    for nodes, hosts in [(forwarded, ""), (balanced, ""), (forwarded, cluster.hosts.read_text())]:
+        outside.hosts.write_text(hosts)
+        status = outside.paxbank(nodes, "status")
+        assert [node["state"] for node in status["nodes"].values()] == ["ready"] * 3, status
+        outside.paxbank(nodes, "transfer ann@paxbank-2 treasury@paxbank-0 1.00 --wait settled")
+    outside.hosts.write_text("")
+    for command in ["doctor", "verify", "members", "statement ann@paxbank-2", "log paxbank-1", "export outside.jsonl"]:
+        outside.paxbank(forwarded, command)
+    assert outside.paxbank(forwarded, "balance ann@paxbank-2")["total"] == 2700
+    print("kubernetes: commands work through one port", flush=True)
+    return forwarded
+
+
+def check_lost_volume(cluster, outside, nodes):
+    assert cluster.pods["paxbank-2"].stop() == 0
+    shutil.rmtree("store-paxbank-2")
+    pod = cluster.start(2)
+    until("a pod with an empty volume waits", lambda: pod.probe("readiness") == (503, "stopped"))
+    outside.paxbank(nodes, "members replace paxbank-2 --yes --deadline 60s")
+    until("it is ready when its store is replaced", lambda: pod.probe("readiness")[0] == 200)
+
+
+def check_shop(cluster, outside, nodes):
+    """Adds a node outside the cluster, to which the pods have no route."""
+    outside.paxbank(nodes, "members voters paxbank-0 paxbank-1 paxbank-2 --deadline 60s")
+    names = {pod: f"{pod}.paxbank-nodes.paxbank.svc" for pod in ["paxbank-0", "paxbank-1", "paxbank-2"]}
+    outside.hosts.write_text("".join(f"{outside.expose(cluster, pod)} {name}\n" for pod, name in names.items()))
+    run("paxbank", "certs", "new", "keys", "shop1=127.0.0.1")
+    peers = " ".join(f"--peer {pod}={name}:7001" for pod, name in names.items())
+    shop = outside.start("shop1", f"node --id shop1 --founders {','.join(names)} {peers} --genesis {MANIFESTS}/genesis.toml "
+                         "--peer-listen 127.0.0.1:7001 --client-listen 127.0.0.1:8001 --identity keys/shop1.pem --access keys/access.toml")
+    outside.paxbank(nodes, "members add shop1 --deadline 60s")
+    outside.paxbank("127.0.0.1:8001", "transfer ann@paxbank-2 treasury@paxbank-0 1.00 --at shop1 --wait settled --deadline 60s")
+    shop.terminate()
+    assert shop.wait(30) == 0
+    print("kubernetes: a shop has joined from outside", flush=True)
+
+
 def check_monitoring(cluster, token):
     """Runs Prometheus with the job of prometheus.yml. A list of all ports of all pods replaces its discovery."""
     settings = yaml.safe_load((MANIFESTS / "prometheus.yml").read_text())
@@ -78,6 +135,7 @@ def check_monitoring(cluster, token):
     job["static_configs"] = [
         {"targets": [f"{pod.ip}:{port}"], "labels": labels | {f"{meta}name": pod.name, f"{meta}container_port_name": name}}
         for pod in cluster.pods.values() for name, port in pod.ports.items()]
+    settings["rule_files"] = [str(MANIFESTS / file) for file in settings["rule_files"]]
     Path("prometheus.yml").write_text(yaml.safe_dump(settings))
     Path("token").write_text(token)
     shutil.copy("keys/bank.pem", ".")
@@ -85,7 +143,7 @@ def check_monitoring(cluster, token):
     def instances(query):
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         try:
-            with direct.open(f"http://127.0.0.1:9090/api/v1/query?query={query}") as response:
+            with direct.open(f"http://127.0.0.1:9090/api/v1/query?query={urllib.parse.quote(query)}") as response:
                 return sorted(one["metric"]["instance"] for one in json.load(response)["data"]["result"])
         except OSError:
             return []
@@ -93,7 +151,13 @@ def check_monitoring(cluster, token):
     with open("prometheus.log", "w") as log:
         words = ["--config.file=prometheus.yml", "--storage.tsdb.path=series", "--web.listen-address=127.0.0.1:9090"]
         prometheus = subprocess.Popen(["prometheus", *words], stderr=log)
-    until("Prometheus has the metrics of each pod", lambda: instances("paxbank_height") == instances("up") == sorted(cluster.pods))
+    nodes = ["paxbank-0", "paxbank-1", "paxbank-2"]
+    until("Prometheus has the metrics of each pod", lambda: instances("paxbank_height") == instances("up") == nodes)
+    backup = 'paxbank_follower_height{client="backup"}'
+    assert instances(f"{backup} == 0") == nodes
+    check_keys(cluster.start(0, "paxbank-backup"), "backup")
+    until("it sees that the backup has all blocks", lambda: instances(f"{backup} == scalar(max(paxbank_height))"))
+    assert json.loads(run("paxbank", "import", "history-paxbank-backup-0/bank.jsonl", "--output", "json"))["total"] == 100_000_000
     prometheus.kill()
 
     pod, bearer = cluster.pods["paxbank-0"], {"Authorization": f"Bearer {token}"}
@@ -125,6 +189,12 @@ def main():
     paxbank(pods[0], "transfer ann@paxbank-2 treasury@paxbank-0 20.00 --wait settled")
     assert paxbank(pods[2], "balance ann@paxbank-2")["total"] == 3000
 
+    for pod in pods:
+        check_keys(pod, pod.name)
+    outside = Outside(MANIFESTS / "outside.yaml")
+    forwarded = check_one_port(cluster, outside)
+    check_lost_volume(cluster, outside, forwarded)
+    check_shop(cluster, outside, forwarded)
     check_monitoring(cluster, token)
     print("kubernetes: all passed")
 

@@ -19,12 +19,13 @@ def selects(selector, labels):
 
 
 class Cluster:
-    """Rendered objects, and a network for the pods of their StatefulSet."""
+    """Rendered objects, and a network for the pods of their StatefulSets."""
 
     def __init__(self, objects):
         self.objects = objects
-        (self.set,) = self.all("StatefulSet")
-        self.namespace = self.set["metadata"]["namespace"]
+        (namespace,) = self.all("Namespace")
+        self.namespace = namespace["metadata"]["name"]
+        self.set = self.named("StatefulSet", "paxbank")
         self.labels = self.set["spec"]["template"]["metadata"]["labels"]
         self.pods = {}
         self.addresses_used = 1
@@ -44,42 +45,51 @@ class Cluster:
         assert found["metadata"]["namespace"] == self.namespace, found["metadata"]
         return found
 
-    def start(self, number):
-        """Starts a pod at an address that no pod had before. Its claimed volumes outlive it."""
+    def start(self, number, owner="paxbank"):
+        """Starts a pod of a StatefulSet at an address that no pod had before. Its claimed volumes outlive it."""
         self.addresses_used += 1
-        name = f"{self.set['metadata']['name']}-{number}"
-        self.pods[name] = Pod(self, name, self.addresses_used)
+        pod = Pod(self, self.named("StatefulSet", owner), f"{owner}-{number}", self.addresses_used)
+        self.pods[pod.name] = pod
         self.publish()
-        return self.pods[name]
+        return pod
+
+    def selected(self, service):
+        return [pod for pod in self.pods.values() if selects(service["spec"]["selector"], pod.labels)]
 
     def publish(self):
         """Writes the names that the cluster's DNS gives to pods before they are ready."""
         lines = ["127.0.0.1 localhost"]
         name = self.set["spec"]["serviceName"]
-        service = self.named("Service", name)["spec"]
-        if service["clusterIP"] == "None" and service.get("publishNotReadyAddresses") and selects(service["selector"], self.labels):
-            lines += [f"{pod.ip} {pod.name}.{name} {pod.name}.{name}.{self.namespace}.svc" for pod in self.pods.values()]
+        service = self.named("Service", name)
+        if service["spec"]["clusterIP"] == "None" and service["spec"].get("publishNotReadyAddresses"):
+            lines += [f"{pod.ip} {pod.name}.{name} {pod.name}.{name}.{self.namespace}.svc" for pod in self.selected(service)]
+        lines += [f"{pod.ip} paxbank.{self.namespace}.svc" for pod in self.selected(self.named("Service", "paxbank"))]
         self.hosts.write_text("\n".join(lines) + "\n")
 
 
 class Pod:
     """The only container of a pod, in an image that has nothing but the program and the system's libraries."""
 
-    def __init__(self, cluster, name, number):
-        self.cluster, self.name, self.ip = cluster, name, f"10.7.0.{number}"
-        self.spec = cluster.set["spec"]["template"]["spec"]
+    def __init__(self, cluster, owner, name, number):
+        self.cluster, self.owner, self.name, self.ip = cluster, owner, name, f"10.7.0.{number}"
+        self.spec = owner["spec"]["template"]["spec"]
+        self.labels = owner["spec"]["template"]["metadata"]["labels"] | {"statefulset.kubernetes.io/pod-name": name}
         (self.container,) = self.spec["containers"]
-        self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
+        self.ports = {port["name"]: port["containerPort"] for port in self.container.get("ports", [])}
         network = self.connect(number)
-        root = self.mount(Path(f"root-{number}").absolute())
         fields = {"metadata.name": name, "metadata.namespace": cluster.namespace}
         variables = {one["name"]: one.get("value") or fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in self.container["env"]}
-        arguments = [re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], word) for word in self.container["args"]]
+        self.variables = variables
+        self.root = root = self.mount(Path(f"root-{number}").absolute())
+        arguments = [self.expand(word) for word in self.container["args"]]
         user = self.spec["securityContext"]
         enter = [shutil.which("nsenter"), f"--net=/run/netns/{network}", shutil.which("chroot"),
                  f"--userspec={user['runAsUser']}:{user['runAsGroup']}", f"--groups={user['fsGroup']}", root]
         with open(f"{name}.log", "a") as log:
             self.process = subprocess.Popen([*enter, "/paxbank", *arguments], env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def expand(self, text):
+        return re.sub(r"\$\((\w+)\)", lambda found: self.variables[found[1]], text)
 
     def connect(self, number):
         network = f"pod{number}"
@@ -92,7 +102,8 @@ class Pod:
     def mount(self, root):
         sources = {"/paxbank": Path(shutil.which("paxbank")), "/etc/hosts": self.cluster.hosts, "/proc": Path("/proc")}
         sources |= {path: Path(path) for path in ["/lib", "/lib64", "/usr", "/dev/null", "/dev/urandom"] if Path(path).exists()}
-        sources |= {one["mountPath"]: self.volume(one["name"]) for one in self.container["volumeMounts"]}
+        for one in self.container["volumeMounts"]:
+            sources[one["mountPath"]] = self.volume(one["name"]) / self.expand(one.get("subPathExpr", ""))
         root.mkdir()
         # The root belongs to root, so the pod's user can write only to its volumes.
         run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", root)
@@ -107,13 +118,15 @@ class Pod:
         directory = Path(f"{name}-{self.name}")
         directory.mkdir(exist_ok=True)
         group = self.spec["securityContext"]["fsGroup"]
-        if name in [claim["metadata"]["name"] for claim in self.cluster.set["spec"]["volumeClaimTemplates"]]:
+        if name in [claim["metadata"]["name"] for claim in self.owner["spec"]["volumeClaimTemplates"]]:
             os.chown(directory, 0, group)
             directory.chmod(0o2775)
             return directory
         (volume,) = [one for one in self.spec["volumes"] if one["name"] == name]
         if source := volume.get("secret"):
             files = {key: base64.b64decode(text) for key, text in self.cluster.named("Secret", source["secretName"])["data"].items()}
+            if "items" in source:
+                files = {item["path"]: files[item["key"]] for item in source["items"]}
         else:
             source = volume["configMap"]
             files = {key: text.encode() for key, text in self.cluster.named("ConfigMap", source["name"])["data"].items()}

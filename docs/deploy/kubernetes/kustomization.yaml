@@ -1,12 +1,13 @@
-# A bank of three nodes with TLS, one in each zone. No real cluster has run these files yet.
+# A bank of three nodes with TLS, each on its own machine, and a backup. No real cluster has run these files yet.
 #
 # Push the image of ../Containerfile to your registry, and name it under `images`. Then, from the project's root:
 #
-#   paxbank certs new keys --client admin paxbank-{0,1,2}=paxbank.paxbank.svc,localhost
+#   paxbank certs new keys --client admin --client backup paxbank-{0,1,2}=paxbank.paxbank.svc,localhost
 #   kubectl apply --kustomize docs/deploy/kubernetes
 #   kubectl create secret generic paxbank --namespace paxbank --from-file=keys/{access.toml,paxbank-{0,1,2}.pem}
+#   kubectl create secret generic paxbank-backup --namespace paxbank --from-file=keys/backup.pem
 #
-# The pods wait for that secret, and take up a changed one without a restart. Keep keys/authority.pem out of the cluster.
+# The pods wait for these secrets. Keep keys/authority.pem out of the cluster.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: paxbank
@@ -15,10 +16,12 @@ resources:
   - services.yaml
   - statefulset.yaml
   - disruption-budget.yaml
+  - backup.yaml
 configMapGenerator:
   - name: paxbank
     files: [node.toml, genesis.toml]
 images:
   - name: paxbank
     newName: registry.example.com/paxbank
-    newTag: latest
+    # Never a tag that moves, such as latest: any restart could then change the version.
+    newTag: 0.6.0

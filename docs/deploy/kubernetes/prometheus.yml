@@ -1,4 +1,5 @@
 # The job for a Prometheus in the cluster. It needs keys/bank.pem, and a token that the access file names.
+rule_files: [../alerts.yml, alerts.yml]
 scrape_configs:
   - job_name: paxbank
     kubernetes_sd_configs:

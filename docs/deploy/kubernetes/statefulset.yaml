@@ -8,6 +8,7 @@ spec:
   serviceName: paxbank-nodes
   # New nodes become ready only after all have met. Started in order, the first one would wait for ever.
   podManagementPolicy: Parallel
+  minReadySeconds: 10
   selector:
     matchLabels:
       app.kubernetes.io/name: paxbank
@@ -25,6 +26,14 @@ spec:
         fsGroup: 7001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      # A spread by zone replaces the scheduler's default spread by machine, and a cluster may have one zone.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: paxbank
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -40,7 +49,7 @@ spec:
             - node
             - --config=/etc/paxbank/settings/node.toml
             - --id=$(POD)
-            - --identity=/etc/paxbank/keys/$(POD).pem
+            - --identity=/etc/paxbank/identity.pem
             - --client-advertise=$(POD).paxbank-nodes.$(NAMESPACE).svc:8001
           env:
             - name: POD
@@ -62,12 +71,15 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # An update or a drain stops the next pod when this one is ready, so it must have caught up by then.
           readinessProbe:
-            httpGet: { scheme: HTTPS, port: https, path: /readyz }
+            httpGet: { scheme: HTTPS, port: https, path: /readyz/caught-up }
             periodSeconds: 5
             timeoutSeconds: 5
+          # Enough for a million accounts. See docs/performance.md.
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
+            requests: { cpu: 500m, memory: 1Gi }
+            limits: { memory: 2Gi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -75,10 +87,14 @@ spec:
           volumeMounts:
             - { name: store, mountPath: /var/lib/paxbank }
             - { name: settings, mountPath: /etc/paxbank/settings, readOnly: true }
-            - { name: keys, mountPath: /etc/paxbank/keys, readOnly: true }
+            - { name: access, mountPath: /etc/paxbank/keys, readOnly: true }
+            # Only this pod's key. A file that is mounted like this changes only with a restart.
+            - { name: keys, mountPath: /etc/paxbank/identity.pem, subPathExpr: $(POD).pem, readOnly: true }
       volumes:
         - name: settings
           configMap: { name: paxbank }
+        - name: access
+          secret: { secretName: paxbank, items: [{ key: access.toml, path: access.toml }] }
         - name: keys
           # 288 is 0440. A node rejects a key that everybody can read.
           secret: { secretName: paxbank, defaultMode: 288 }

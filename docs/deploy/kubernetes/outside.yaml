@@ -1,0 +1,52 @@
+# Addresses outside the cluster. Apply this file only if you need them:
+#   kubectl apply --namespace paxbank --filename docs/deploy/kubernetes/outside.yaml
+#
+# For programs, tills and people. A node forwards what is for another one, so one address is enough.
+apiVersion: v1
+kind: Service
+metadata:
+  name: paxbank-outside
+spec:
+  type: LoadBalancer
+  selector:
+    app.kubernetes.io/name: paxbank
+  ports:
+    - { name: clients, port: 8001, targetPort: clients }
+    - { name: https, port: 8080, targetPort: https }
+---
+# For shops with a node of their own, which needs a link to each pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: paxbank-0
+spec:
+  type: LoadBalancer
+  selector:
+    statefulset.kubernetes.io/pod-name: paxbank-0
+  ports:
+    - { name: peers, port: 7001, targetPort: peers }
+    - { name: clients, port: 8001, targetPort: clients }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: paxbank-1
+spec:
+  type: LoadBalancer
+  selector:
+    statefulset.kubernetes.io/pod-name: paxbank-1
+  ports:
+    - { name: peers, port: 7001, targetPort: peers }
+    - { name: clients, port: 8001, targetPort: clients }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: paxbank-2
+spec:
+  type: LoadBalancer
+  selector:
+    statefulset.kubernetes.io/pod-name: paxbank-2
+  ports:
+    - { name: peers, port: 7001, targetPort: peers }
+    - { name: clients, port: 8001, targetPort: clients }
