@@ -11,6 +11,7 @@ use deunicode::deunicode;
 pub(crate) use self::misread::{begins_with_month, is_error, is_formula, is_misread};
 pub(crate) use self::tables::time_in;
 use crate::types::Unit;
+use crate::types::currency::is_currency;
 
 /// The form of a table, named after the program that reads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -96,6 +97,8 @@ fn is_changed_by_spreadsheets(text: &str) -> bool {
         Some(first) if first.is_alphabetic() && has_digit => !is_in_latin || is_month(),
         // Digits outside ASCII, such as `１２`.
         Some(first) if first.is_numeric() && !first.is_ascii() => true,
+        // A time, a date or an amount without a blank, such as `9am`, `5May26` or `5kr`.
+        Some(first) if first.is_ascii_digit() && is_number_with_word(text, MONTHS) => true,
         // A number, a date or a truth value, such as `007`, `3/4` or `Wahr`.
         Some(first) if first.is_alphanumeric() => is_misread(text) || TRUTHS.split(' ').any(|truth| truth == plain),
         // `#DIV/0!` is an error value, but `#17` stays a text.
@@ -103,6 +106,16 @@ fn is_changed_by_spreadsheets(text: &str) -> bool {
         // Any other first character may begin a number or a formula: `(5)`, `$5`, `=1+1`.
         _ => has_digit || is_misread(text),
     }
+}
+
+/// Returns true if the only word among the digits of a text is a half of the day, a month or a currency.
+fn is_number_with_word(text: &str, months: &str) -> bool {
+    let word = text.trim_matches(|c: char| c.is_ascii_digit());
+    let plain = deunicode(word).to_lowercase();
+    let is_month = || plain.chars().all(char::is_alphabetic) && months.split(' ').any(|month| plain.starts_with(month));
+    // East Asian times and days have a sign after each number: `9時30分`.
+    let is_east_asian = word.contains(['時', '时', '點', '点', '시']);
+    matches!(plain.as_str(), "am" | "pm" | "a" | "p") || is_month() || is_currency(word) || is_east_asian
 }
 
 #[cfg(test)]
@@ -156,6 +169,12 @@ mod tests {
             "$5",
             ",5",
             "12%",
+            "9am",
+            "11PM",
+            "5May",
+            "1Okt2026",
+            "9時30分",
+            "5kr",
             "3/4",
             "2026-11-30",
             "１２",
@@ -169,9 +188,19 @@ mod tests {
         ] {
             assert_eq!(Dialect::Excel.text(changed), format!("\"\u{200a}{changed}\""));
         }
-        for kept in
-            ["R-1042", "INV#7", "#17", "bob@B", "1001@A", "01ARZ3NDEKTSV4RRFFQ69G5FAV", "rent", "Miete für Mai", "ไทย"]
-        {
+        for kept in [
+            "R-1042",
+            "INV#7",
+            "#17",
+            "bob@B",
+            "1001@A",
+            "01ARZ3NDEKTSV4RRFFQ69G5FAV",
+            "01MARXMBX7506K5J91W4GYF9VR",
+            "1st",
+            "rent",
+            "Miete für Mai",
+            "ไทย",
+        ] {
             assert_eq!(Dialect::Excel.text(kept), kept);
         }
         assert_eq!(Dialect::Excel.text("a, \"b\""), "\"a, \"\"b\"\"\"");
