@@ -57,7 +57,7 @@ struct Arguments {
     /// Format of the result on stdout: text for people, or exactly one JSON value.
     #[arg(long, global = true, value_enum, default_value_t = Output::Human)]
     output: Output,
-    /// The mark before decimals, for a unit with three or more: with point, 1.000 is one, and 1,000 a thousand.
+    /// The mark before decimals in amounts: with point, 1.000 is one, and 1,000 a thousand.
     #[arg(long, global = true, value_name = "point|comma")]
     decimal_mark: Option<DecimalMark>,
 }

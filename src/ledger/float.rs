@@ -6,7 +6,6 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::debts::Debt;
-use crate::types::number::DecimalMark;
 use crate::types::{AccountId, Amount, AmountError, Height, NameError, SumError, Unit, UnitTable};
 
 /// An account out of which its home advances money, and the most that one customer may owe it.
@@ -62,9 +61,7 @@ impl Float {
         match &self.limit {
             Limit::Parts(parts) => Ok(*parts),
             // Settings have a decimal point, whatever the language of the machine.
-            Limit::Written(text) => {
-                units.of(self.account).read_with(text, text.contains('.').then_some(DecimalMark::Point))
-            }
+            Limit::Written(text) => units.of(self.account).read_setting(text, text.contains('.')),
         }
     }
 }

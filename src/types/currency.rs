@@ -1,5 +1,7 @@
 //! Currencies of ISO 4217, and the signs that people write for them.
 
+use super::number::DecimalMark;
+
 /// The currencies without a smaller part, by ISO 4217.
 const WHOLE: &str = "BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF";
 
@@ -17,6 +19,11 @@ const THOUSANDTHS: &str = "BHD IQD JOD KWD LYD OMR TND";
 
 /// The units of account with four decimals, by ISO 4217.
 const TEN_THOUSANDTHS: &str = "CLF UYW";
+
+/// The currencies whose users write a comma before the decimals. Those of the euro write either mark.
+const WITH_COMMA: &str = "\
+    ALL AMD AOA ARS AZN BAM BGN BOB BRL BYN COP CRC CZK DKK DZD GEL HUF IDR KGS KZT MAD MDL MKD MZN NOK PLN RON RSD \
+    RUB SEK TRY UAH UYU UZS VES";
 
 /// Signs and short names, each with the currencies for which people write it. A point may follow each.
 const SIGNS: &[(&str, &str)] = &[
@@ -73,6 +80,15 @@ pub(super) fn decimals_of(code: &str) -> Option<u8> {
         () if lists(THOUSANDTHS, code) => Some(3),
         () if lists(TEN_THOUSANDTHS, code) => Some(4),
         () => None,
+    }
+}
+
+/// Returns the mark that people write before the decimals of a unit, unless both are common.
+pub(super) fn usual_mark(code: &str) -> Option<DecimalMark> {
+    match code {
+        "EUR" => None,
+        code if lists(WITH_COMMA, code) => Some(DecimalMark::Comma),
+        _ => Some(DecimalMark::Point),
     }
 }
 

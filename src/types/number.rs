@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::str::FromStr;
 use std::sync::OnceLock;
 
-/// Largest number of digits after the decimal mark. Those beyond the decimals of the unit must be zeros.
-pub(super) const DECIMAL_DIGITS_MAX: usize = 18;
+/// Smallest number of digits of an amount that may end with the error of a floating-point number. Programs print 15 to
+/// 17, of which the last may be zeros that they leave out.
+const FLOAT_DIGITS_MIN: usize = 13;
 
 /// Dashes that people write for the decimals of a whole amount: `12,-`.
 const DASHES: [char; 3] = ['-', '–', '—'];
@@ -47,8 +48,14 @@ impl DecimalMark {
     pub(crate) fn proven_by(amount: &str) -> Option<Self> {
         let amount = normalize(amount);
         let last = Self::last_in(number_in(&amount)).filter(|_| Self::doubtful_in(&amount).is_none())?;
-        let (_, decimals) = split_decimals(number_in(&amount), DECIMAL_DIGITS_MAX)?;
+        let (_, decimals) = split_decimals(number_in(&amount))?;
         Some(if decimals.is_empty() == (last == Self::Point) { Self::Comma } else { Self::Point })
+    }
+
+    /// Returns the mark that stands between thousands if this one stands before decimals.
+    #[cfg(feature = "cli")]
+    pub(crate) fn other(self) -> Self {
+        if self == Self::Point { Self::Comma } else { Self::Point }
     }
 
     fn last_in(number: &str) -> Option<Self> {
@@ -73,9 +80,19 @@ pub(super) fn number_in(amount: &str) -> &str {
     amount.trim_matches(|c: char| !c.is_ascii_digit())
 }
 
-/// Returns an amount with the usual characters for its digits and signs: `￥１，０００` is `¥1,000`, and `1 250,- kr` is
-/// `1 250,0 kr`.
+/// Returns an amount with the usual characters for its digits and signs: `￥１，０００` is `¥1,000`, `1 250,- kr` is
+/// `1 250,0 kr`, and `$.50` is `$0.50`.
 pub(super) fn normalize(text: &str) -> Cow<'_, str> {
+    let text = with_usual_signs(text);
+    let before = text.find(|c: char| c.is_ascii_digit()).and_then(|at| text[..at].strip_suffix(['.', ',']));
+    // The point of `Rs.500` ends an abbreviation.
+    match before.filter(|before| !before.ends_with(char::is_alphabetic)) {
+        Some(before) => format!("{before}0{}", &text[before.len()..]).into(),
+        None => text,
+    }
+}
+
+fn with_usual_signs(text: &str) -> Cow<'_, str> {
     if text.is_ascii() && !text.contains('-') {
         return text.into();
     }
@@ -92,7 +109,7 @@ pub(super) fn normalize(text: &str) -> Cow<'_, str> {
     let text: String = text.chars().filter_map(narrow).collect();
     let (number, rest) = text.split_at(text.rfind(|c: char| c.is_ascii_digit()).map_or(0, |at| at + 1));
     // Dashes in the place of the decimals stand for zeros. In Sweden they follow a colon.
-    let dashes = rest.strip_prefix([',', '.', ':']).filter(|dashes| dashes.starts_with(DASHES));
+    let dashes = rest.strip_prefix([',', '.', ':']).filter(|dashes| !number.is_empty() && dashes.starts_with(DASHES));
     match dashes {
         Some(dashes) => format!("{number}{}0{}", rest[..1].replace(':', ","), dashes.trim_start_matches(DASHES)).into(),
         None => text.into(),
@@ -100,17 +117,13 @@ pub(super) fn normalize(text: &str) -> Cow<'_, str> {
 }
 
 /// Splits a number into its digits before and after the decimal mark, without marks between thousands. Returns `None`
-/// if the text is no number, or could mean two.
-pub(super) fn split_decimals(number: &str, decimals_max: usize) -> Option<(String, &str)> {
+/// if the text is no number. The single mark in `1.000` counts as the decimal mark.
+pub(super) fn split_decimals(number: &str) -> Option<(String, &str)> {
     let is_between = |c: char| c.is_whitespace() || matches!(c, ',' | '.' | '\'' | '’');
     let mut between = number.chars().filter(|c| !c.is_ascii_digit());
     let (whole, decimals) = match number.rfind(['.', ',']) {
         // The decimal mark cannot also separate thousands.
-        Some(at)
-            if (1..=decimals_max).contains(&(number.len() - at - 1)) && !number[..at].contains(&number[at..=at]) =>
-        {
-            (&number[..at], &number[at + 1..])
-        }
+        Some(at) if !number[..at].contains(&number[at..=at]) => (&number[..at], &number[at + 1..]),
         _ => (number, ""),
     };
     let groups: Vec<&str> = whole.split(is_between).collect();
@@ -128,4 +141,20 @@ pub(super) fn split_decimals(number: &str, decimals_max: usize) -> Option<(Strin
             && marks.all(|c| Some(c) == first_mark);
     let is_number = between.all(is_between) && groups.iter().all(|group| are_digits(group));
     (is_number && are_thousands && (decimals.is_empty() || are_digits(decimals))).then(|| (groups.concat(), decimals))
+}
+
+/// Returns the smallest parts that the decimals of a number are in a unit with `width` decimals. Returns `None` if the
+/// number is more precise than the unit.
+///
+/// Further digits may be zeros, as in `25.0000`, or the error of a floating-point number, as in `12.339999999999996`.
+/// The result may then be a whole unit.
+pub(super) fn parts_in(whole: &str, decimals: &str, width: usize) -> Option<u64> {
+    let decimals = decimals.trim_end_matches('0');
+    let (kept, surplus) = decimals.split_at(decimals.len().min(width));
+    let parts: u64 = format!("0{kept:0<width$}").parse().ok()?;
+    match surplus.get(..4).filter(|_| whole.len() + decimals.len() >= FLOAT_DIGITS_MIN) {
+        Some("0000") => Some(parts),
+        Some("9999") => Some(parts + 1),
+        _ => surplus.is_empty().then_some(parts),
+    }
 }

@@ -1,15 +1,18 @@
 //! The unit of the bank's money, and amounts as people write them. Programs use whole numbers of the smallest part.
 
+mod reading;
+
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::amount::{Amount, AmountError};
-use super::currency::{decimals_of, has_sign, is_currency};
+pub use self::reading::SumError;
+use super::amount::Amount;
+use super::currency::decimals_of;
 use super::hash::Hasher;
 use super::names::AccountId;
-use super::number::{DECIMAL_DIGITS_MAX, DecimalMark, normalize, number_in, split_decimals};
+use super::number::DecimalMark;
 use super::unit_table::UnitTable;
 
 /// Longest name of a unit, in letters.
@@ -37,48 +40,6 @@ pub struct Unit {
 )]
 pub struct UnitError(String);
 
-/// Why a text is not an amount in a unit.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum SumError {
-    /// The text is not an amount in the smallest part.
-    #[error(transparent)]
-    Amount(#[from] AmountError),
-    /// The text could mean whole units or smallest parts.
-    #[error("{text:?} could mean {whole} or {parts}; write the one that you mean")]
-    Ambiguous {
-        /// The text.
-        text: String,
-        /// The amount if it means whole units.
-        whole: String,
-        /// The amount if it means smallest parts.
-        parts: String,
-    },
-    /// The point or comma in the text could stand between thousands, or before decimals.
-    #[error(
-        "{text:?} could mean {thousands} or {decimals}; write the one that you mean, or give --decimal-mark point or \
-         --decimal-mark comma"
-    )]
-    AmbiguousMark {
-        /// The text.
-        text: String,
-        /// The amount if the mark stands between thousands.
-        thousands: String,
-        /// The amount if the mark stands before decimals.
-        decimals: String,
-    },
-    /// The text is not an amount in this unit.
-    #[error("{text:?} is not a sum in {unit}; write a sum such as {example}")]
-    NoSum {
-        /// The text.
-        text: String,
-        /// The name of the unit.
-        unit: String,
-        /// A valid amount.
-        example: &'static str,
-    },
-}
-
 impl Unit {
     /// No unit: amounts are whole numbers of the smallest part.
     pub const NONE: Self = Self { name: [0; NAME_MAX], decimals: 0 };
@@ -96,18 +57,6 @@ impl Unit {
     /// Returns the own unit of the bank that this process works with, for texts about no account.
     pub(crate) fn spoken() -> Self {
         UnitTable::spoken(UnitTable::own)
-    }
-
-    /// Returns true if a text may be an amount in some unit.
-    pub(crate) fn may_read(text: &str) -> bool {
-        let text = normalize(text);
-        let number = number_in(&text);
-        let around = text.trim().replacen(number, "", 1);
-        let is_name = |name: &str| {
-            is_currency(name) || name.len() <= NAME_MAX && name.bytes().all(|byte| byte.is_ascii_alphabetic())
-        };
-        let fits = |(_, decimals): (_, &str)| decimals.trim_end_matches('0').len() <= usize::from(DECIMALS_MAX);
-        split_decimals(number, DECIMAL_DIGITS_MAX).is_some_and(fits) && is_name(around.trim())
     }
 
     /// Returns the name, or an empty text for [`Unit::NONE`].
@@ -196,105 +145,6 @@ impl Unit {
             true => decimals_of(self.name()).unwrap_or(USUAL_DECIMALS).min(self.decimals),
             false => self.decimals,
         }
-    }
-
-    /// Parses an amount as people write it: `12.50`, `12,5`, `1.250,00`, `50EUR`, `1 250,- kr`.
-    ///
-    /// # Errors
-    /// Returns an error with advice if the text is not an amount, or could mean two.
-    pub fn read(self, text: &str) -> Result<Amount, SumError> {
-        self.read_with(text, DecimalMark::spoken())
-    }
-
-    /// Like [`Unit::read`]. `mark` settles an amount such as `1.000` in a unit with more than two decimals.
-    pub(crate) fn read_with(self, text: &str, mark: Option<DecimalMark>) -> Result<Amount, SumError> {
-        let doubtful = self.is_extended().then(|| DecimalMark::doubtful_in(text)).flatten();
-        let Some(written) = doubtful else { return self.read_certain(text) };
-        let as_decimals = self.read_certain(text)?;
-        // At most 999,999 units, which fit.
-        let as_thousands = Amount::new(as_decimals.units() * 1_000);
-        match mark {
-            Some(mark) => Ok(if mark == written { as_decimals } else { as_thousands }),
-            None => {
-                let (thousands, decimals) = (self.typed(as_thousands), self.typed(as_decimals));
-                Err(SumError::AmbiguousMark { text: text.trim().chars().take(40).collect(), thousands, decimals })
-            }
-        }
-    }
-
-    /// Parses an amount. In a unit with more than two decimals, a single point or comma stands before them.
-    fn read_certain(self, text: &str) -> Result<Amount, SumError> {
-        if self.is_none() {
-            return Ok(text.parse()?);
-        }
-        let shown = || text.trim().chars().take(40).collect::<String>();
-        let text = normalize(text);
-        let text = text.trim();
-        let example = match self.decimals {
-            0 => "250",
-            1 => "12.5",
-            _ => "12.50",
-        };
-        let no_sum = || SumError::NoSum { text: shown(), unit: self.name().to_owned(), example };
-        if let Err(error @ AmountError::Negative(_)) = text.parse::<Amount>() {
-            return Err(error.into());
-        }
-        let (number, is_named) = self.without_name(text).ok_or_else(no_sum)?;
-        let (written, number) = (number, self.without_zeros(number));
-        let digits_max = if self.is_extended() { DECIMAL_DIGITS_MAX } else { self.decimals.into() };
-        let (whole, decimals) = split_decimals(number, digits_max).ok_or_else(no_sum)?;
-        let (decimals, surplus) = decimals.split_at(decimals.len().min(self.decimals.into()));
-        if surplus.contains(|digit| digit != '0') {
-            return Err(no_sum());
-        }
-        let too_large = || SumError::Amount(AmountError::TooLarge(shown()));
-        let whole: u64 = whole.parse().map_err(|_| too_large())?;
-        // A meter writes 1.500 for one and a half. Nobody writes parts of a yen, or two fractions as in 1,500.00.
-        let has_parts = decimals_of(self.name()) != Some(0) && number == written;
-        if self.decimals == 0 && has_parts && number.matches(['.', ',']).count() == 1 {
-            let parts = number.replace(',', ".").trim_end_matches('0').trim_end_matches('.').to_owned();
-            return Err(SumError::Ambiguous { text: shown(), whole: whole.to_string(), parts });
-        }
-        let sum = whole.checked_mul(self.parts()).map(Amount::new);
-        if decimals.is_empty() {
-            // 0 means the same in every unit.
-            if is_named || self.decimals == 0 || whole == 0 {
-                return sum.ok_or_else(too_large);
-            }
-            let whole_units = sum.map_or_else(|| format!("{number} {}", self.name()), |sum| self.typed(sum));
-            let parts = self.typed(Amount::new(whole));
-            return Err(SumError::Ambiguous { text: shown(), whole: whole_units, parts });
-        }
-        let more: u64 = format!("{decimals:0<width$}", width = self.decimals.into()).parse().map_err(|_| no_sum())?;
-        sum.and_then(|sum| sum.checked_add(Amount::new(more))).ok_or_else(too_large)
-    }
-
-    /// Splits the name of this unit from a number. Returns the number, and true if the text has the name. Returns
-    /// `None` if the text names another unit.
-    fn without_name(self, text: &str) -> Option<(&str, bool)> {
-        let number = number_in(text);
-        let around = text.replacen(number, "", 1);
-        // The point of `Rs.500` ends an abbreviation. That of `$.50` is a decimal point.
-        let before = text.split(|c: char| c.is_ascii_digit()).next().unwrap_or_default().trim();
-        if before
-            .strip_suffix('.')
-            .is_some_and(|sign| sign.chars().count() < 2 || !sign.chars().all(char::is_alphabetic))
-        {
-            return None;
-        }
-        match around.trim() {
-            "" => Some((number, false)),
-            name if name.eq_ignore_ascii_case(self.name()) || has_sign(self.name(), name) => Some((number, true)),
-            _ => None,
-        }
-    }
-
-    /// Removes the decimals of a number such as `3480.00`, which some programs write for whole units.
-    fn without_zeros(self, number: &str) -> &str {
-        let whole = [".00", ",00", ".0", ",0"].iter().find_map(|zeros| number.strip_suffix(zeros));
-        // The decimal mark cannot also separate thousands.
-        let is_fraction = |whole: &&str| !whole.contains(&number[whole.len()..=whole.len()]);
-        whole.filter(|_| self.decimals == 0).filter(is_fraction).unwrap_or(number)
     }
 }
 

@@ -79,7 +79,7 @@ fn ambiguous_amounts_are_rejected() {
         ("1.2.3", "is not a sum"),
         ("12.505", "could mean 12505.00 or 125.05"),
         ("1,00,00", "is not a sum"),
-        ("0.500 EUR", "is not a sum"),
+        ("0.505 EUR", "is not a sum in EUR, which has 2 decimals; round it"),
         ("€0.001", "is not a sum"),
         ("12.", "is not a sum"),
         ("five", "is not a sum"),
@@ -132,6 +132,57 @@ fn sums_are_read_as_each_country_writes_them() {
 }
 
 #[test]
+fn sums_are_read_as_databases_and_programs_write_them() {
+    for (name, text, parts) in [
+        ("USD", "25.0000", 2_500),
+        ("USD", "1,250.5000", 125_050),
+        ("EUR", "1250,500000000000000000000000", 125_050),
+        ("JPY", "3480.0000", 3_480),
+        ("USD", ".50", 50),
+        ("USD", "US$.5", 50),
+        ("EUR", ",99 €", 99),
+        ("INR", "Rs.500", 50_000),
+        ("USD", "$25.00 USD", 2_500),
+        ("CAD", "CAD $25", 2_500),
+        ("USD", "12.339999999999996", 1_234),
+        ("USD", "0.30000000000000004", 30),
+        ("EUR", "19,9999999999999", 2_000),
+        ("USD:6", "0.009999999999999787", 10_000),
+        ("PTS:0", "434.99999999999994", 435),
+    ] {
+        assert_eq!(unit(name).read(text), Ok(Amount::new(parts)), "{text:?}");
+        assert!(Unit::may_read(text), "{text:?}");
+    }
+    for text in ["12.3399", "12.3400001", "33.333333333333336", "7.1250", "0.0049999999999999"] {
+        assert!(matches!(unit("USD").read(text), Err(SumError::TooPrecise { .. })), "{text:?}");
+    }
+}
+
+#[test]
+fn three_decimals_are_not_read_as_thousands() {
+    use DecimalMark::{Comma, Point};
+    for (name, text, mark, parts) in [
+        ("USD", "$7.125", None, None),
+        ("USD", "7.125 USD", Some(Comma), None),
+        ("USD", "$7.500", None, None),
+        ("USD", "$7.500", Some(Point), Some(750)),
+        ("USD", "$7,125", None, Some(712_500)),
+        ("USD", "$7,125", Some(Comma), None),
+        ("GBP", "£7.125", None, None),
+        ("PLN", "7,125 zł", None, None),
+        ("PLN", "7.125 zł", None, Some(712_500)),
+        ("EUR", "7.125 €", Some(Point), None),
+        ("EUR", "7.125 €", Some(Comma), Some(712_500)),
+        ("Credits:1", "7.125 Credits", None, None),
+        ("JPY", "7.125", Some(Point), None),
+        ("kWh:0", "7,125", Some(Point), Some(7_125)),
+    ] {
+        assert_eq!(unit(name).read_with(text, mark).ok(), parts.map(Amount::new), "{text:?} with {mark:?}");
+    }
+    assert_eq!(unit("EUR").read_setting("1.000 EUR", true), Ok(Amount::new(100_000)), "as in release 0.5.0");
+}
+
+#[test]
 fn a_dash_or_a_sign_never_makes_another_sum() {
     for (name, text) in [
         ("NOK", "-1 250,- kr"),
@@ -147,9 +198,9 @@ fn a_dash_or_a_sign_never_makes_another_sum() {
         ("EUR", "E$12.50"),
         ("EUR", "５０"),
         ("EUR", ",-"),
-        ("USD", "$.50"),
-        ("USD", "US$.50"),
-        ("EUR", "€.99"),
+        ("USD", "-.50"),
+        ("USD", "$25.00 CAD"),
+        ("EUR", "$25.00 EUR"),
         ("ZAR", "R.50"),
     ] {
         assert!(unit(name).read(text).is_err(), "{text:?} is {:?}", unit(name).read(text));

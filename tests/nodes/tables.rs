@@ -1,5 +1,6 @@
 //! Tests of `paxbank open FILE`, which opens and loads the accounts of a table.
 
+mod amounts;
 mod spreadsheets;
 
 use std::collections::BTreeMap;

@@ -116,6 +116,13 @@ impl TypedAmount {
 
     /// Converts the text to an amount in this unit.
     pub(super) fn in_unit(&self, unit: Unit) -> Result<Amount, Failure> {
+        let amount = self.in_unit_quietly(unit)?;
+        unit.thousands_warning(&self.0, amount).into_iter().for_each(remark);
+        Ok(amount)
+    }
+
+    /// Like [`Self::in_unit`], without a warning if the text is read as thousands.
+    pub(super) fn in_unit_quietly(&self, unit: Unit) -> Result<Amount, Failure> {
         unit.read(&self.0).map_err(|error| Failure::usage(error.to_string()))
     }
 }

@@ -230,6 +230,9 @@ fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants)
     for value in list.map_or(std::slice::from_ref(value), |list| &list[..]) {
         let expected = || file.wrong_type("most", value, EXPECTED);
         let written = number(value.get_ref()).ok_or_else(expected)?;
+        if let Some(warning) = Unit::setting_warning(&written) {
+            tracing::warn!("{}: most: {warning}", file.place(value.span().start));
+        }
         match written.parse::<Amount>() {
             Ok(parts) => grants.most = Some(grants.most.map_or(parts, |other| other.min(parts))),
             Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => in_units.push(written.as_str().into()),

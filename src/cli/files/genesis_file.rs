@@ -19,8 +19,8 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::cli::files::toml_file::{Place, TomlFileError, TomlText, number, whole_number};
+use crate::cli::remark;
 use crate::ledger::{Genesis, GenesisError};
-use crate::types::number::DecimalMark;
 use crate::types::{
     AccountId, Amount, AmountError, FurtherUnit, NameError, NodeId, SumError, Unit, UnitTable, UnitTableError, UnitWord,
 };
@@ -220,9 +220,9 @@ fn opening(
     // In the order of the file, so that the error names the first mistake, and the second one of two equal accounts.
     let mut entries: Vec<_> = accounts.iter().collect();
     entries.sort_by_key(|(name, _)| name.span().start);
-    let mut opening = BTreeMap::new();
+    let (mut opening, mut has_warned) = (BTreeMap::new(), false);
     for (name, amount) in entries {
-        // Only for errors, because it counts lines from the beginning. For many accounts, that would take minutes.
+        // Only for errors and one warning, because it counts lines from the beginning. For many accounts, that would take minutes.
         let place = || file.place(name.span().start);
         let key = || format!("accounts.{:?}", name.get_ref());
         let account: AccountId = match name.get_ref().parse() {
@@ -234,12 +234,15 @@ fn opening(
             if unit.is_none() { (whole_number(amount.get_ref()), AMOUNT) } else { (number(amount.get_ref()), SUM) };
         let digits = read.ok_or_else(|| file.wrong_type(key(), amount, expected))?;
         // The point in a number of TOML stands before decimals. That in a text may not.
-        let mark = amount.get_ref().is_float().then_some(DecimalMark::Point);
-        let amount = match unit.read_with(&digits, mark) {
+        let amount = match unit.read_setting(&digits, amount.get_ref().is_float()) {
             Ok(amount) => amount,
             Err(SumError::Amount(why)) => return Err(GenesisFileError::Amount { place: place(), key: key(), why }),
             Err(_) => return Err(file.wrong_type(key(), amount, SUM).into()),
         };
+        if let Some(warning) = unit.thousands_warning(&digits, amount).filter(|_| !has_warned) {
+            has_warned = true;
+            remark(format_args!("{}: {warning}", place()));
+        }
         let home = account.home();
         if !nodes.contains(&home) {
             let nodes = nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");

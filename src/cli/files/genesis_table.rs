@@ -60,6 +60,8 @@ pub struct GenesisTable {
     pub(crate) doubtful: Vec<(RoundNumber, AccountId)>,
     /// The line of the last row, if only its amount suggests that it is the sum of the others.
     possible_sum: Option<u64>,
+    /// Sentences about lines and amounts that could be read in another way.
+    reading_warnings: Vec<String>,
 }
 
 impl GenesisTable {
@@ -79,7 +81,7 @@ impl GenesisTable {
         options: &TableOptions,
     ) -> Result<Self, TableError> {
         let (input, options) = options
-            .look_ahead(input, |input| TableReader::new(nodes, home, options).find_decimal_marks(input))
+            .look_ahead(input, |input, options| TableReader::new(nodes, home, &options).find_decimal_marks(input))
             .map_err(|error| TableError { line: 1, what: format!("the table cannot be read: {error}") })?;
         TableReader::new(nodes, home, &options).read(input)
     }
@@ -89,7 +91,8 @@ impl GenesisTable {
         let sum = |line| format!("line {line} has the sum of the rows above; by its name, it is read as an account");
         let address = self.renamed().into_iter().find(|renamed| is_email_address(&renamed.name));
         let address = address.map(|renamed| format!("line {}: {EMAIL_ADVICE}", renamed.line));
-        self.columns.left_out().into_iter().chain(self.possible_sum.map(sum)).chain(address)
+        let reading = self.reading_warnings.iter().cloned();
+        self.columns.left_out().into_iter().chain(reading).chain(self.possible_sum.map(sum)).chain(address)
     }
 
     /// Returns the name of an account as the table spells it, without its home.

@@ -208,3 +208,34 @@ fn an_export_is_read_by_its_code_and_its_current_balance() {
         assert!(message.contains(expected), "{expected:?} is not in {message:?}");
     }
 }
+
+#[test]
+fn an_issued_amount_is_not_loaded_beside_what_is_used_or_left() {
+    for title in ["amountUsed", "balanceAmount", "Outstanding", "AMOUNTUSED", "Restwert", "Solde", "Spent to date"] {
+        let message = rows_at_a(&format!("code,amount,{title}|X1,50,20|X2,10,|X3,30,30")).expect_err(title);
+        let expected = format!("line 1: the balance may be in any of \"amount\", \"{title}\"; name the right one");
+        assert!(message.starts_with(&expected), "{message}");
+    }
+    assert!(rows_at_a("code,amount,Debits|X1,50,-20|code,balance|X2,5").unwrap_err().starts_with("line 1: "));
+    for table in [
+        "code,amount,lastUsedAt,redeemedBy|X1,25,2026-01-31,Anna",
+        "code,amount,Restaurant,Active,storeId,Price|X1,25,Luigi,1,3,20",
+        "code,amount,Ticket,Betrag|X1,25,4711,25",
+        "code,balance,Debits|X1,25,20",
+    ] {
+        assert_eq!(rows_at_a(table), Ok("X1,25".to_owned()), "{table}");
+    }
+}
+
+#[test]
+fn a_quoted_text_may_have_lines_with_numbers() {
+    for note in ["Sent by post|Harbour Road, 18|Seaton", "To|Seaton, 18, left|UK", "To|Flat B,18|", "To|Seaton, 18"] {
+        let table = format!("code,balance,note|card-1,25,\"{note}\"|card-2,3,");
+        assert_eq!(rows_at_a(&table), Ok("card-1,25|card-2,3".to_owned()), "{table}");
+    }
+    let table = read("account,balance,note\nAnna Li@A,25,\"To\nHarbour Road, 18\nSeaton\"").unwrap();
+    assert_eq!(table.warnings().collect::<Vec<_>>(), ["line 3 is read as a part of the text in quotes above it"]);
+    for rows in ["Anna Li,25,\"5 inch|Ben Wu,30|Cy,4,7\"", "X1, 25, \"5 inch|X2, 30, 7\""] {
+        assert!(rows_at_a(&format!("name,balance,note|{rows}")).unwrap_err().starts_with("line 2: a quote opens"));
+    }
+}

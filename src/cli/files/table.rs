@@ -1,9 +1,11 @@
 //! Reads rows of tables as spreadsheets save them: CSV with commas or semicolons, TSV, or cells separated by blanks.
 //!
+//! - [`RowReader`] returns the text of each row, also if it has several lines.
 //! - [`Separator::of`] finds the separator of a row, and [`cells`] splits the row into [`Cell`]s.
 //! - [`Header`] reads a first row that names the [`Column`]s of a [`Layout`], and finds their cells in the other rows.
 //!   [`TableOptions`] are the flags that name further ones.
 //! - [`Amounts`] reads a column of amounts, in the [`Denomination`] that its title or a flag names.
+//!   [`RivalColumns`] notices if another column may have the right amounts.
 //! - [`Identifiers`] notices values that a spreadsheet has changed.
 
 use std::borrow::Cow;
@@ -13,6 +15,7 @@ use crate::types::Unit;
 use crate::types::currency::is_currency;
 
 mod amounts;
+mod column_uses;
 mod columns;
 mod denomination;
 mod header;
@@ -20,20 +23,25 @@ mod identifiers;
 mod long_numbers;
 mod marks;
 mod options;
+mod rivals;
+mod row_reader;
 
 pub(crate) use amounts::Amounts;
+pub(crate) use column_uses::ColumnUses;
 pub(crate) use columns::{CellContent, Column, ColumnCount, Fallback, Layout};
 pub(crate) use denomination::Denomination;
-pub(crate) use header::{ColumnUses, Header, heading};
+pub(crate) use header::{Header, heading};
 pub(crate) use identifiers::Identifiers;
 use identifiers::is_changed;
 pub(crate) use long_numbers::{DIGITS_KEPT, RoundNumber, may_be_rounded};
 pub(crate) use marks::ProvenMark;
 pub(crate) use options::TableOptions;
+pub(crate) use rivals::RivalColumns;
+pub(crate) use row_reader::{RowReader, RowText};
 
 /// The error for a row that ends within a cell.
 const OPEN_QUOTE: &str =
-    "a quote opens a cell and none closes it in this line; write each row on one line, and \"\" for a quote in a cell";
+    "a quote opens a cell and none closes it in this line; write the row on one line, and \"\" for a quote in a cell";
 
 /// The separator between the cells of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,14 +9,13 @@ use std::io::Read;
 use self::columns::LAYOUT;
 use self::rows::Table;
 use crate::cli::files::table::{
-    Cell, ColumnUses, ProvenMark, RoundNumber, Separator, TableOptions, cells, heading, split_number, without_margins,
+    Cell, ColumnUses, ProvenMark, RoundNumber, RowReader, RowText, Separator, TableOptions, cells, heading,
+    split_number, without_margins,
 };
 use crate::ledger::{Details, DetailsError};
-use crate::types::text_file::{TextError, TextReader};
+use crate::types::text_file::TextError;
 use crate::types::{AccountId, Amount, AmountError, NameError, SumError, Unit, UnitTable};
 
-/// Maximum length of a row in bytes. Two accounts and an amount are short, and a note may take the rest.
-const ROW_BYTES_MAX: usize = 64 << 10;
 /// Maximum number of characters of a row that a message repeats.
 const SHOWN_CHARACTERS: usize = 60;
 
@@ -95,7 +94,7 @@ pub struct Line {
 /// paying one.
 #[derive(Debug)]
 pub struct Reader<R> {
-    lines: TextReader<R>,
+    rows: RowReader<R>,
     table: Table,
     /// Number of transfers that were read.
     count: u64,
@@ -143,7 +142,7 @@ impl<R: Read> Reader<R> {
     }
 
     pub(crate) fn with_options(input: R, options: TableOptions) -> Self {
-        Self { lines: TextReader::new(input, ROW_BYTES_MAX), table: Table::new(options), count: 0, is_over: false }
+        Self { rows: RowReader::new(input), table: Table::new(options), count: 0, is_over: false }
     }
 
     /// Reads up to the end or the first invalid line, and returns the decimal marks of the tables.
@@ -157,16 +156,21 @@ impl<R: Read> Reader<R> {
         &self.table.columns
     }
 
+    /// Returns sentences about the parts of the file that may not have been read as its author expects.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> + use<R> {
+        [self.table.columns.left_out(), self.rows.warning(), self.table.amounts.warning()].into_iter().flatten()
+    }
+
     /// Returns the first references that a spreadsheet may have rounded, although the lines so far do not prove it.
     pub(crate) fn doubtful(&self) -> &[RoundNumber] {
         self.table.references.doubtful()
     }
 
     fn line(&mut self) -> Result<Option<Line>, TripletError> {
-        while let Some(line) = self.lines.next_line()? {
-            let number = line.number();
-            // Invalid characters are harmless in a comment, because names and amounts are ASCII.
-            let row = line.notes();
+        // Invalid characters are harmless in a comment, because names and amounts are ASCII.
+        while let Some(RowText { line: number, text: row, undecoded }) =
+            self.rows.next_row(self.table.header.as_ref())?
+        {
             match self.table.read_row(number, &row) {
                 Ok(None) => {}
                 Ok(Some((triplet, details, lists))) => {
@@ -174,7 +178,7 @@ impl<R: Read> Reader<R> {
                     // A wrongly decoded letter is harmless in a note. In a reference, it would name another invoice.
                     let is_guessed = |parsed: &Details| parsed.reference.as_ref().is_some_and(|text| !text.is_ascii());
                     let details = match details {
-                        Ok(parsed) if is_guessed(&parsed) && line.text().is_err() => {
+                        Ok(parsed) if is_guessed(&parsed) && undecoded.is_some() => {
                             Err(DetailsError::Control("reference"))
                         }
                         details => details,
@@ -182,12 +186,11 @@ impl<R: Read> Reader<R> {
                     return Ok(Some(Line { number, triplet, details, lists }));
                 }
                 Err(fault) => {
-                    line.text()?;
-                    let row = row.into_owned();
+                    undecoded.map_or(Ok(()), Err)?;
                     // A single transfer above this line may be a title of the same form, such as Payments November
                     // 2026.
                     let heading = (self.table.header.is_none() && self.count < 2)
-                        .then(|| heading(&row, &mut self.lines, &LAYOUT, &self.table.options))
+                        .then(|| heading(&row, &mut self.rows.lines, &LAYOUT, &self.table.options))
                         .flatten();
                     let fault = match heading {
                         Some(what) => TripletFault::Form(format!("{:?} is not a transfer; {what}", shown(row.trim()))),
@@ -254,6 +257,7 @@ fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<
     if let [from, to, amount] = content.split_whitespace().collect::<Vec<_>>()[..]
         && UnitTable::spoken(|units| units.iter().any(|unit| unit.decimals() > 0))
         && ![from, to].iter().any(|name| name.contains([',', ';']))
+        && !amount.starts_with(',')
     {
         return Triplet::read([from, to, amount], read_amount).map(Some);
     }

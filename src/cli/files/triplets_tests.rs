@@ -267,3 +267,30 @@ fn an_apostrophe_before_the_words_of_a_note_stays() {
         assert_eq!(line.details.unwrap().note.as_deref(), Some(note));
     }
 }
+
+#[test]
+fn below_a_header_a_quoted_note_may_have_line_breaks() {
+    let text = "note,from,to,amount\n\"To\nHarbour Road, 18\",A,B,4\n,B,C,5";
+    let lines: Vec<_> = Reader::new(text.as_bytes()).map(Result::unwrap).collect();
+    assert_eq!((&lines[0].details, lines[1].number), (&Details::new("", "To Harbour Road, 18", None), 4));
+    assert!(error("from,to,amount,note\nA,B,4,\"rent\nB,C,5\nC,A,6,7\"").starts_with("line 2: a quote opens"));
+}
+
+#[test]
+fn a_file_without_amounts_may_have_comments() {
+    let read = |text: &str| {
+        let options = TableOptions { lacks_amounts: true, allows_lists: true, ..TableOptions::default() };
+        let pair = |line: Line| format!("{} {}", line.triplet.from, line.triplet.to);
+        let pairs = Reader::with_options(text.as_bytes(), options).map(|line| line.map(pair));
+        pairs.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())
+    };
+    for text in [
+        "# ended in May\nA,B\n  # and this\nB,C,",
+        "# from, to\nA B # goes from the card to the shop\n(B, C)",
+        "# May\nfrom,to\n# first\nA,B # from, to\nB,C",
+    ] {
+        assert_eq!(read(text), Ok(vec!["A B".to_owned(), "B C".to_owned()]), "{text:?}");
+    }
+    assert!(read("# to, from\nA,B").unwrap_err().contains("this header is a comment"));
+    assert!(read("A,B\n#N/A,B").unwrap_err().starts_with("line 2: "));
+}

@@ -12,7 +12,7 @@ use crate::cli::files::genesis_file;
 use crate::cli::redis_login::RedisLogin;
 use crate::ledger::{Float, Genesis};
 use crate::store::StoreAddress;
-use crate::types::{Amount, Hash, NodeId, UnitWord};
+use crate::types::{Amount, Hash, NodeId, Unit, UnitWord};
 
 pub(in crate::cli) const EXAMPLES: &str = "Examples:
   A node whose flags are in a file (docs/configuration.md has one):
@@ -291,6 +291,10 @@ impl NodeFlags {
         for (index, float) in self.floats.iter().enumerate() {
             let (account, units, id) = (float.account(), genesis.units(), self.id);
             let wrong = |why: String| Err(Failure::usage(format!("--advance {float}: {why}")));
+            if let Some(warning) = float.to_string().split_once('=').and_then(|(_, limit)| Unit::setting_warning(limit))
+            {
+                tracing::warn!("--advance {float}: {warning}");
+            }
             if account.home() != id {
                 return wrong(format!("a node advances out of an account of its own, such as float@{id}"));
             }

@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 
 use super::signals::Signals;
 use super::{Failure, Finished, Output, Report, conclude, remark_at};
-use crate::cli::shell::{Command, Grammar, Names, help, nearest, parse_each};
+use crate::cli::shell::{Command, Grammar, Names, help, nearest, parse_each, thousands_warning};
 use crate::types::AccountId;
 use lines::{LineSource, ReadLine};
 
@@ -221,7 +221,12 @@ impl Session {
                 }
                 Ok(command) => match (&unit, &command) {
                     (Err(failure), Command::Transfer { .. }) => self.print_result(Err(failure.clone()), position),
-                    _ => self.execute(command, position, executor, signals).await,
+                    _ => {
+                        if let Some(warning) = thousands_warning(line, &command) {
+                            remark_at(self.place(position), warning);
+                        }
+                        self.execute(command, position, executor, signals).await
+                    }
                 },
             };
             if then == Flow::End {

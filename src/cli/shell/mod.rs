@@ -18,8 +18,8 @@ mod parse;
 mod words;
 
 pub use complete::{Names, complete};
-pub(crate) use parse::nearest;
 pub use parse::{ParseError, parse, parse_each};
+pub(crate) use parse::{nearest, thousands_warning};
 pub use words::{Word, help};
 
 use crate::cli::files::triplets::Triplet;

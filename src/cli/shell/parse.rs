@@ -67,6 +67,13 @@ pub fn parse_each(line: &str, grammar: Grammar) -> Vec<Result<Command, ParseErro
     content.split(';').map(str::trim).filter(|one| !one.is_empty()).map(|one| command(one, grammar)).collect()
 }
 
+/// Returns a sentence for the user if the amount of a command in this line was read as thousands.
+pub(crate) fn thousands_warning(line: &str, command: &Command) -> Option<String> {
+    let Command::Transfer { transfer: Triplet { from, amount, .. }, .. } = command else { return None };
+    let mut words = line.split(|c: char| c.is_whitespace() || "();#".contains(c));
+    words.find_map(|word| Unit::of(*from).thousands_warning(word, *amount))
+}
+
 fn command(text: &str, grammar: Grammar) -> Result<Command, ParseError> {
     if text.starts_with('(') {
         return in_brackets(text);
@@ -111,10 +118,12 @@ fn with_word(word: &'static Word, words: &[&str], text: &str, grammar: Grammar) 
     Ok(command)
 }
 
-/// Returns true if the words look like a transfer without a command: the third one begins like a number.
+/// Returns true if the words look like a transfer without a command: the third one begins like a number, or is one
+/// such as `$5` or `.50`.
 fn is_bare_triplet(words: &[&str]) -> bool {
     let number = |text: &&str| text.trim_start_matches(['-', '+']).starts_with(|c: char| c.is_ascii_digit());
-    words.len() >= 3 && words.get(2).is_some_and(number)
+    let is_amount = |text: &&str| number(text) || !text.starts_with(char::is_alphabetic) && Unit::may_read(text);
+    words.len() >= 3 && words.get(2).is_some_and(is_amount)
 }
 
 fn transfer(mut rest: CommandArguments<'_>) -> Result<Command, ParseError> {

@@ -9,7 +9,7 @@ use tokio::process::Command;
 use crate::bank::{Bank, Stores};
 
 /// Returns the lines of the genesis file for a table, or the error message. `flags` are separated by blanks.
-async fn genesis(table: &str, flags: &str) -> Result<Vec<String>, String> {
+pub(super) async fn genesis(table: &str, flags: &str) -> Result<Vec<String>, String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
     command.args(["genesis", "-", "--nodes", "A"]).args(flags.split_whitespace());
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -55,7 +55,7 @@ async fn a_title_or_a_flag_says_what_the_amounts_count() {
 }
 
 /// Runs a command on a file with this text. Returns its exit status, its JSON, and its remarks.
-async fn with_file(bank: &Bank, command: &str, text: &str) -> (i32, Value, String) {
+pub(super) async fn with_file(bank: &Bank, command: &str, text: &str) -> (i32, Value, String) {
     let file = bank.store_directory("A").join("table.csv");
     std::fs::write(&file, text).unwrap();
     let words: Vec<_> = command.split(' ').chain([file.to_str().unwrap(), "--output", "json"]).collect();

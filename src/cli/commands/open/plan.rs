@@ -8,7 +8,7 @@ use crate::cli::files::genesis_table::GenesisTable;
 use crate::cli::genesis::renamed_json;
 use crate::client::render::{set_amount, set_unit};
 use crate::ledger::details::NOTE_BYTES_MAX;
-use crate::types::text::{brief, printable};
+use crate::types::text::printable;
 use crate::types::{AccountId, Amount, Unit};
 
 /// Number of rows in the preview for people. JSON has all of them.
@@ -70,21 +70,12 @@ pub(super) fn note_warnings(table: &GenesisTable) -> Vec<String> {
     changes.into_iter().map(sentence).collect()
 }
 
-/// Returns the titles of a table, each with the column that it is read as.
-pub(super) fn columns_json(table: &GenesisTable) -> Value {
-    table.columns.0.iter().map(|(title, name)| json!({ "title": title, "read_as": name })).collect()
-}
-
 /// Returns the use of each column, the first rows, and the sum.
 pub(super) fn preview(table: &GenesisTable, payer: Option<AccountId>) -> Report {
-    let titles: Vec<_> = table.columns.0.iter().map(|(title, name)| (brief(title, 40), name)).collect();
-    let width = titles.iter().map(|(title, _)| title.chars().count()).max().unwrap_or(0);
-    let mut lines: Vec<_> =
-        titles.iter().map(|(title, name)| format!("{title:width$}  {}", name.unwrap_or("(left out)"))).collect();
-    if lines.is_empty() {
-        lines.push("Without a header, a row is an account, its home if it has three cells, and a balance.".to_owned());
-    }
-    lines.push(String::new());
+    let mut lines = vec![match table.columns.is_empty() {
+        true => "Without a header, a row is an account, its home if it has three cells, and a balance.\n".to_owned(),
+        false => table.columns.to_string(),
+    }];
     lines.extend(first_rows(table));
     let totals: Vec<_> = table.totals.values().map(|(unit, total)| unit.show(*total).to_string()).collect();
     let (count, from) = (table.accounts().len(), payer.map(|payer| format!(", from {payer}")).unwrap_or_default());
@@ -97,7 +88,7 @@ pub(super) fn preview(table: &GenesisTable, payer: Option<AccountId>) -> Report 
         json
     };
     let mut json = json!({
-        "dry_run": true, "columns": columns_json(table), "accounts": cards(table).map(row).collect::<Value>(),
+        "dry_run": true, "columns": table.columns.json(), "accounts": cards(table).map(row).collect::<Value>(),
         "renamed": renamed_json(table),
     });
     let total = table.totals.get(payer.map_or_else(Unit::spoken, Unit::of).name());

@@ -14,7 +14,7 @@ use futures_util::stream::iter;
 use serde_json::json;
 use tokio::sync::Semaphore;
 
-use super::plan::{Card, cards, columns_json, note_warnings};
+use super::plan::{Card, cards, note_warnings};
 use super::spelling::{Customer, Spelling};
 use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::files::genesis_table::{GenesisTable, former_account};
@@ -344,7 +344,7 @@ fn summary(rows: &[RowResult], table: &GenesisTable, payer: Option<AccountId>) -
     }
     let mut json = json!({
         "accounts": rows.iter().map(RowResult::json).collect::<Vec<_>>(),
-        "columns": columns_json(table), "renamed": renamed_json(table),
+        "columns": table.columns.json(), "renamed": renamed_json(table),
         "opened": opened(Done::Now), "loaded": loaded(Done::Now).count(), "failed": failures.len(),
     });
     set_amount(&mut json, "paid", paid);

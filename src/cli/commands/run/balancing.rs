@@ -34,7 +34,7 @@ impl LineFlags {
         TableOptions { allows_lists, lacks_amounts: self.all || matches!(self.fill_to, Some(Some(_))), ..options }
     }
 
-    fn price(&self) -> Price {
+    pub(super) fn price(&self) -> Price {
         match self.fill_to {
             Some(_) => Price::FillTo,
             None if self.all => Price::All,
@@ -42,15 +42,24 @@ impl LineFlags {
         }
     }
 
+    /// Returns true if each line pays exactly its amount.
+    pub(super) fn has_exact_amounts(&self) -> bool {
+        self.price().is_fixed() && !self.up_to
+    }
+
     fn manner(&self) -> Manner {
         Manner { pays_part: self.up_to, ..Manner::default() }
     }
 
     /// Adds the amount and the reference of the flags to a line. Returns its further payers, or why it cannot be paid.
-    pub(super) fn complete(&self, line: &mut Line) -> Result<Vec<AccountId>, String> {
+    /// Only the first line prints a warning about the amount.
+    pub(super) fn complete(&self, line: &mut Line, is_first: bool) -> Result<Vec<AccountId>, String> {
         let Triplet { from, to, amount } = &mut line.triplet;
         match &self.fill_to {
-            Some(Some(total)) => *amount = total.in_unit(Unit::of(*from)).map_err(|failure| failure.message)?,
+            Some(Some(total)) => {
+                let read = if is_first { TypedAmount::in_unit } else { TypedAmount::in_unit_quietly };
+                *amount = read(total, Unit::of(*from)).map_err(|failure| failure.message)?;
+            }
             _ if self.all => *amount = Amount::new(u64::MAX),
             _ => {}
         }
@@ -59,7 +68,7 @@ impl LineFlags {
                 Details::new(&format!("{text} {to}"), "", None).map_err(|error| format!("--reference: {error}"))?;
             details.reference = reference.reference;
         }
-        if line.lists.is_none() && self.price().is_fixed() && !self.up_to {
+        if line.lists.is_none() && self.has_exact_amounts() {
             return Ok(Vec::new());
         }
         let lists = line.lists.take().map_or_else(|| Choice::between((*from).into(), (*to).into()), |lists| *lists);
@@ -75,7 +84,7 @@ impl LineFlags {
         details: &Details,
         others: Vec<AccountId>,
     ) -> Option<Box<BalancingPayment>> {
-        let is_balancing = !others.is_empty() || !self.price().is_fixed() || self.up_to;
+        let is_balancing = !others.is_empty() || !self.has_exact_amounts();
         let payment = || Payment::new(0.into(), from, to, amount).with(details.clone());
         is_balancing
             .then(|| BalancingPayment { payment: payment(), others, price: self.price(), manner: self.manner() }.into())

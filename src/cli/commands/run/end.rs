@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::cli::commands::transfer::sentence;
+use crate::cli::files::triplets::Triplet;
 use crate::client::json::{self, OutcomeCode, ReasonJson};
 use crate::client::render::{request_text_of, transfer_text};
 use crate::client::{BalancingPayment, ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
@@ -164,9 +165,7 @@ impl End {
             Self::NotSent(open) => format!("not sent: {}", open.why),
             Self::Held(held) => format!("not sent: {}", held.why()),
         };
-        let what =
-            order.map_or_else(|| transfer_text(from, to, amount), |order| request_text_of(order, &order.action()));
-        format!("{what:<16}  {text}")
+        format!("{:<16}  {text}", request_text(Triplet { from, to, amount }, order))
     }
 
     /// Formats the result for programs.
@@ -201,6 +200,11 @@ impl End {
         let amount = outcome.amount.unwrap_or(amount);
         order.into_iter().fold(outcome.moving(from, to, amount), json::OutcomeJson::of_balancing)
     }
+}
+
+/// Formats the request of a line for people.
+pub(super) fn request_text(Triplet { from, to, amount }: Triplet, order: Option<&BalancingPayment>) -> String {
+    order.map_or_else(|| transfer_text(from, to, amount), |order| request_text_of(order, &order.action()))
 }
 
 /// Returns true if the home answers, but needs a settlement to decide.

@@ -14,7 +14,7 @@ use super::ids::{Ids, LineKey, content};
 use super::references::{LineReferences, use_of};
 use super::repeats::{LineNumbers, Repeats};
 use super::rounded::DoubtfulPayment;
-use crate::cli::files::table::{RoundNumber, TableOptions};
+use crate::cli::files::table::{ColumnUses, RoundNumber, TableOptions};
 use crate::cli::files::triplets::{Reader, Triplet, TripletError, TripletFault};
 use crate::cli::{Failure, remark};
 use crate::client::{BalancingPayment, Client, Transfer};
@@ -44,6 +44,7 @@ pub(super) struct Checked {
     references: LineReferences,
     /// The first payments whose references a spreadsheet may have rounded.
     doubtful: Vec<(RoundNumber, Triplet)>,
+    columns: ColumnUses,
     flags: LineFlags,
 }
 
@@ -85,15 +86,15 @@ impl Checked {
         flags: LineFlags,
     ) -> Result<Self, Failure> {
         let (kept, repeats) = (BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX)), Repeats::new());
-        let (homes, unfit, refund, references, doubtful) = Default::default();
-        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful, flags };
+        let (homes, unfit, refund, references, doubtful, columns) = Default::default();
+        let mut checked = Self { kept, count: 0, repeats, homes, unfit, refund, references, doubtful, columns, flags };
         let (input, options) = options
-            .look_ahead(input, |input| Reader::with_options(input, options.clone()).find_decimal_marks())
+            .look_ahead(input, |input, options| Reader::with_options(input, options).find_decimal_marks())
             .map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
         let mut reader = Reader::with_options(input, options);
         while let Some(line) = reader.next() {
             let mut line = line.map_err(|error| Failure::usage(format!("{shown}, {error}")))?;
-            let others = checked.flags.complete(&mut line);
+            let others = checked.flags.complete(&mut line, checked.count == 0);
             let others = others.map_err(|why| Failure::usage(format!("{shown}, line {}: {why}", line.number)))?;
             let details = line.details.unwrap_or_else(|error| {
                 checked.unfit.get_or_insert((line.number, error));
@@ -105,7 +106,8 @@ impl Checked {
             }
         }
         checked.doubtful.truncate(reader.doubtful().len());
-        reader.columns().left_out().into_iter().for_each(remark);
+        checked.columns = reader.columns().clone();
+        reader.warnings().for_each(remark);
         Ok(checked)
     }
 
@@ -213,6 +215,10 @@ impl Checked {
             }
         }
         Ok(None)
+    }
+
+    pub(super) fn columns(&self) -> &ColumnUses {
+        &self.columns
     }
 
     pub(super) fn count(&self) -> u64 {

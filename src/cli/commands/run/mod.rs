@@ -1,6 +1,7 @@
 //! `paxbank run`: makes the transfers of a file.
 //!
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
+//! - `preview` shows the checked lines instead, for `--dry-run`
 //! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so does [`DoubtfulPayment`]
 
 mod balancing;
@@ -13,6 +14,7 @@ mod kept_id;
 mod lines;
 mod paid;
 mod past;
+mod preview;
 mod references;
 mod repeats;
 mod results;
@@ -45,6 +47,7 @@ use forgotten::ForgottenPayments;
 use ids::Ids;
 use kept_id::KeptId;
 use lines::Checked;
+use preview::Preview;
 use results::Results;
 pub(super) use rounded::DoubtfulPayment;
 use sender::Sender;
@@ -56,6 +59,7 @@ const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt --window 10000      fast: the order between them is not kept
   paxbank run transfers.txt --run-id RUN_ID     resume with the id of the first run: sends nothing twice
   paxbank run invoices.csv --column reference=Invoice --ignore-column Date --amounts-in EUR
+  paxbank run invoices.csv --dry-run            shows how the file is read, and sends nothing
   paxbank run order.csv --together              an order that two cards pay: both, or none
   paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
   paxbank run promotions.csv --all              empties each payer; the columns are from and to
@@ -97,6 +101,9 @@ pub(in crate::cli) struct RunFile {
     /// the earlier ones bring.
     #[arg(long, conflicts_with_all = ["window", "history"])]
     together: bool,
+    /// Check the file, show how each column is read, the first lines and the sum, and send nothing.
+    #[arg(long)]
+    dry_run: bool,
     /// The id of an earlier run to resume, a ULID [default: a new one].
     #[arg(long, value_name = "ULID", value_parser = run_id)]
     run_id: Option<TransferId>,
@@ -124,12 +131,12 @@ impl RunFile {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
-        let kept = KeptId::of(&self.file, &shown);
+        let kept = KeptId::of(&self.file, &shown).filter(|_| !self.dry_run);
         kept.as_ref().map_or(Ok(()), |kept| kept.check_can_begin(self.run_id))?;
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
         let options = self.flags.table_options(self.table, !self.together && self.history.is_none());
-        let mut checked = Checked::read(opened(&self.file)?, &shown, options, self.flags)?;
+        let mut checked = Checked::read(opened(&self.file)?, &shown, options, self.flags.clone())?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));
@@ -137,6 +144,14 @@ impl RunFile {
         let records_details = may_hold_details(&client).await;
         checked.check_recordable(records_details, &shown)?;
         checked.check_round_numbers(&client, within, &shown).await?;
+        if self.dry_run {
+            let preview = Preview::new(output, self.flags, checked.columns());
+            let mut lines = checked.into_lines(Ids::new(client.new_id()), records_details)?;
+            return match self.together {
+                true => preview.show(together::all(&client, &mut lines, within).await?.into_iter().map(Ok)),
+                false => preview.show(lines),
+            };
+        }
         let book = self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
         let (run, before) = match self.run_id {
             Some(run) => (run, Height(0)),

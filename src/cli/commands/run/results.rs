@@ -16,7 +16,7 @@ use crate::ledger::Cause;
 use crate::types::TransferId;
 
 /// Approximate size of the pieces in which JSON is written, in bytes.
-const BUFFER_BYTES: usize = 1 << 16;
+pub(super) const BUFFER_BYTES: usize = 1 << 16;
 
 pub(super) struct Results {
     run: TransferId,

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use super::{GenesisSettings, settings};
 use crate::cli::files::toml_file::TomlText;
 use crate::ledger::{AccountsBuilder, Genesis};
-use crate::types::number::DecimalMark;
 use crate::types::{AccountId, Amount, UnitTable};
 
 const BLANKS: [char; 2] = [' ', '\t'];
@@ -82,8 +81,9 @@ impl<'a> PlainLine<'a> {
             let append = |sum: u64, digit: u8| sum.checked_mul(10)?.checked_add((digit - b'0').into());
             return Some((account, Amount::new(whole.bytes().chain(decimals.bytes()).try_fold(0, append)?)));
         }
-        let mark = (!decimals.is_empty()).then_some(DecimalMark::Point);
-        Some((account, unit.read_with(self.number, mark).ok()?)).filter(|_| !unit.is_none())
+        let amount = unit.read_setting(self.number, !decimals.is_empty()).ok()?;
+        // The full parser prints the warning.
+        Some((account, amount)).filter(|_| !unit.is_none() && unit.thousands_warning(self.number, amount).is_none())
     }
 }
 

@@ -9,16 +9,11 @@ use super::sum_labels::SumLabel;
 use super::sums::{SumRows, sum_message};
 use super::{GenesisTable, Renamed, TableError};
 use crate::cli::files::table::{
-    Amounts, Header, Identifiers, ProvenMark, TableOptions, heading, may_be_rounded, note_without_mark,
+    Amounts, Header, Identifiers, ProvenMark, RivalColumns, RowReader, RowText, TableOptions, heading, may_be_rounded,
+    note_without_mark,
 };
-use crate::types::text_file::{TextError, TextReader};
+use crate::types::text_file::TextReader;
 use crate::types::{AccountId, Amount, NodeId, Unit};
-
-/// Maximum length of a line in bytes.
-const LINE_BYTES_MAX: usize = 64 << 10;
-
-/// Maximum number of line breaks in the quoted texts of a row.
-const LINE_BREAKS_MAX: usize = 100;
 
 /// A table that is being read.
 pub(super) struct TableReader<'a> {
@@ -31,22 +26,15 @@ pub(super) struct TableReader<'a> {
     line_by_account: BTreeMap<AccountId, u64>,
     names: Identifiers,
     balances: Amounts,
+    rivals: RivalColumns,
     sums: SumRows,
-}
-
-/// The text of a row, with blanks for its line breaks.
-struct RowText {
-    line: u64,
-    text: String,
-    /// The error if the row is not valid text. Notes may be in any code page, but names may not.
-    undecoded: Option<TextError>,
 }
 
 impl<'a> TableReader<'a> {
     pub(super) fn new(nodes: &'a BTreeSet<NodeId>, home: Option<NodeId>, options: &'a TableOptions) -> Self {
-        let (header, table, line_by_account, sums) = Default::default();
+        let (header, table, line_by_account, rivals, sums) = Default::default();
         let (names, balances) = (Identifiers::new("name"), Amounts::new(options));
-        Self { nodes, home, options, header, table, line_by_account, names, balances, sums }
+        Self { nodes, home, options, header, table, line_by_account, names, balances, rivals, sums }
     }
 
     pub(super) fn read(mut self, input: impl Read) -> Result<GenesisTable, TableError> {
@@ -61,8 +49,8 @@ impl<'a> TableReader<'a> {
     }
 
     fn read_rows(&mut self, input: impl Read) -> Result<(), TableError> {
-        let mut lines = TextReader::new(input, LINE_BYTES_MAX);
-        while let Some(RowText { line, text, undecoded }) = self.next_row(&mut lines)? {
+        let mut rows = RowReader::new(input);
+        while let Some(RowText { line, text, undecoded }) = rows.next_row(self.header.as_ref())? {
             let error = |what| TableError { line, what };
             if let Some(header) = self.header_in(&text) {
                 self.begin_table(line, header.map_err(error)?)?;
@@ -82,29 +70,12 @@ impl<'a> TableReader<'a> {
                     self.header.is_none() || what.contains(char::REPLACEMENT_CHARACTER) || text.contains('\0');
                 return Err(match undecoded.filter(|_| is_cause) {
                     Some(undecoded) => undecoded.into(),
-                    None => error(self.advice_on_heading(&text, &mut lines).unwrap_or(what)),
+                    None => error(self.advice_on_heading(&text, &mut rows.lines).unwrap_or(what)),
                 });
             }
         }
+        self.table.reading_warnings.extend(rows.warning().into_iter().chain(self.balances.warning()));
         Ok(())
-    }
-
-    /// Returns the next line, and the lines after it that continue a quoted text.
-    fn next_row(&self, lines: &mut TextReader<impl Read>) -> Result<Option<RowText>, TextError> {
-        let Some(first) = lines.next_line()? else { return Ok(None) };
-        let mut row = RowText { line: first.number(), text: first.notes().into_owned(), undecoded: first.text().err() };
-        let Some(header) = &self.header else { return Ok(Some(row)) };
-        for _ in 0..LINE_BREAKS_MAX {
-            if row.text.len() > LINE_BYTES_MAX || row.text.starts_with('#') || !header.ends_within_cell(&row.text) {
-                break;
-            }
-            // A quote that was not closed must not swallow the next account. The row is rejected then.
-            let continues = |next: &str| !header.has_amount(next) || header.closes_quote_before_amount(next);
-            let Some(next) = lines.next_line()?.filter(|next| continues(&next.notes())) else { break };
-            row.text = format!("{} {}", row.text, next.notes());
-            row.undecoded = row.undecoded.or(next.text().err());
-        }
-        Ok(Some(row))
     }
 
     fn header_in(&self, text: &str) -> Option<Result<Header<GenesisColumnKind>, String>> {
@@ -122,6 +93,7 @@ impl<'a> TableReader<'a> {
             return Err(TableError { line: self.line_by_account[first], what });
         }
         self.balances.next_table(header.denomination()).map_err(|what| TableError { line, what })?;
+        self.rivals.next_table(line, &header);
         self.table.columns.add(&header);
         self.header = Some(header);
         Ok(())
@@ -150,6 +122,7 @@ impl<'a> TableReader<'a> {
             return Err(sum_message("above"));
         }
         self.add_name(line, written, account)?;
+        self.rivals.add(&row.cells, balance, |text| self.balances.read_other(unit, text));
         self.sums.add(line, written, label, balance, row.home.is_some() || written.contains('@'));
         let (_, total) = self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
         let too_much = || format!("the balances add up to more than {}, the most that fits", u64::MAX);
@@ -199,6 +172,7 @@ impl<'a> TableReader<'a> {
         let unnamed = self.options.check_without_header().err().filter(|_| self.header.is_none());
         let empty = || (1, "the table has no accounts; write rows such as alice@A,250".to_owned());
         let mistake = unnamed.map(|what| (1, what)).or(self.sums.mistake()).or(self.balances.end());
+        let mistake = self.rivals.doubt("balance").or(mistake);
         if let Some((line, what)) = mistake.or(self.names.changed()).or(self.table.accounts.is_empty().then(empty)) {
             return Err(TableError { line, what });
         }

@@ -16,6 +16,8 @@ pub(super) struct Row<'a> {
     pub(super) note: Option<Cell<'a>>,
     /// The first cell, unless it is the account. A row of sums has its label there.
     pub(super) first: Option<Cell<'a>>,
+    /// All cells, below a header.
+    pub(super) cells: Vec<Cell<'a>>,
     separator: Separator,
 }
 
@@ -39,7 +41,8 @@ pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>)
             [account, rest @ .., balance] if rest.len() < 2 && balance.text.contains(|c: char| c.is_ascii_digit()) => {
                 let home = rest.first().filter(|home| !home.text.is_empty()).cloned();
                 let (account, balance) = (account.clone(), balance.clone());
-                Ok(Some(Row { account, home, balance, currency: None, note: None, first: None, separator }))
+                let (currency, note, first, cells) = Default::default();
+                Ok(Some(Row { account, home, balance, currency, note, first, cells, separator }))
             }
             _ => Err(no_row()),
         };
@@ -54,7 +57,7 @@ pub(super) fn row<'a>(text: &'a str, header: Option<&Header<GenesisColumnKind>>)
             let [home, currency, note] =
                 [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
             let first = cells.first().filter(|_| header.position(GenesisColumnKind::Account) != Some(0)).cloned();
-            Ok(Some(Row { account, home, balance, currency, note, first, separator }))
+            Ok(Some(Row { account, home, balance, currency, note, first, cells, separator }))
         }
         (None, _) => Err("the account is missing; write its name, or delete the row if it has a sum".to_owned()),
         (Some(account), None) => {

@@ -18,12 +18,15 @@ pub(crate) struct Amounts {
     /// The first currency of a row, in a bank without a unit.
     currency: Option<String>,
     marks: DecimalMarks,
+    only_finds_marks: bool,
+    /// The warning about the first doubtful amount that was read as thousands, and the number of further ones.
+    thousands: Option<(String, u64)>,
 }
 
 impl Amounts {
     pub(crate) fn new(options: &TableOptions) -> Self {
         let (given, marks) = (options.amounts_in.clone(), DecimalMarks::new(options.decimal_marks.clone()));
-        Self { given, marks, ..Self::default() }
+        Self { given, marks, only_finds_marks: options.only_finds_marks, ..Self::default() }
     }
 
     /// Returns the decimal marks that the amounts so far prove, for each table.
@@ -51,10 +54,40 @@ impl Amounts {
     /// Reads the next amount. Without a denomination, a whole number counts as whole units, which holds only if
     /// [`Self::end`] confirms it.
     pub(crate) fn read(&mut self, line: u64, unit: Unit, text: &str) -> Result<Amount, SumError> {
+        let amount = match self.read_cell(line, unit, text) {
+            Err(_) if self.only_finds_marks && DecimalMark::doubtful_in(text).is_some() => Amount::ZERO,
+            read => read?,
+        };
+        match (unit.thousands_warning(text, amount), &mut self.thousands) {
+            (None, _) => {}
+            (Some(_), Some((_, further))) => *further += 1,
+            (Some(warning), None) => self.thousands = Some((format!("line {line}: {warning}"), 0)),
+        }
+        Ok(amount)
+    }
+
+    /// Returns a sentence about the doubtful amounts that were read as thousands, if there are any.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let (first, further) = self.thousands.as_ref()?;
+        Some(if *further == 0 { first.clone() } else { format!("{first}; so are {further} more") })
+    }
+
+    /// Returns the amount in a cell of another column, if that counts like this one.
+    pub(crate) fn read_other(&self, unit: Unit, text: &str) -> Option<Amount> {
+        let in_cents = self.denomination().filter(|denomination| denomination.is_cents).map(|_| read_cents(unit, text));
+        let in_units = |mark| unit.read_counting(text, Some(mark), true).ok();
+        in_cents.and_then(Result::ok).or_else(|| in_units(DecimalMark::Point)).or_else(|| in_units(DecimalMark::Comma))
+    }
+
+    fn denomination(&self) -> Option<&Denomination> {
+        self.given.as_ref().or(self.titled.as_ref())
+    }
+
+    fn read_cell(&mut self, line: u64, unit: Unit, text: &str) -> Result<Amount, SumError> {
         let mark = self.marks.mark_for(line, unit, text);
-        match self.given.as_ref().or(self.titled.as_ref()) {
+        match self.denomination() {
             Some(denomination) if denomination.is_cents => return read_cents(unit, text),
-            Some(_) => return read_units(unit, text, mark),
+            Some(_) => return unit.read_counting(text, mark, true),
             None => {}
         }
         let position = self.by_unit.iter().position(|amounts| amounts.unit == unit).unwrap_or_else(|| {
@@ -92,13 +125,6 @@ impl Amounts {
         let name = unit.name();
         let advice = format!("or say what the whole column counts: --amounts-in {name}, or the title amount ({name})");
         Some((line, format!("{error}, {advice}")))
-    }
-}
-
-fn read_units(unit: Unit, text: &str, mark: Option<DecimalMark>) -> Result<Amount, SumError> {
-    match unit.read_with(text, mark) {
-        Err(error @ SumError::Ambiguous { .. }) => unit.read(&format!("{text} {}", unit.name())).map_err(|_| error),
-        read => read,
     }
 }
 
@@ -206,6 +232,13 @@ mod tests {
     }
 
     #[test]
+    fn a_single_reading_rejects_thousands_that_a_later_amount_contradicts() {
+        assert_eq!(read("€7.125 €12.50"), Err(1));
+        assert_eq!(read("€7.125 €1,250"), Err(1));
+        assert_eq!(read("€7.125 €12,50 | €12.50 €7.120"), Ok(vec![712_500, 1_250, 1_250, 712]));
+    }
+
+    #[test]
     fn decimals_explain_no_whole_number_of_another_unit() {
         let mut amounts = Amounts::default();
         let rows = [(1, "PTS:0", "50"), (2, "USD", "12.5"), (3, "EUR", "50")];
@@ -221,7 +254,8 @@ mod tests {
             ("12.50 50", 2),
             ("12.55 50 3.00", 2),
             ("50 €12.5", 1),
-            ("12.5 1.250", 2),
+            ("12.5 1.255", 2),
+            ("12.5 1,250", 2),
             ("1250 | 12.5", 1),
             ("12.5 | 1250", 3),
         ] {

@@ -6,6 +6,18 @@ use crate::ledger::details::canonical;
 /// Words that show that a number or a code in a title does not identify its row.
 const DETAILS: [&str; 6] = ["phone", "zip", "postal", "country", "order", "invoice"];
 
+/// Last words of titles whose columns have times or people: `lastUsedAt`, `Redeemed by`.
+const CIRCUMSTANCES: [&str; 4] = ["at", "on", "by", "date"];
+
+/// Words in the titles of numbers that say nothing about the money that is left.
+const OTHER_NUMBERS: &str = "\
+    id no nr number code pin cvv serial barcode sku ean characters digits index row line version phone mobile tel fax \
+    zip zipcode postcode postal plz country order invoice receipt batch customer user employee staff cashier store \
+    shop site branch location till register terminal product design template campaign type kind category group tier \
+    level status state count uses times visits transactions quantity qty points age date time day days month months \
+    year years expiry expires expiration validity created initial original issued face nominal denomination price \
+    cost fee tax vat discount percent rate";
+
 /// The columns of a kind of table.
 #[derive(Debug)]
 pub(crate) struct Layout<K: 'static> {
@@ -107,6 +119,23 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
         is_header.then_some(Self { titles, found, layout, options })
     }
 
+    /// Returns the positions of the unknown columns whose cells may be better amounts. There are none if a flag or a
+    /// certain title names the amounts.
+    pub(super) fn rivals_of_amount(&self) -> Vec<usize> {
+        let is_ignored = |at: &usize| self.options.ignored.iter().any(|ignored| is_title(ignored, &self.titles[*at]));
+        let positions = || (0..self.titles.len()).filter(|at| !is_ignored(at));
+        let amounts =
+            positions().filter_map(|at| self.found[at]).filter(|(column, _)| column.content == CellContent::Amount);
+        let Some((column, Rank::Fallback)) = amounts.min_by_key(|(_, rank)| *rank) else { return Vec::new() };
+        let may_be_better = |title: &str| {
+            let words = words(title);
+            let has = |wanted: &dyn Fn(&str) -> bool| words.iter().any(|word| wanted(word));
+            has(&|word| column.fallback.rivals.contains(&word))
+                || !words.is_empty() && !has(&|word| OTHER_NUMBERS.split(' ').any(|other| other == word))
+        };
+        positions().filter(|at| self.found[*at].is_none() && may_be_better(&self.titles[*at])).collect()
+    }
+
     /// Returns the column of each title, or `None` for one that is left out.
     ///
     /// # Errors
@@ -171,7 +200,7 @@ impl<'a, K: Copy + PartialEq> Matches<'a, K> {
                 Err(format!("{count} columns are {name}: {}; keep one, or {advice}", listed(kept)))
             }
             _ if best == Some(Rank::Fallback) && rivals.peek().is_some() => {
-                Err(format!("the {name} may be in any of {}; {advice}", listed(kept.into_iter().chain(rivals))))
+                Err(choice_message(name, kept.into_iter().chain(rivals)))
             }
             _ => Ok(()),
         }
@@ -190,10 +219,27 @@ fn is_title(given: &str, title: &str) -> bool {
     given.trim() == title || !name.is_empty() && (name == key(title) || name == key(Denomination::split(title).0))
 }
 
-fn has_word(title: &str, words: &[&str]) -> bool {
-    let title = title.to_lowercase();
-    let has = |words: &[&str]| title.split(|c: char| !c.is_alphanumeric()).any(|word| words.contains(&word));
-    has(words) && !has(&DETAILS)
+fn has_word(title: &str, wanted: &[&str]) -> bool {
+    let words = words(title);
+    let has = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));
+    has(wanted) && !has(&DETAILS) && !words.last().is_some_and(|last| CIRCUMSTANCES.contains(&last.as_str()))
+}
+
+/// Returns the words of a title in lower case. A capital after a small letter begins a word: `amountUsed`.
+fn words(title: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    for character in title.chars() {
+        if character.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(character);
+    }
+    spaced.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+}
+
+/// Returns the error for a header in which several titles may be the column `name`.
+pub(super) fn choice_message<'a>(name: &str, titles: impl IntoIterator<Item = &'a String>) -> String {
+    format!("the {name} may be in any of {}; name the right one with --column {name}=TITLE", listed(titles))
 }
 
 /// Returns titles for a message.

@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use super::columns::{Matches, listed};
+use super::columns::Matches;
 use super::{
     Cell, CellContent, Column, ColumnCount, Denomination, Layout, OPEN_QUOTE, Separator, TableOptions, cells,
     split_number,
@@ -22,32 +22,8 @@ pub(crate) struct Header<K: 'static> {
     /// The columns by position; `None` for an empty cell of the header, and for a column that is left out.
     columns: Vec<Option<&'static Column<K>>>,
     denomination: Option<Denomination>,
-}
-
-/// The titles in the headers of a file, each with the name of the column that it is read as, or `None`.
-#[derive(Debug, Default)]
-pub(crate) struct ColumnUses(pub Vec<(String, Option<&'static str>)>);
-
-impl ColumnUses {
-    /// Largest number of titles. A file that was joined from others may have any number of headers.
-    const MAX: usize = 200;
-
-    pub(crate) fn add<K: Copy + PartialEq>(&mut self, header: &Header<K>) {
-        for (at, title) in header.titles.iter().enumerate().filter(|(_, title)| !title.is_empty()) {
-            let is_read =
-                |column: &&Column<K>| column.number != ColumnCount::Ignored && header.position(column.kind) == Some(at);
-            let used = (title.clone(), header.column(at).filter(is_read).map(|column| column.names[0]));
-            if self.0.len() < Self::MAX && !self.0.contains(&used) {
-                self.0.push(used);
-            }
-        }
-    }
-
-    /// Returns a sentence that names the columns that are left out, if there are any.
-    pub(crate) fn left_out(&self) -> Option<String> {
-        let titles = listed(self.0.iter().filter(|(_, name)| name.is_none()).map(|(title, _)| title));
-        (!titles.is_empty()).then(|| format!("these columns are left out: {titles}"))
-    }
+    /// The positions of the unknown columns that may have better amounts than the column that is read.
+    rivals: Vec<usize>,
 }
 
 impl<K: Copy + PartialEq> Header<K> {
@@ -65,7 +41,14 @@ impl<K: Copy + PartialEq> Header<K> {
         if matches!(whole, Some(Ok(_))) || !row.contains('#') {
             return whole;
         }
-        Self::read_cells(row, layout, options, false).filter(Result::is_ok).or(whole)
+        let is_comment = |(before, comment): (&str, &str)| {
+            before.ends_with(char::is_whitespace) && comment.trim_start_matches(' ').starts_with(char::is_alphanumeric)
+        };
+        match Self::read_cells(row, layout, options, false) {
+            // The comment after a row may have words such as from and to.
+            None if row.split_once('#').is_some_and(is_comment) => None,
+            before_comment => before_comment.filter(Result::is_ok).or(whole),
+        }
     }
 
     fn read_cells(
@@ -79,9 +62,11 @@ impl<K: Copy + PartialEq> Header<K> {
             cells(row, separator, |_| is_text).ok()?.into_iter().map(|cell| cell.text.into_owned()).collect();
         // Between blanks, unknown words are a title of the sheet, or parts of other names.
         let allows_others = layout.allows_others && separator != Separator::Blanks;
-        let columns = Matches::of(&titles, layout, options)?.assign(allows_others);
+        let matches = Matches::of(&titles, layout, options)?;
+        let rivals = matches.rivals_of_amount();
+        let columns = matches.assign(allows_others);
         Some(columns.map(|columns| {
-            let mut header = Self { separator, titles, columns, denomination: None };
+            let mut header = Self { separator, titles, columns, denomination: None, rivals };
             header.denomination = header.amount_position().and_then(|at| Denomination::split(&header.titles[at]).1);
             header
         }))
@@ -92,8 +77,43 @@ impl<K: Copy + PartialEq> Header<K> {
         self.denomination.as_ref()
     }
 
+    /// Returns each title, with the name of the column that it is read as.
+    pub(super) fn uses(&self) -> impl Iterator<Item = (&str, Option<&'static str>)> {
+        self.titles.iter().enumerate().filter(|(_, title)| !title.is_empty()).map(|(at, title)| {
+            let is_read =
+                |column: &&Column<K>| column.number != ColumnCount::Ignored && self.position(column.kind) == Some(at);
+            (title.as_str(), self.column(at).filter(is_read).map(|column| column.names[0]))
+        })
+    }
+
+    /// Returns the title of the amounts, and the unknown columns that may have better ones, each with its position.
+    pub(super) fn rivals_of_amount(&self) -> Option<(&str, Vec<(usize, &str)>)> {
+        let at = self.amount_position().filter(|_| !self.rivals.is_empty())?;
+        Some((&self.titles[at], self.rivals.iter().map(|at| (*at, self.titles[*at].as_str())).collect()))
+    }
+
+    /// Returns true if a line is written like the row that begins above it, and not like prose. `Harbour Road, 18` has
+    /// a blank in its name and one after its comma, and `card-1,25` has none.
+    pub(super) fn is_row_like(&self, line: &str, above: &str) -> bool {
+        let before_quote = above.rsplit_once('"').map_or(above, |(before, _)| before);
+        let (cells, cells_above) = (self.split(line).unwrap_or_default(), self.split(before_quote).unwrap_or_default());
+        let has_blank = |cell: &Cell<'_>| cell.text.contains(char::is_whitespace);
+        let is_filled_alike = |at: usize| {
+            let cell = cells.get(at).filter(|cell| !cell.text.is_empty());
+            cell.is_some_and(|cell| !has_blank(cell) || cells_above.get(at).is_none_or(has_blank))
+        };
+        let is_spaced = |row: &str| match self.separator {
+            Separator::Character(separator) => row.split(separator).skip(1).all(|cell| cell.starts_with(' ')),
+            Separator::Blanks => false,
+        };
+        let mut required =
+            (0..self.columns.len()).filter(|at| self.column(*at).is_some_and(|c| c.number == ColumnCount::One));
+        required.all(|at| if Some(at) == self.amount_position() { self.has_amount(line) } else { is_filled_alike(at) })
+            && (!is_spaced(line) || is_spaced(before_quote))
+    }
+
     /// Returns true if a row ends within a quoted cell, as one does whose text has a line break.
-    pub(crate) fn ends_within_cell(&self, row: &str) -> bool {
+    pub(super) fn ends_within_cell(&self, row: &str) -> bool {
         row.contains('"') && self.split(row).is_err_and(|error| error == OPEN_QUOTE)
     }
 
@@ -105,7 +125,7 @@ impl<K: Copy + PartialEq> Header<K> {
     }
 
     /// Returns true if a line ends a quoted text before the column of the amounts, as `all the best",3` does.
-    pub(crate) fn closes_quote_before_amount(&self, line: &str) -> bool {
+    pub(super) fn closes_quote_before_amount(&self, line: &str) -> bool {
         let cells = self.split(line).unwrap_or_default();
         cells.iter().take(self.amount_position().unwrap_or(0)).any(|cell| !cell.is_quoted && cell.text.ends_with('"'))
     }

@@ -1,5 +1,5 @@
-//! Finds the decimal mark of a column. With three or more decimals, `1.000` alone could be one or a thousand, and an
-//! amount such as `0.125` above or below it decides.
+//! Finds the decimal mark of a column. Alone, `1.000` could be one or a thousand, and an amount such as `12.50` above or
+//! below it decides.
 
 use std::io::{self, Read, Seek as _, Write as _};
 
@@ -21,21 +21,35 @@ pub(crate) enum ProvenMark {
     Both,
 }
 
+impl ProvenMark {
+    fn with(self, mark: DecimalMark) -> Self {
+        if [Self::None, Self::One(mark)].contains(&self) { Self::One(mark) } else { Self::Both }
+    }
+}
+
 /// The decimal marks of the tables in a file. Each table may come from another program.
 #[derive(Debug, Default)]
 pub(super) struct DecimalMarks {
     /// The marks by the number of the table, as far as they are known.
     proven: Vec<ProvenMark>,
     table: usize,
-    /// The first doubtful amount of each table that was read with each mark.
+    /// The first doubtful amount of each table that was read in each way.
     assumed: Vec<Assumption>,
 }
 
+/// A doubtful amount, and the way in which it was read.
 #[derive(Debug)]
 struct Assumption {
     table: usize,
+    /// The mark in the amount.
+    written: DecimalMark,
+    /// The decimal mark with which it was read.
     mark: DecimalMark,
+    /// True if its unit has no rule for the amount, so that the column or the flag must settle it.
+    needs_proof: bool,
     line: u64,
+    text: String,
+    /// The error if nothing settles the amount.
     doubt: SumError,
 }
 
@@ -55,29 +69,50 @@ impl DecimalMarks {
 
     /// Returns the mark with which the next amount is read. That holds only if [`Self::end`] confirms it.
     pub(super) fn mark_for(&mut self, line: u64, unit: Unit, text: &str) -> Option<DecimalMark> {
-        if !unit.is_extended() || DecimalMark::spoken().is_some() {
-            return DecimalMark::spoken();
+        if unit.is_none() {
+            return None;
         }
         let table = self.table;
         self.proven.resize(self.proven.len().max(table + 1), ProvenMark::None);
-        let proven = &mut self.proven[table];
-        let Err(doubt @ SumError::AmbiguousMark { .. }) = unit.read_with(text, None) else {
+        let Some(written) = DecimalMark::doubtful_in(text) else {
             let mark = DecimalMark::proven_by(text)?;
-            let agrees = [ProvenMark::None, ProvenMark::One(mark)].contains(proven);
-            *proven = if agrees { ProvenMark::One(mark) } else { ProvenMark::Both };
+            self.proven[table] = self.proven[table].with(mark);
             return Some(mark);
         };
-        let mark = if let ProvenMark::One(mark) = *proven { mark } else { DecimalMark::doubtful_in(text)? };
-        if !self.assumed.iter().rev().take_while(|one| one.table == table).any(|one| one.mark == mark) {
-            self.assumed.push(Assumption { table, mark, line, doubt });
+        let shown = match (DecimalMark::spoken(), self.proven[table]) {
+            (None, ProvenMark::One(mark)) => Some(mark),
+            (flag, _) => flag,
+        };
+        let needs_proof = unit.read_counting(text, None, true).is_err();
+        let mark = shown.unwrap_or(if needs_proof { written } else { written.other() });
+        let mut of_table = self.assumed.iter().rev().take_while(|one| one.table == table);
+        if !of_table.any(|one| (one.written, one.mark, one.needs_proof) == (written, mark, needs_proof)) {
+            let (doubt, text) = (unit.mark_doubt(text), text.chars().take(40).collect());
+            self.assumed.push(Assumption { table, written, mark, needs_proof, line, text, doubt });
         }
         Some(mark)
     }
 
-    /// Returns the first amount that its table has not settled, with its line.
+    /// Returns the first doubtful amount that its table does not settle as it was read, with its line.
     pub(super) fn end(&self) -> Option<(u64, String)> {
-        let open = self.assumed.iter().find(|one| self.proven[one.table] != ProvenMark::One(one.mark))?;
-        Some((open.line, open.doubt.to_string()))
+        self.assumed.iter().find_map(|one| Some((one.line, self.objection_to(one)?)))
+    }
+
+    fn objection_to(&self, one: &Assumption) -> Option<String> {
+        let (text, flag) = (&one.text, DecimalMark::spoken());
+        let is_contradicted = || self.assumed.iter().any(|other| other.table == one.table && other.mark != one.mark);
+        let is_settled = match self.proven[one.table] {
+            ProvenMark::One(mark) if flag.is_some_and(|flag| flag != mark) => {
+                return Some(format!(
+                    "{text:?} could mean two sums, because the other amounts have another decimal mark than \
+                     --decimal-mark; correct the flag, or the amounts"
+                ));
+            }
+            ProvenMark::One(mark) => mark == one.mark,
+            ProvenMark::Both => flag == Some(one.mark),
+            ProvenMark::None => flag.is_some() || !one.needs_proof && !is_contradicted(),
+        };
+        (!is_settled).then(|| one.doubt.to_string())
     }
 }
 
@@ -87,12 +122,12 @@ impl TableOptions {
     pub(crate) fn look_ahead(
         &self,
         input: impl Read,
-        find_marks: impl FnOnce(&mut dyn Read) -> Vec<ProvenMark>,
+        find_marks: impl FnOnce(&mut dyn Read, Self) -> Vec<ProvenMark>,
     ) -> io::Result<(impl Read, Self)> {
         let mut recording = Recording { input, copy: SpooledTempFile::new(IN_MEMORY_MAX), error: None };
-        let may_doubt =
-            DecimalMark::spoken().is_none() && UnitTable::spoken(|units| units.iter().any(Unit::is_extended));
-        let decimal_marks = if may_doubt { find_marks(&mut recording) } else { Vec::new() };
+        let may_doubt = !self.lacks_amounts && UnitTable::spoken(|units| units.iter().any(|unit| !unit.is_none()));
+        let first_reading = Self { only_finds_marks: true, ..self.clone() };
+        let decimal_marks = if may_doubt { find_marks(&mut recording, first_reading) } else { Vec::new() };
         let Recording { input, mut copy, error } = recording;
         error.map_or_else(|| copy.rewind(), Err)?;
         Ok((copy.chain(input), Self { decimal_marks, ..self.clone() }))

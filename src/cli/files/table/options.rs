@@ -19,6 +19,9 @@ pub(crate) struct TableOptions {
     /// The decimal marks of the tables in the file, if it was read before.
     #[arg(skip)]
     pub decimal_marks: Vec<ProvenMark>,
+    /// True if the file is only read to find these marks. A doubtful amount is no error then.
+    #[arg(skip)]
+    pub only_finds_marks: bool,
     /// True if a cell of a transfer may have a list of accounts.
     #[arg(skip)]
     pub allows_lists: bool,

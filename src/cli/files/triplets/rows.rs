@@ -3,7 +3,8 @@
 use super::columns::{LAYOUT, TransferColumnKind, WITHOUT_AMOUNTS};
 use super::{Triplet, TripletFault, read_without_header, shown};
 use crate::cli::files::table::{
-    Amounts, ColumnUses, Header, Identifiers, Separator, TableOptions, cells, is_empty, note_without_mark, without_mark,
+    Amounts, ColumnUses, Header, Identifiers, Layout, Separator, TableOptions, cells, is_empty, note_without_mark,
+    without_margins, without_mark,
 };
 use crate::client::Choice;
 use crate::ledger::{Details, DetailsError};
@@ -36,7 +37,7 @@ impl Table {
         if self.header.is_none() && self.hides_header(row) {
             return Err(TripletFault::Form("this header is a comment; delete the # before it".to_owned()));
         }
-        let layout = if self.options.lacks_amounts { &WITHOUT_AMOUNTS } else { &LAYOUT };
+        let layout = self.layout();
         let read = match self.header {
             // Without an amount, the titles of a header could be the names of accounts.
             _ if self.options.lacks_amounts && Header::read(row, layout, &self.options).is_some() => Err(no_pair(row)),
@@ -66,21 +67,32 @@ impl Table {
         unnamed.map(|what| (1, what)).or_else(|| self.amounts.end()).or_else(|| self.references.changed())
     }
 
+    fn layout(&self) -> &'static Layout<TransferColumnKind> {
+        if self.options.lacks_amounts { &WITHOUT_AMOUNTS } else { &LAYOUT }
+    }
+
     /// Returns true for a comment with a header whose columns have another order than rows without a header.
     fn hides_header(&self, row: &str) -> bool {
         let usual = [TransferColumnKind::From, TransferColumnKind::To, TransferColumnKind::Amount];
-        let header = row.trim_start().strip_prefix('#').and_then(|names| Header::read(names, &LAYOUT, &self.options));
-        matches!(header, Some(Ok(header)) if usual.map(|kind| header.position(kind)) != [Some(0), Some(1), Some(2)])
+        let names = row.trim_start().strip_prefix('#');
+        let Some(Ok(header)) = names.and_then(|names| Header::read(names, self.layout(), &self.options)) else {
+            return false;
+        };
+        usual.into_iter().enumerate().any(|(usual, kind)| header.position(kind).is_some_and(|at| at != usual))
     }
 
     /// Reads a row without a header that has a list of payers, or no amount. Returns `None` if it has another form.
     fn read_lists(&mut self, line: u64, row: &str) -> Option<Result<Option<Row>, TripletFault>> {
         let content = row.split('#').next().unwrap_or_default().trim();
+        if is_empty(content) {
+            // A row that begins with the error of a formula is no comment.
+            return cells(row, Separator::of(row), |_| false).is_ok().then_some(Ok(None));
+        }
         let content = content.strip_prefix('(').and_then(|inner| inner.strip_suffix(')')).unwrap_or(content);
         let is_name = |text: &str| !text.is_empty() && !text.ends_with(',');
         [Separator::Blanks, Separator::of(content)].into_iter().find_map(|separator| {
             let cells = cells(content, separator, |_| false).ok()?;
-            let texts: Vec<_> = cells.iter().map(|cell| &*cell.text).collect();
+            let texts: Vec<_> = without_margins(&cells).iter().map(|cell| &*cell.text).collect();
             let [from, to, amount] = match texts[..] {
                 [from, to] if self.options.lacks_amounts => [from, to, ""],
                 [from, to, amount]

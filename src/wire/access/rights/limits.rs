@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use super::{Denial, Grants};
-use crate::types::number::DecimalMark;
 use crate::types::{AccountId, Amount, SumError, Unit, UnitTable};
 use crate::wire::access::ordinary::OrdinaryAccounts;
 use crate::wire::client::Transfer;
@@ -73,5 +72,5 @@ impl Grants {
 
 /// Reads a limit of the access file. A point in `1.000` stands before decimals, as in every number of TOML.
 fn read_limit(unit: Unit, written: &str) -> Result<Amount, SumError> {
-    unit.read_with(written, written.contains('.').then_some(DecimalMark::Point))
+    unit.read_setting(written, written.contains('.'))
 }

@@ -1,0 +1,51 @@
+//! Tells the user how the columns of a file are read.
+
+use std::fmt;
+
+use serde_json::{Value, json};
+
+use super::Header;
+use super::columns::listed;
+use crate::types::text::brief;
+
+/// The titles in the headers of a file, each with the name of the column that it is read as, or `None`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ColumnUses(Vec<(String, Option<&'static str>)>);
+
+impl ColumnUses {
+    /// Largest number of titles. A file that was joined from others may have any number of headers.
+    const MAX: usize = 200;
+
+    pub(crate) fn add<K: Copy + PartialEq>(&mut self, header: &Header<K>) {
+        for (title, name) in header.uses() {
+            let used = (title.to_owned(), name);
+            if self.0.len() < Self::MAX && !self.0.contains(&used) {
+                self.0.push(used);
+            }
+        }
+    }
+
+    /// Returns true if the file has no header.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns a sentence that names the columns that are left out, if there are any.
+    pub(crate) fn left_out(&self) -> Option<String> {
+        let titles = listed(self.0.iter().filter(|(_, name)| name.is_none()).map(|(title, _)| title));
+        (!titles.is_empty()).then(|| format!("these columns are left out: {titles}"))
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        self.0.iter().map(|(title, name)| json!({ "title": title, "read_as": name })).collect()
+    }
+}
+
+/// Formats one line for each title.
+impl fmt::Display for ColumnUses {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let titles: Vec<_> = self.0.iter().map(|(title, name)| (brief(title, 40), name)).collect();
+        let width = titles.iter().map(|(title, _)| title.chars().count()).max().unwrap_or(0);
+        titles.iter().try_for_each(|(title, name)| writeln!(f, "{title:width$}  {}", name.unwrap_or("(left out)")))
+    }
+}

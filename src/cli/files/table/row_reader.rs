@@ -1,0 +1,69 @@
+//! Joins the lines of a row whose quoted texts have line breaks.
+
+use std::io::Read;
+
+use super::Header;
+use crate::types::text_file::{TextError, TextReader};
+
+/// Maximum length of a line in bytes. Accounts and amounts are short, and a note may take the rest.
+const LINE_BYTES_MAX: usize = 64 << 10;
+
+/// Maximum number of line breaks in the quoted texts of a row.
+const LINE_BREAKS_MAX: usize = 100;
+
+/// Reads the rows of a table.
+#[derive(Debug)]
+pub(crate) struct RowReader<R> {
+    pub lines: TextReader<R>,
+    /// The first line that continues a text, although it has a number in the column of the amounts.
+    doubtful_line: Option<u64>,
+}
+
+/// The text of a row, with blanks for its line breaks.
+pub(crate) struct RowText {
+    /// Number of its first line.
+    pub line: u64,
+    pub text: String,
+    /// The error if the row is not valid text. Notes may be in any code page, but names may not.
+    pub undecoded: Option<TextError>,
+}
+
+impl<R: Read> RowReader<R> {
+    pub(crate) fn new(input: R) -> Self {
+        Self { lines: TextReader::new(input, LINE_BYTES_MAX), doubtful_line: None }
+    }
+
+    /// Returns the next line. Below a header, also the lines after it that continue a quoted text.
+    pub(crate) fn next_row<K: Copy + PartialEq>(
+        &mut self,
+        header: Option<&Header<K>>,
+    ) -> Result<Option<RowText>, TextError> {
+        let Some(first) = self.lines.next_line()? else { return Ok(None) };
+        let mut row = RowText { line: first.number(), text: first.notes().into_owned(), undecoded: first.text().err() };
+        let Some(header) = header else { return Ok(Some(row)) };
+        for _ in 0..LINE_BREAKS_MAX {
+            if row.text.len() > LINE_BYTES_MAX || row.text.starts_with('#') || !header.ends_within_cell(&row.text) {
+                break;
+            }
+            let Some(next) = self.lines.next_line()? else { break };
+            let text = next.notes();
+            // A quote that was not closed must not swallow the next row. The row with the quote is rejected then.
+            if !header.closes_quote_before_amount(&text) {
+                if header.is_row_like(&text, &row.text) {
+                    break;
+                }
+                if header.has_amount(&text) {
+                    self.doubtful_line.get_or_insert(next.number());
+                }
+            }
+            row.text = format!("{} {text}", row.text);
+            row.undecoded = row.undecoded.or(next.text().err());
+        }
+        Ok(Some(row))
+    }
+
+    /// Returns a sentence about the first line that was read as a text, and could be a row.
+    pub(crate) fn warning(&self) -> Option<String> {
+        self.doubtful_line.map(|line| format!("line {line} is read as a part of the text in quotes above it"))
+    }
+}
