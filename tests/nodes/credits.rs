@@ -1,6 +1,5 @@
 //! Tests of payments whose amounts the home chooses (L14 to L18): several payers, `--fill-to` and `--all`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -12,11 +11,9 @@ use serde_json::{Value, json};
 
 use crate::access::{SecuredBank, all_ready};
 use crate::bank::{Bank, NAMES, account};
-use crate::demo::Demo;
 use crate::http::{Http, bank};
 use crate::process::PATIENCE;
 use crate::proxy::Way;
-use crate::recipes::{blocks_of, run_examples, shell};
 use crate::rights::{paxbank, token};
 use crate::shares::run_json;
 
@@ -260,36 +257,57 @@ async fn each_use_needs_its_rights() {
 }
 
 #[tokio::test]
-async fn the_recipe_credits_of_an_api_works_as_the_manual_shows_it() {
-    let directory = tempfile::tempdir().unwrap();
-    let demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
-    let run = async |script: &str| {
-        let output = shell(script, directory.path(), &[("PAXBANK_NODES", &demo.nodes)]).await;
-        assert!(output.status.success(), "{script}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
+async fn each_payee_is_refilled_once_however_long_its_name_is() {
+    let names = ["a", "b"].map(|end| format!("today-3f1c9a52-7b1e-4c0a-9d55-0a1b2c3d4e5f-{end}@A"));
+    let bank = with_accounts(&[("bob@A", 0), (&names[0], 0), (&names[1], 0)]).await;
+    let run = async |reference: &str| {
+        let lines = format!("A bob@A\\nA {}\\nA {}", names[0], names[1]);
+        let command = format!("printf '{lines}' | paxbank run - --fill-to 20 --reference '{reference}' --output json");
+        let output = bank.shell(&command).await;
+        let result: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        json!([result["approved"], result["paid_before"]])
     };
-    let (mut ids, mut timer) = (BTreeMap::new(), String::new());
-    for (language, block) in blocks_of(include_str!("../../docs/credits.md"), "Credits of an API") {
-        match language {
-            "console" => run_examples(block, directory.path(), &demo.nodes, &mut ids).await,
-            "sh" => drop(run(block).await),
-            _ => {
-                let commands = block.lines().filter_map(|line| line.strip_prefix("ExecStart="));
-                let commands: Vec<_> = commands.map(|command| command.trim_start_matches('-')).collect();
-                // The month and the day must not end during the test.
-                timer = commands
-                    .join(" && ")
-                    .replace("$$", "$")
-                    .replace("%%", "%")
-                    .replace("date -u", "date -u -d 2027-01-01");
-                assert!(run(&timer).await.contains("promo-ann@A→A all"));
-            }
-        }
+    // The second text is so long that the day is not in the part of the reference that is kept.
+    for text in ["Tägliches Limit", "daily limit of all customers in the region eu-central-1 for"] {
+        assert_eq!(run(&format!("{text} 2027-01-03")).await, json!([3, 0]));
+        assert_eq!(run(&format!("{text} 2027-01-03")).await, json!([3, 3]));
+        assert_eq!(run(&format!("{text} 2027-01-04")).await, json!([3, 0]));
     }
-    // Both customers have spent credits since, and the next hour gives them none.
-    let again = run(&timer).await;
-    assert_eq!(again.matches("paid before").count(), 3, "{again}");
-    let next_month = run(&timer.replace("2027-01-01", "2027-02-01")).await;
-    let paid: Vec<_> = next_month.lines().filter_map(|line| Some(line.split_once("; ")?.1)).collect();
-    assert_eq!(paid, ["100 paid", "20 paid", "20 paid", "0 paid"], "{next_month}");
+    // Release 0.5.0 made this refill, with a reference of 64 bytes and without a note.
+    let paid = bank
+        .paxbank(&[
+            "transfer",
+            "A",
+            &names[0],
+            "--fill-to",
+            "20",
+            "--reference",
+            &format!("limit 2027-01-05. {}", names[0]),
+        ])
+        .await;
+    assert!(paid.status.success() && "limit 2027-01-05. ".len() + names[0].len() == 64, "{paid:?}");
+    assert_eq!(run("limit 2027-01-05.").await, json!([3, 1]));
+}
+
+#[tokio::test]
+async fn a_line_that_was_changed_after_its_payment_names_its_reference() {
+    let bank = with_accounts(&[("ann@A", 0), ("bob@B", 70), ("eve@B", 100)]).await;
+    let run = async |lines: &str, flags: &str| {
+        let output = bank.shell(&format!("printf '{lines}' | paxbank run - {flags} --reference may")).await;
+        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    };
+    assert_eq!(run("A ann@A 100\\nA bob@B 100\\nA eve@B 100", "--fill-to").await.0, 0);
+    assert_eq!(run("ann@A,A C 30", "--up-to").await.0, 0);
+    for (payee, total) in [("ann@A", 50), ("ann@A", 150), ("bob@B", 50), ("eve@B", 150)] {
+        let (status, printed) = run(&format!("A {payee} {total}"), "--fill-to").await;
+        let expected = format!("not sent: A has used the reference may {payee} to fill {payee} to 100, with the id");
+        assert!(status == 3 && printed.contains(&expected), "{printed}");
+    }
+    let (status, printed) = run("ann@A,A C 20", "--up-to").await;
+    assert!(status == 3 && printed.contains("ann@A has used the reference may C to pay 30 to C"), "{printed}");
+    // The totals stay the same when the bank gets a unit.
+    ends(&bank, 0, "unit EUR --yes").await;
+    let (status, printed) = run("A ann@A 1.00\\nA bob@B 1.00", "--fill-to").await;
+    assert_eq!((status, printed.matches("paid before").count()), (0, 2), "{printed}");
+    assert_eq!([total(&bank, "ann@A").await, total(&bank, "bob@B").await], [70, 100]);
 }

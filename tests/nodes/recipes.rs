@@ -1,5 +1,8 @@
 //! Tests of the recipes in the manual. They must work as they are, and print what the page shows.
 
+mod credits;
+mod long_names;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Output;
@@ -15,6 +18,19 @@ use crate::process::PATIENCE;
 const PAGE: &str = include_str!("../../docs/recipes.md");
 const DEPLOYMENT: &str = include_str!("../../docs/deployment.md");
 const UPGRADING: &str = include_str!("../../docs/upgrading.md");
+
+/// The recipes that follow each other in one bank.
+const IN_ONE_BANK: [&str; 9] = [
+    "Prepaid cards",
+    "Month end",
+    "A hotel's deposit",
+    "An order that two cards pay",
+    "A card that has too little",
+    "Lists for the back office",
+    "Moving cards in from another system",
+    "Correcting a wrong load",
+    "Gift cards, points and 40 seats",
+];
 
 /// Returns the code blocks of a recipe, each with its language.
 pub fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -103,18 +119,7 @@ async fn prepaid_cards_and_month_end() {
     let nodes = demo.nodes.clone();
     let client = Client::new(nodes.split(','), ClientOptions::default()).unwrap();
     let mut ids = BTreeMap::new();
-    let recipes = [
-        "Prepaid cards",
-        "Month end",
-        "A hotel's deposit",
-        "An order that two cards pay",
-        "A card that has too little",
-        "Lists for the back office",
-        "Moving cards in from another system",
-        "Correcting a wrong load",
-        "Gift cards, points and 40 seats",
-    ];
-    for (language, block) in recipes.into_iter().flat_map(blocks) {
+    for (language, block) in IN_ONE_BANK.into_iter().flat_map(blocks) {
         if language == "demo" {
             demo.send(block.trim()).await;
             // The demo answers this only after it has executed the block.

@@ -27,6 +27,7 @@ mod hold;
 mod import;
 mod listing;
 mod log;
+mod long_reference;
 mod members;
 mod open;
 mod outcome;

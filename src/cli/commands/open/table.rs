@@ -16,6 +16,7 @@ use tokio::sync::Semaphore;
 
 use super::plan::{Card, cards, note_warnings};
 use super::spelling::{Customer, Spelling};
+use crate::cli::commands::long_reference::fit_reference;
 use crate::cli::commands::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::files::genesis_table::{GenesisTable, former_account};
 use crate::cli::files::table::TableOptions;
@@ -24,9 +25,8 @@ use crate::cli::{Failure, Finished, Report, remark};
 use crate::client::json::OutcomeJson;
 use crate::client::render::{outcome_text, set_amount, set_unit};
 use crate::client::{Client, ClientError, Details, Outcome, Payment, Receipt};
-use crate::ledger::details::REFERENCE_BYTES_MAX;
 use crate::ledger::{Action, Cause, Opening, Reason, Wait};
-use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId, Unit};
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 use crate::wire::client::Referred;
 
 /// Number of accounts in progress. They share their blocks and syncs.
@@ -276,14 +276,7 @@ impl TableOpener {
 }
 
 fn load_reference(account: impl Display) -> String {
-    const HASH_DIGITS: usize = 16;
-    let reference = format!("load {account}");
-    if reference.len() <= REFERENCE_BYTES_MAX {
-        return reference;
-    }
-    // A long name at a long node. The hash tells it from the others that begin alike.
-    let hash = Hasher::new("paxos-banking load 1").text(&reference).finish().to_string();
-    format!("{reference:.kept$}~{hash:.HASH_DIGITS$}", kept = REFERENCE_BYTES_MAX - 1 - HASH_DIGITS)
+    fit_reference(&format!("load {account}"))
 }
 
 /// Fails unless a request is approved, and settled if `wait` asks for that.
@@ -353,17 +346,4 @@ fn summary(rows: &[RowResult], table: &GenesisTable, payer: Option<AccountId>) -
     }
     let status = failures.iter().map(|(_, failure)| failure.status).max().unwrap_or(0);
     Finished { report: Some(Report { human: lines.join("\n"), json }), status }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn n1_the_longest_accounts_have_references_of_their_own() {
-        let name = "x".repeat(46);
-        let [one, other] = ["eu-central-1a", "eu-central-1b"].map(|home| load_reference(format_args!("{name}@{home}")));
-        assert_eq!((one.len(), one == other), (REFERENCE_BYTES_MAX, false));
-        assert_eq!(load_reference(format_args!("{name}@eu-central-1")), format!("load {name}@eu-central-1"));
-    }
 }

@@ -2,6 +2,8 @@
 
 use clap::Args;
 
+use super::corrected::total_note;
+use crate::cli::commands::long_reference::fit_reference;
 use crate::cli::commands::sending::{TypedAmount, parse_amount};
 use crate::cli::files::table::TableOptions;
 use crate::cli::files::triplets::{Line, Triplet};
@@ -22,8 +24,8 @@ pub(super) struct LineFlags {
     /// Pay all that each payer can spend. Lines have no amounts.
     #[arg(long, conflicts_with_all = ["together", "history", "up_to", "fill_to"])]
     all: bool,
-    /// Give each line without a reference this text, a blank, and the payee as its reference. The file then pays once,
-    /// however often it is run with this text.
+    /// Give each line without a reference this text, a blank, and the payee as its reference; beyond 64 bytes, a hash
+    /// replaces its end. The file then pays once, however often it is run with this text.
     #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     reference: Option<String>,
 }
@@ -64,9 +66,12 @@ impl LineFlags {
             _ => {}
         }
         if let (Some(text), Ok(details @ Details { reference: None, .. })) = (&self.reference, &mut line.details) {
-            let reference =
-                Details::new(&format!("{text} {to}"), "", None).map_err(|error| format!("--reference: {error}"))?;
-            details.reference = reference.reference;
+            let reference = Details::new(&fit_reference(&format!("{text} {to}")), "", None);
+            details.reference = reference.map_err(|error| format!("--reference: {error}"))?.reference;
+        }
+        if let (Some(_), Ok(Details { reference: Some(_), note: note @ None, .. })) = (&self.fill_to, &mut line.details)
+        {
+            *note = Some(total_note(Unit::of(*from), *amount).into());
         }
         if line.lists.is_none() && self.has_exact_amounts() {
             return Ok(Vec::new());

@@ -8,10 +8,40 @@ use super::lines::TransferLine;
 use super::slice::{Homes, Slice};
 use crate::cli::files::triplets::Triplet;
 use crate::client::{ClientError, Outcome, Receipt, Referred};
-use crate::ledger::{Approval, Cause, Verdict};
+use crate::ledger::{Approval, Cause, Price, Verdict};
+use crate::types::number::DecimalMark;
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+
+/// The beginning of the note in which a refill records its total. Its entry only has the amount that was lacking.
+const TOTAL_NOTE: &str = "fill to ";
+
+/// Returns the note of a refill, by which a later run notices that the total of its line was changed.
+pub(super) fn total_note(unit: Unit, total: Amount) -> String {
+    format!("{TOTAL_NOTE}{}", unit.show(total))
+}
+
+/// Returns the total in the note of a refill.
+fn noted_total(paid: &Referred) -> Option<Amount> {
+    let total = paid.details.note.as_deref()?.strip_prefix(TOTAL_NOTE)?;
+    // The bank may have got its unit after the refill.
+    total.parse().ok().or_else(|| Unit::of(paid.from).read_with(total, Some(DecimalMark::Point)).ok())
+}
+
+/// Returns the result of a line whose amounts the home chooses, if its reference was used for another payment.
+fn used_otherwise(line: &TransferLine, paid: &Referred) -> End {
+    let (Referred { id, from, to, amount, .. }, unit) = (paid, Unit::of(paid.from));
+    let reference = printable(line.details.reference.as_deref().unwrap_or_default());
+    let what = match noted_total(paid) {
+        Some(total) => format!("to fill {to} to {}", unit.show(total)),
+        None => format!("to pay {} to {to}", unit.show(*amount)),
+    };
+    End::conflict(format!(
+        "{from} has used the reference {reference} {what}, with the id {id}; the changed line counts with the next \
+         reference"
+    ))
+}
 
 impl Homes {
     /// Looks up what was paid instead of these lines. Nothing more is paid for them, and no message advises to do so.
@@ -27,6 +57,7 @@ impl Homes {
             let (id, from) = (slice.transfer(index).0, line.triplet.from);
             let reference = printable(reference);
             let end = match self.paid_for(line).await {
+                Ok(Some(paid)) if line.balancing.is_some() => used_otherwise(line, &paid),
                 Ok(Some(paid)) => self.compared(&line.triplet, &paid).await,
                 Ok(None) if self.approval(id, from).await.is_some() => {
                     End::conflict(format!("it was paid before, for another reference, with the id {id}"))
@@ -40,15 +71,26 @@ impl Homes {
         }
     }
 
-    /// Returns the payment for which the payer of a line has used its reference. Prefers the same spelling, and then
-    /// the first payment.
-    async fn paid_for(
-        &self,
-        TransferLine { triplet, details, .. }: &TransferLine,
-    ) -> Result<Option<Referred>, ClientError> {
+    /// Reports the refills among these lines that were made before, but to another total. Their home cannot tell.
+    pub(super) async fn check_totals(&self, slice: &Slice, lines: Vec<usize>) {
+        for index in lines {
+            let line = &slice.lines[index];
+            if line.balancing.as_ref().is_some_and(|order| order.price == Price::FillTo)
+                && let Ok(Some(paid)) = self.paid_for(line).await
+                && noted_total(&paid).is_some_and(|total| total != line.triplet.amount)
+            {
+                slice.end(index, used_otherwise(line, &paid));
+            }
+        }
+    }
+
+    /// Returns the payment for which a payer of a line has used its reference. Prefers the same spelling, and then the
+    /// first payment.
+    async fn paid_for(&self, line: &TransferLine) -> Result<Option<Referred>, ClientError> {
+        let TransferLine { triplet, details, .. } = line;
         let reference = details.reference.as_deref().unwrap_or_default();
         let found = self.client.referred_at(Some(triplet.from.home()), reference, self.within).await?.told;
-        let own = found.into_iter().filter(|paid| paid.from == triplet.from);
+        let own = found.into_iter().filter(|paid| line.triplets().any(|triplet| paid.from == triplet.from));
         Ok(own.max_by_key(|paid| paid.details.reference == details.reference))
     }
 

@@ -13,7 +13,7 @@ use super::forgotten::{ForgottenPayments, Next};
 use super::lines::TransferLine;
 use crate::cli::files::triplets::Triplet;
 use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Transfer, Unknown, Why};
-use crate::ledger::Wait;
+use crate::ledger::{Cause, Wait};
 use crate::types::{NodeId, TransferId};
 
 /// Maximum number of balancing lines of a slice that are in progress. Those that wait share their settlements.
@@ -79,7 +79,7 @@ impl Homes {
         let mut open: Vec<usize> = (0..slice.lines.len()).filter(is_sent).collect();
         self.find_ids(slice, &mut open);
         // `sent` has the lines that their homes may have received in an earlier call with the same id.
-        let (mut sent, mut conflicts) = (BTreeSet::new(), Vec::new());
+        let (mut sent, mut conflicts, mut repeated) = (BTreeSet::new(), Vec::new(), Vec::new());
         while !open.is_empty() {
             open.iter().for_each(|index| slice.end(*index, End::UnderWay));
             let replies = self.send(slice, &open).await;
@@ -104,7 +104,10 @@ impl Homes {
                 }
                 match end {
                     End::Approved(approval) => self.forgotten.record_approval(approval),
-                    _ if end.is_conflict() && !is_balancing => conflicts.push(index),
+                    _ if end.is_conflict() => conflicts.push(index),
+                    End::Chosen(ref receipt) if matches!(receipt.cause, Some(Cause::PaidBefore(_))) => {
+                        repeated.push(index)
+                    }
                     _ => {}
                 }
                 if end.is_decided() {
@@ -125,6 +128,7 @@ impl Homes {
         if !conflicts.is_empty() {
             self.explain(slice, conflicts).await;
         }
+        self.check_totals(slice, repeated).await;
     }
 
     /// Sends these lines once: the ordinary ones together, and each balancing one in a call of its own.
