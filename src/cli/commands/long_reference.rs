@@ -6,7 +6,7 @@ use crate::types::Hasher;
 /// Number of hexadecimal digits that replace the end of a long reference.
 const HASH_DIGITS: usize = 16;
 
-/// Returns the reference itself if it fits into a payment. Otherwise returns its beginning, `~`, and a hash of all of it.
+/// Returns the reference itself if it fits into a payment. Otherwise returns its beginning, `~`, and its hash.
 ///
 /// The result must stay the same in all releases: to the bank, another reference is another payment.
 pub(super) fn fit_reference(reference: &str) -> String {

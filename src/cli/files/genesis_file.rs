@@ -222,7 +222,7 @@ fn opening(
     entries.sort_by_key(|(name, _)| name.span().start);
     let (mut opening, mut has_warned) = (BTreeMap::new(), false);
     for (name, amount) in entries {
-        // Only for errors and one warning, because it counts lines from the beginning. For many accounts, that would take minutes.
+        // Only for messages, because it counts lines from the beginning. For many accounts, that would take minutes.
         let place = || file.place(name.span().start);
         let key = || format!("accounts.{:?}", name.get_ref());
         let account: AccountId = match name.get_ref().parse() {

@@ -1,5 +1,5 @@
-//! Finds the decimal mark of a column. Alone, `1.000` could be one or a thousand, and an amount such as `12.50` above or
-//! below it decides.
+//! Finds the decimal mark of a column. Alone, `1.000` could be one or a thousand, and an amount such as `12.50` above
+//! or below it decides.
 
 use std::io::{self, Read, Seek as _, Write as _};
 
