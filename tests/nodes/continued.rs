@@ -345,7 +345,9 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
     assert!(doctor.contains("--no-new-bank"), "A alone would begin the bank again from the file: {doctor}");
     run(&bank, "members remove C --heir A --yes").await;
     let missing = run(&bank, &format!("members lost --store redb:{}", path(&bank, "old-B"))).await;
-    assert_eq!((missing["lost"].as_array().unwrap().len(), &missing["lost"][0]["id"]), (1, &lost["id"]), "{missing}");
+    let (own, of_others): (Vec<_>, Vec<_>) =
+        missing["lost"].as_array().unwrap().iter().partition(|entry| entry["origin"] == "B");
+    assert!(own.len() == 1 && own[0]["id"] == lost["id"] && of_others.len() >= 10, "{missing}");
     let store = settings.iter().position(|argument| argument == "--store").unwrap();
     settings[store + 1] = format!("redb:{}", path(&bank, "old-B"));
     let (status, log) = fails_to_start(&settings).await;

@@ -18,7 +18,7 @@ async fn hold(bank: &Bank, arguments: &str) -> String {
 }
 
 #[tokio::test]
-async fn the_listed_commands_and_rows_repeat_what_became_of_each_hold() {
+async fn the_listed_rows_repeat_what_became_of_each_hold() {
     let mut bank = Bank::start(Stores::Redb, 10_000).await;
     let mut settled = Vec::new();
     for _ in 0..5 {
@@ -49,9 +49,6 @@ async fn the_listed_commands_and_rows_repeat_what_became_of_each_hold() {
     succeeds(&bank, "members replace C --yes --deadline 50s").await;
     let listed = bank.paxbank(&["members", "lost", "--store", &format!("redb:{}", old.display())]).await;
     let listed = String::from_utf8(listed.stdout).unwrap();
-    for command in listed.lines().filter_map(|line| line.strip_prefix("# paxbank ")) {
-        succeeds(&bank, command).await;
-    }
     let file = bank.store_directory("lost.csv");
     std::fs::write(&file, &listed).unwrap();
     assert_eq!(bank.json(&["run", file.to_str().unwrap()]).await.0, 0, "{listed}");

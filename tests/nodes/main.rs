@@ -44,6 +44,7 @@ mod http_clients;
 mod http_holds;
 #[cfg(feature = "http")]
 mod http_payments;
+mod lost_approvals;
 mod lost_disks;
 mod lost_holds;
 #[cfg(feature = "http")]

@@ -1,33 +1,14 @@
-//! Formats commands that repeat the lost approvals of a node, for people to copy.
+//! Formats commands that set the holds and debts of a lost bank again, for people to copy.
 
 use crate::client::json;
-use crate::ledger::{Details, Held};
-use crate::types::shell::{ShellCommand, paxbank};
-use crate::types::{AccountId, Amount, TransferId, Unit};
+use crate::ledger::Held;
+use crate::types::shell::paxbank;
+use crate::types::{AccountId, Amount, Unit};
 
 /// Returns the command that holds money again.
-pub(super) fn hold_command(from: AccountId, held: &Held) -> String {
-    hold(from, held).to_string()
-}
-
-/// Returns the command that changes the hold `old` again. It finds the site of that hold by itself.
-pub(super) fn change_command(from: AccountId, held: &Held, old: TransferId) -> String {
-    hold(from.purse(), held).option("instead-of", old).to_string()
-}
-
-fn hold(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> ShellCommand {
+pub(super) fn hold_command(from: AccountId, Held { to, amount, until_ms, note }: &Held) -> String {
     let hold = paxbank("hold").arg(from).arg(to).arg(Unit::of(from).typed(*amount));
-    hold.option("until", json::time(*until_ms)).option_if("note", note.as_deref())
-}
-
-/// Returns the command that charges a hold again.
-pub(super) fn charge_command(
-    (from, to, amount): (AccountId, AccountId, Amount),
-    hold: TransferId,
-    Details { reference, note, .. }: &Details,
-) -> String {
-    let charge = paxbank("transfer").arg(from).arg(to).arg(Unit::of(from).typed(amount)).option("from-hold", hold);
-    charge.option_if("reference", reference.as_deref()).option_if("note", note.as_deref()).to_string()
+    hold.option("until", json::time(*until_ms)).option_if("note", note.as_deref()).to_string()
 }
 
 /// Returns the command that pays a debt.
@@ -47,8 +28,5 @@ mod tests {
         let expected =
             r#"paxbank hold uma@A rental@A 50 --until 2026-12-31T00:00:00Z --note 'Uma'\''s $(boat); "Ida"'"#;
         assert_eq!(hold_command(from, &held), expected);
-        let details = Details::new("R-1", "", None).unwrap();
-        let charge = charge_command((from, to, Amount::new(3)), 7.into(), &details);
-        assert_eq!(charge, "paxbank transfer uma@A rental@A 3 --from-hold 00000000000000000000000007 --reference R-1");
     }
 }

@@ -1,11 +1,12 @@
 //! Readers of the files that people write.
 //!
-//! - [`triplets`]: files of transfers. `genesis_table`: tables of accounts.
+//! - [`triplets`]: files of transfers. `genesis_table`: tables of accounts. `approvals`: lost approvals.
 //! - `table`: rows of CSV and TSV, and the damage that spreadsheets do to their columns.
 //! - `genesis_file`, `access_file`: the TOML files of a bank. `toml_file`: errors in such files.
 
 #[doc(hidden)]
 pub mod access_file;
+pub(super) mod approvals;
 #[doc(hidden)]
 pub mod genesis_file;
 #[doc(hidden)]

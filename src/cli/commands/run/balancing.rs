@@ -36,6 +36,11 @@ impl LineFlags {
         TableOptions { allows_lists, lacks_amounts: self.all || matches!(self.fill_to, Some(Some(_))), ..options }
     }
 
+    /// Returns true if no flag is given.
+    pub(super) fn is_empty(&self) -> bool {
+        self.price().is_fixed() && !self.up_to && self.reference.is_none()
+    }
+
     pub(super) fn price(&self) -> Price {
         match self.fill_to {
             Some(_) => Price::FillTo,

@@ -2,6 +2,7 @@
 //!
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
 //! - `preview` shows the checked lines instead, for `--dry-run`
+//! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so does [`DoubtfulPayment`]
 
 mod balancing;
@@ -17,6 +18,7 @@ mod past;
 mod preview;
 mod references;
 mod repeats;
+mod replay;
 mod results;
 mod rounded;
 mod sender;
@@ -34,6 +36,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 
 use super::{DeadlineArgs, NodesArgs};
+use crate::cli::files::approvals;
 use crate::cli::files::table::TableOptions;
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Output, count, remark};
@@ -135,8 +138,14 @@ impl RunFile {
         kept.as_ref().map_or(Ok(()), |kept| kept.check_can_begin(self.run_id))?;
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
+        let peeked = approvals::peek(opened(&self.file)?);
+        let (has_lost_approvals, input) =
+            peeked.map_err(|error| Failure::usage(format!("{shown} cannot be read: {error}")))?;
+        if has_lost_approvals {
+            return self.replay(&client, (input, &shown), output).await;
+        }
         let options = self.flags.table_options(self.table, !self.together && self.history.is_none());
-        let mut checked = Checked::read(opened(&self.file)?, &shown, options, self.flags.clone())?;
+        let mut checked = Checked::read(input, &shown, options, self.flags.clone())?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));

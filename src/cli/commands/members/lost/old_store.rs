@@ -1,34 +1,40 @@
 //! Finds the approvals in an old store that the bank lacks (R16, R18, B4).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::rows::Loss;
 use crate::cli::Failure;
 use crate::cli::commands::survivors::OpenStore;
 use crate::client::{Client, ClientError};
-use crate::ledger::{Bank, Change, Details, Entry, Run};
-use crate::types::{Hash, Height, Incarnation, NodeId, Seq};
+use crate::ledger::{Bank, Change, Entry};
+use crate::types::{Hash, Height, Incarnation, NodeId, Seq, UnitTable};
 
-/// The approvals of a store that come after the last block which the bank is known to have, too.
+/// The content of a store that comes after the last block which the bank is known to have, too.
 pub(super) struct OldStore {
     node: NodeId,
     incarnation: Incarnation,
     cluster: Hash,
-    common: CommonBlock,
-    pub(super) entries: Vec<(Entry, Option<Details>)>,
-}
-
-/// The last block of the store, or the fork if the bank was restored from a lower one.
-struct CommonBlock {
-    height: Height,
-    /// The last entry of the node up to this block.
-    watermark: Seq,
+    /// The last block of the store, or the fork if the bank was restored from a lower one.
+    common: ChainPosition,
+    /// True if the node had left the bank by that block.
     has_left: bool,
+    pub(super) units: UnitTable,
+    /// The entries of all nodes in the blocks above the fork, and new money.
+    pub(super) settled: Vec<Loss>,
+    pub(super) log: Vec<Loss>,
 }
 
-impl CommonBlock {
-    fn of(node: NodeId, bank: &Bank) -> Self {
-        let has_left = bank.members().heirs().contains_key(&node);
-        Self { height: bank.height(), watermark: bank.watermark(node), has_left }
+/// A block, and the last entry of each node up to it.
+#[derive(Clone)]
+pub(super) struct ChainPosition {
+    pub(super) height: Height,
+    watermarks: BTreeMap<NodeId, Seq>,
+}
+
+impl ChainPosition {
+    pub(super) fn includes(&self, entry: &Entry) -> bool {
+        self.watermarks.get(&entry.origin).is_some_and(|last| entry.seq <= *last)
     }
 }
 
@@ -36,36 +42,44 @@ impl OldStore {
     /// Reads and verifies a store. `fork` is the last block that a restore has kept of its bank.
     pub(super) fn read(store: &mut OpenStore, fork: Option<Height>) -> Result<Self, Failure> {
         let (node, mut bank) = (store.content.log.node, Bank::new(&store.content.genesis));
-        let (mut common, mut entries) = (CommonBlock::of(node, &bank), Vec::new());
+        let position = |bank: &Bank| ChainPosition { height: bank.height(), watermarks: bank.watermarks().clone() };
+        let (mut common, mut has_left, mut settled) = (position(&bank), false, Vec::new());
         while let Some(block) = store.next_block()? {
             let damage = |what| Failure::damage(format!("{}: block {}: {what}", store.name(), block.height()));
             bank.advance(bank.check(&block).map_err(damage)?);
             if fork.is_none_or(|fork| block.height() <= fork) {
-                common = CommonBlock::of(node, &bank);
+                (common, has_left) = (position(&bank), bank.members().heirs().contains_key(&node));
+            } else if let Some(Change::Supply(supply)) = block.change() {
+                settled.push(Loss::Supply(*supply));
             } else {
-                let own = block.entries().filter(|(entry, ..)| entry.origin == node);
-                entries.extend(own.map(|(entry, _, details)| (entry, details.cloned())));
+                let entries = block.entries();
+                settled.extend(
+                    entries.map(|(entry, _, details)| Loss::Entry(entry, details.cloned().unwrap_or_default())),
+                );
             }
         }
         let log = &store.content.log;
-        entries.extend(log.entries.iter().map(|entry| (*entry, log.extras.details(entry.seq).cloned())));
-        // Homes move money between the shares of an account by themselves. Such a loss needs no repetition: the money
-        // is still on the account.
-        entries.retain(|(entry, _)| !bank.is_within_a_purse(&entry.operation.action));
+        let loss = |entry: &Entry| Loss::Entry(*entry, log.extras.details(entry.seq).cloned().unwrap_or_default());
+        let (log, units) = (log.entries.iter().map(loss).collect(), bank.units().clone());
         let (incarnation, cluster) = (store.content.incarnation, store.content.genesis.cluster());
-        Ok(Self { node, incarnation, cluster, common, entries })
+        Ok(Self { node, incarnation, cluster, common, has_left, units, settled, log })
     }
 
-    /// Returns the last entry of the node that was settled before this store ended. Later approvals in the store are
-    /// lost. Returns `None` if the bank still uses the store.
-    pub(super) async fn lost_after(&self, client: &Client, page_within: Duration) -> Result<Option<Seq>, ClientError> {
-        let mut last = self.common.watermark;
-        if self.common.has_left {
-            return Ok(Some(last));
+    /// Returns the block with which this store ended. The entries that it does not include are lost. Returns `None` if
+    /// the bank still uses the store.
+    pub(super) async fn end(
+        &self,
+        client: &Client,
+        page_within: Duration,
+    ) -> Result<Option<ChainPosition>, ClientError> {
+        let mut position = self.common.clone();
+        if self.has_left {
+            return Ok(Some(position));
         }
-        let mut pages = client.chain(None, self.common.height.next(), None, page_within);
+        let mut pages = client.chain(None, position.height.next(), None, page_within);
         while let Some(blocks) = pages.next().await? {
             for block in blocks {
+                position.height = block.height();
                 let is_over = match block.change() {
                     Some(Change::Replace(change)) => change.node == self.node && change.incarnation != self.incarnation,
                     Some(Change::Remove(change)) => change.node == self.node,
@@ -73,9 +87,9 @@ impl OldStore {
                     _ => false,
                 };
                 if is_over {
-                    return Ok(Some(last));
+                    return Ok(Some(position));
                 }
-                last = block.run_of(self.node).map_or(last, Run::last);
+                position.watermarks.extend(block.runs().iter().map(|run| (run.origin, run.last())));
             }
         }
         Ok(None)

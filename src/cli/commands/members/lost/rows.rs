@@ -1,0 +1,146 @@
+//! Turns lost entries into the approvals that clients have asked for.
+
+use std::collections::BTreeMap;
+
+use crate::cli::files::approvals::{ApprovalKind, LostApproval};
+use crate::ledger::home::is_of_home;
+use crate::ledger::split::refund_part_id;
+use crate::ledger::{AccountState, Action, Details, Entry, PaymentPart, Supply};
+use crate::types::{AccountId, Amount, Height};
+
+/// An entry or a block that the bank lacks.
+pub(super) enum Loss {
+    Entry(Entry, Details),
+    Supply(Supply),
+}
+
+/// Returns the approvals in an order in which they can be made again.
+pub(super) fn approvals(losses: &[Loss], lost_at: Height) -> Vec<LostApproval> {
+    let (mut approvals, mut rest) = (Vec::new(), losses);
+    while let Some(first) = rest.first() {
+        let count = match first {
+            Loss::Entry(_, details) => (details.together as usize).clamp(1, rest.len()),
+            Loss::Supply(Supply { id, to, after, .. }) => {
+                let (parts, details) = (vec![PaymentPart::new(*to, *to, *after)], Details::default());
+                approvals.push(LostApproval {
+                    kind: ApprovalKind::Supply,
+                    id: *id,
+                    parts,
+                    details,
+                    group: None,
+                    lost_at,
+                });
+                1
+            }
+        };
+        let group;
+        (group, rest) = rest.split_at(count);
+        let entries = group.iter().filter_map(|loss| match loss {
+            Loss::Entry(entry, details) => is_needed(entry, details).then_some((entry, details)),
+            Loss::Supply(_) => None,
+        });
+        approvals.extend(of_group(&entries.collect::<Vec<_>>(), lost_at));
+    }
+    postpone_restrictions(approvals)
+}
+
+fn is_needed(entry: &Entry, details: &Details) -> bool {
+    match entry.operation.action {
+        // A refill or a pay-out of nothing matters only for its reference, or for later refunds (L17, L18).
+        Action::Transfer { amount: Amount::ZERO, .. } => details.reference.is_some() || details.replaces.is_some(),
+        // A later payment may need the money before the new home ends the hold by itself (L4).
+        _ if entry.operation.is_hold_expiry() => true,
+        // Homes move money between sites, open shares and collect debts by themselves. A repeated sale needs no advance.
+        _ => !is_of_home(entry),
+    }
+}
+
+/// Returns the rows for entries that were approved together: one row if they are the parts of one payment.
+fn of_group(entries: &[(&Entry, &Details)], lost_at: Height) -> Vec<LostApproval> {
+    let mut rows: Vec<_> = entries.iter().map(|(entry, details)| of_entry(entry, details, lost_at)).collect();
+    let [(first_entry, first_details), _, ..] = entries else { return rows };
+    let first = rows[0].clone();
+    let is_part = |(index, (row, (_, details))): (usize, (&LostApproval, &(&Entry, &Details)))| {
+        let is_payment = matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) && details.from_hold.is_none();
+        let is_same_request = match details.refund_of {
+            // L16
+            Some(_) => (row.id, row.from()) == (refund_part_id(first.id, index), first.from()),
+            // L15
+            None => (row.id, row.to(), &details.reference) == (first.id, first.to(), &first_details.reference),
+        };
+        is_payment && is_same_request && details.refund_of == first_details.refund_of
+    };
+    if rows.iter().zip(entries).enumerate().all(is_part) {
+        let mut parts: Vec<_> = rows.iter().map(|row| row.parts[0]).collect();
+        if first.details.refund_of.is_some() {
+            // The last payer was refunded first.
+            parts.reverse();
+        }
+        let empties_frozen = rows.iter().any(|row| row.kind == ApprovalKind::PayOut);
+        let kind = if empties_frozen { ApprovalKind::PayOut } else { ApprovalKind::Pay };
+        return vec![LostApproval { kind, parts, ..first }];
+    }
+    for row in &mut rows {
+        row.group = Some(format!("{}:{}", first_entry.origin, first_entry.seq).into());
+    }
+    rows
+}
+
+fn of_entry(entry: &Entry, details: &Details, lost_at: Height) -> LostApproval {
+    let kind = match entry.operation.action {
+        Action::Transfer { .. } if details.replaces.is_some() && details.refund_of.is_none() => ApprovalKind::PayOut,
+        Action::Transfer { .. } => ApprovalKind::Pay,
+        Action::Hold { amount: Amount::ZERO, .. } => ApprovalKind::Release,
+        Action::Hold { .. } => ApprovalKind::Hold,
+        Action::Open { .. } => ApprovalKind::Open,
+        Action::Set { state, .. } => ApprovalKind::Set(state),
+    };
+    let mut details = Details { together: 0, replaces: None, ..details.clone() };
+    if matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) {
+        // With a reference, the row is paid once.
+        details.reference.get_or_insert_with(|| format!("lost {}:{}", entry.origin, entry.seq).into());
+    }
+    let (from, to, amount) = entry.operation.parts();
+    let parts = vec![PaymentPart::new(from, to, amount)];
+    LostApproval { kind, id: entry.operation.id, parts, details, group: None, lost_at }
+}
+
+/// Moves each freeze and each closing behind the payments that it would stop. Other sites approved those before they
+/// had its block.
+fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
+    // The last row before the next reopening in which an account pays, and in which it is paid.
+    let (mut last_debit, mut last_credit) = (BTreeMap::<AccountId, usize>::new(), BTreeMap::new());
+    let mut placed = Vec::with_capacity(approvals.len());
+    let mut end_of_group = (None, 0);
+    for (index, approval) in approvals.into_iter().enumerate().rev() {
+        if approval.group.is_none() || approval.group != end_of_group.0 {
+            end_of_group = (approval.group.clone(), index);
+        }
+        let (account, mut behind) = (approval.from().purse(), None);
+        match approval.kind {
+            ApprovalKind::Pay | ApprovalKind::Hold => {
+                for part in &approval.parts {
+                    // The hold of a frozen account can still be charged.
+                    if approval.details.from_hold.is_none() {
+                        last_debit.entry(part.from.purse()).or_insert(end_of_group.1);
+                    }
+                    last_credit.entry(part.to.purse()).or_insert(end_of_group.1);
+                }
+            }
+            ApprovalKind::Set(AccountState::Frozen) => behind = last_debit.get(&account).copied(),
+            ApprovalKind::Set(AccountState::Closed) => {
+                behind = last_debit.get(&account).max(last_credit.get(&account)).copied()
+            }
+            ApprovalKind::Set(AccountState::Open) => {
+                last_debit.remove(&account);
+                last_credit.remove(&account);
+            }
+            // The payee may have to refund a surplus.
+            ApprovalKind::PayOut => _ = last_debit.entry(approval.to().purse()).or_insert(index),
+            ApprovalKind::Release | ApprovalKind::Open | ApprovalKind::Supply => {}
+        }
+        placed.push(((behind.unwrap_or(index), behind.is_some(), index), approval));
+    }
+    placed.sort_unstable_by_key(|(place, _)| *place);
+    placed.into_iter().map(|(_, approval)| approval).collect()
+}

@@ -1,0 +1,122 @@
+//! Finds the rows that an earlier run has made, and those that later entries have overruled.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::key_of;
+use super::report::RowEnd;
+use crate::cli::Failure;
+use crate::cli::commands::run::ids::key_in;
+use crate::cli::files::approvals::{ApprovalKind, LostApproval};
+use crate::client::{Client, Outcome, Receipt};
+use crate::ledger::home::is_of_home;
+use crate::ledger::{AccountState, Action, Approval, Cause};
+use crate::types::{AccountId, NodeId, TransferId};
+
+/// The facts about a table that the blocks since the loss show.
+#[derive(Default)]
+pub(super) struct Earlier {
+    /// The first entry of each row that was made, by its key.
+    made: BTreeMap<u128, (TransferId, Approval)>,
+    /// The keys of the rows that must not be made any more, with the reason.
+    overruled: BTreeMap<u128, &'static str>,
+}
+
+impl Earlier {
+    /// Settles all logs, and searches the chain. Fails unless all sites of the rows take part.
+    pub(super) async fn find(client: &Client, rows: &[LostApproval], within: Duration) -> Result<Self, Failure> {
+        let mut earlier = Self::default();
+        let Some(lost_at) = rows.iter().map(|row| row.lost_at).min() else { return Ok(earlier) };
+        let settled = client.settle(None, within).await?;
+        let (height, not_heard) = settled.told;
+        check_sites(client, rows, &not_heard, within).await?;
+        let keys: BTreeSet<_> = rows.iter().map(key_of).collect();
+        let mut restricted_since = BTreeSet::new();
+        let mut pages = client.chain(Some(settled.node), lost_at.next(), Some(height), within);
+        while let Some(blocks) = pages.next().await? {
+            for block in blocks {
+                for (entry, ..) in block.entries() {
+                    let (id, key) = (entry.operation.id, key_in(entry.operation.id).into());
+                    let approval = Approval { origin: entry.origin, seq: entry.seq, height: Some(block.height()) };
+                    match entry.operation.action {
+                        _ if keys.contains(&key) => _ = earlier.made.entry(key).or_insert((id, approval)),
+                        Action::Set { account, state: AccountState::Open } => _ = restricted_since.remove(&account),
+                        Action::Set { account, .. } if !is_of_home(&entry) => _ = restricted_since.insert(account),
+                        _ => {}
+                    }
+                }
+            }
+        }
+        earlier.find_overruled(rows, &restricted_since);
+        Ok(earlier)
+    }
+
+    /// `restricted_since` has the accounts that somebody has frozen or closed after the loss.
+    fn find_overruled(&mut self, rows: &[LostApproval], restricted_since: &BTreeSet<AccountId>) {
+        let (mut with_later_state, mut ended_holds) = (BTreeSet::new(), BTreeSet::new());
+        for row in rows.iter().rev() {
+            let (key, account) = (key_of(row), row.from());
+            let why = match row.kind {
+                ApprovalKind::Set(_) if self.made.contains_key(&key) => {
+                    with_later_state.insert(account);
+                    continue;
+                }
+                _ if self.made.contains_key(&key) => {
+                    ended_holds.extend(row.details.from_hold.map(|hold| (account, hold)));
+                    continue;
+                }
+                ApprovalKind::Set(_) if with_later_state.contains(&account) => "a later row has set the state",
+                ApprovalKind::Set(AccountState::Open) if restricted_since.contains(&account) => {
+                    "the account was frozen or closed after the loss, and stays so"
+                }
+                ApprovalKind::Hold if ended_holds.contains(&(account, row.id)) => "a later row has ended the hold",
+                _ => continue,
+            };
+            self.overruled.insert(key, why);
+        }
+    }
+
+    /// Returns the results of a step that need not be sent.
+    pub(super) fn ends_of(&self, step: &[LostApproval]) -> Option<Vec<RowEnd>> {
+        let end = |row: &LostApproval| {
+            // A pay-out may have been interrupted between its two payments. Their references keep them from repeating.
+            let key = Some(key_of(row)).filter(|_| row.kind != ApprovalKind::PayOut)?;
+            let Some((id, approval)) = self.made.get(&key) else {
+                return self.overruled.get(&key).filter(|_| step.len() == 1).map(|why| RowEnd::Needless(why));
+            };
+            let receipt = Receipt::new(Outcome::Approved(*approval), Some(Cause::PaidBefore(*id)));
+            Some(RowEnd::Answered(*id, receipt.into()))
+        };
+        let ends: Vec<_> = step.iter().map(end).collect();
+        let without_entry = || RowEnd::Needless("its group was made without it");
+        ends.iter()
+            .any(Option::is_some)
+            .then(|| ends.into_iter().map(|end| end.unwrap_or_else(without_entry)).collect())
+    }
+}
+
+/// Fails if a site that decides a row is no node of the bank, or may have made that row in an unsettled entry.
+async fn check_sites(
+    client: &Client,
+    rows: &[LostApproval],
+    not_heard: &BTreeSet<NodeId>,
+    within: Duration,
+) -> Result<(), Failure> {
+    let (nodes, heirs) = (client.nodes(within).await?, client.heirs());
+    for account in rows.iter().filter(|row| row.kind != ApprovalKind::Supply).map(LostApproval::from) {
+        let site = heirs.get(&account.home()).copied().unwrap_or(account.home());
+        if !nodes.contains_key(&site) {
+            let advice = "add it, or delete its rows; nothing was sent";
+            return Err(Failure::usage(format!(
+                "this bank has no node {site}, which decides about {account}: {advice}"
+            )));
+        }
+        if not_heard.contains(&site) {
+            let message = format!(
+                "{site} decides about {account}, and takes no part in settlements: bring it back, or remove it; nothing was sent"
+            );
+            return Err(Failure { code: "not_ready", status: 3, message });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,199 @@
+//! Prints the result of each row, and a summary, in the form of any other run.
+
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::cli::commands::transfer::sentence;
+use crate::cli::files::approvals::{ApprovalKind, LostApproval};
+use crate::cli::{Finished, Output, Report, conclude};
+use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
+use crate::client::render::{action_text_of, details_text, transfer_text};
+use crate::client::{ClientError, Outcome, Payment, Receipt};
+use crate::ledger::Action;
+use crate::types::{TransferId, Unit};
+use crate::wire::client::FailureCode;
+
+/// The result of a row.
+pub(super) enum RowEnd {
+    /// The answer to the request with this id.
+    Answered(TransferId, Box<Receipt>),
+    Failed(ClientError),
+    /// The bank has the total of the row.
+    Supplied,
+    /// The row has nothing left to do, for this reason.
+    Needless(&'static str),
+    /// The pay-out with this id has paid more than the row, and the refund of the difference was not approved.
+    Overpaid(TransferId, Box<Payment>),
+    /// An earlier row is not decided.
+    HeldBack,
+}
+
+impl RowEnd {
+    pub(super) fn of(id: TransferId, answer: Result<Receipt, ClientError>) -> Self {
+        answer.map_or_else(Self::Failed, |receipt| Self::Answered(id, receipt.into()))
+    }
+
+    pub(super) fn is_refused(&self) -> bool {
+        match self {
+            Self::Answered(_, receipt) => matches!(receipt.outcome, Outcome::Refused(_)),
+            Self::Failed(error) => error.code() == FailureCode::UnknownAccount.name(),
+            _ => false,
+        }
+    }
+
+    pub(super) fn is_conflict(&self) -> bool {
+        matches!(self, Self::Failed(ClientError::Conflict(_)))
+    }
+
+    /// Returns the id under which the bank has the row.
+    pub(super) fn approved_id(&self) -> Option<TransferId> {
+        match self {
+            Self::Answered(id, receipt) if receipt.is_approved() => Some(receipt.id.unwrap_or(*id)),
+            Self::Overpaid(id, _) => Some(*id),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the row may still be made, now or by a later run.
+    fn is_undecided(&self) -> bool {
+        match self {
+            Self::Answered(_, receipt) => matches!(receipt.outcome, Outcome::Unknown(_)),
+            Self::Failed(error) => {
+                !self.is_conflict() && !self.is_refused() && error.code() != FailureCode::BadCall.name()
+            }
+            Self::Supplied | Self::Needless(_) | Self::Overpaid(..) => false,
+            Self::HeldBack => true,
+        }
+    }
+
+    fn outcome(&self, row: &LostApproval) -> OutcomeJson {
+        let (outcome, code, why) = match self {
+            Self::Answered(id, receipt) => return OutcomeJson::of(*id, receipt, row.from()),
+            Self::Failed(_) if self.is_conflict() => {
+                (OutcomeCode::NotSent, "conflict", "its payer has used the reference for another payment".to_owned())
+            }
+            Self::Failed(error) => (OutcomeCode::NotSent, error.code(), error.to_string()),
+            Self::Supplied => (OutcomeCode::Approved, "supplied", "the bank has this total".to_owned()),
+            Self::Needless(why) => (OutcomeCode::Approved, "needless", format!("not needed: {why}")),
+            Self::Overpaid(_, refund) => {
+                let back = transfer_text(refund.from, refund.to, refund.amount);
+                let why = format!("all money was paid out, and the refund of the surplus, {back}, is not approved");
+                (OutcomeCode::Unknown, "overpaid", why)
+            }
+            Self::HeldBack => (OutcomeCode::NotSent, "not_sent", "an earlier row is not decided".to_owned()),
+        };
+        OutcomeJson::without_entry(self.approved_id().unwrap_or(row.id), outcome, ReasonJson::new(code, Some(why)))
+    }
+}
+
+#[derive(Default)]
+struct Counts {
+    approved: u64,
+    /// Number of approved rows that the bank had already.
+    paid_before: u64,
+    refused: u64,
+    unknown: u64,
+    not_sent: u64,
+}
+
+pub(super) struct ReplayReport {
+    output: Output,
+    began: Instant,
+    rows: Vec<Value>,
+    counts: Counts,
+    is_stuck: bool,
+}
+
+impl ReplayReport {
+    pub(super) fn new(output: Output) -> Self {
+        Self { output, began: Instant::now(), rows: Vec::new(), counts: Counts::default(), is_stuck: false }
+    }
+
+    /// Returns true if a row is undecided.
+    pub(super) fn is_stuck(&self) -> bool {
+        self.is_stuck
+    }
+
+    pub(super) fn record(&mut self, row: &LostApproval, end: &RowEnd) {
+        self.is_stuck |= end.is_undecided();
+        let outcome = end.outcome(row);
+        self.counts.paid_before += u64::from(outcome.paid_before.is_some() || matches!(end, RowEnd::Needless(_)));
+        *match outcome.outcome {
+            OutcomeCode::Approved => &mut self.counts.approved,
+            OutcomeCode::Refused => &mut self.counts.refused,
+            OutcomeCode::Unknown => &mut self.counts.unknown,
+            OutcomeCode::NotSent => &mut self.counts.not_sent,
+        } += 1;
+        if self.output == Output::Json {
+            let outcome = match action_of(row) {
+                Some(action) => outcome.asked(&action, None),
+                None => outcome,
+            };
+            let mut json = json::value(&outcome);
+            (json["action"], json["lost_id"]) = (json!(row.kind.name()), json!(row.id));
+            return self.rows.push(json);
+        }
+        let result = match (end, &outcome.reason) {
+            (RowEnd::Supplied | RowEnd::Needless(_), Some(reason)) => reason.message.clone().unwrap_or_default(),
+            _ if outcome.outcome == OutcomeCode::Approved && outcome.paid_before.is_none() => {
+                format!("{}; id {}", sentence(&outcome), outcome.id)
+            }
+            _ => sentence(&outcome),
+        };
+        // The rows are made even if nobody reads their results.
+        let _ = conclude(&format!("{:<16}  {result}", row_text(row)));
+    }
+
+    pub(super) fn finish(self) -> Finished {
+        let Counts { approved, paid_before, refused, unknown, not_sent } = self.counts;
+        let seconds = self.began.elapsed().as_secs_f64();
+        let before = if paid_before == 0 { String::new() } else { format!(" ({paid_before} of them before)") };
+        let unsent = if not_sent == 0 { String::new() } else { format!(", {not_sent} not sent") };
+        let mut human =
+            format!("{approved} approved{before}, {refused} refused, {unknown} unknown{unsent} in {seconds:.3} s");
+        if refused + unknown + not_sent > 0 {
+            human.push_str("\nTo try the others again, run the same file: no row is made twice.");
+        }
+        let json = json!({
+            "transfers": self.rows, "approved": approved, "paid_before": paid_before, "refused": refused,
+            "unknown": unknown, "not_sent": not_sent, "seconds": seconds,
+        });
+        let status = match (unknown, not_sent) {
+            (0, 0) => 0,
+            (0, _) => 3,
+            _ => 4,
+        };
+        Finished { report: Some(Report { human, json }), status }
+    }
+}
+
+/// Shows the rows as they were read, for `--dry-run`.
+pub(super) fn preview(rows: &[LostApproval]) -> Report {
+    let lines: String = rows.iter().map(|row| row_text(row) + "\n").collect();
+    let row_json = |row: &LostApproval| json!({ "action": row.kind.name(), "lost_id": row.id, "from": row.from(), "text": row_text(row) });
+    let json = json!({ "dry_run": true, "transfers": rows.iter().map(row_json).collect::<Vec<_>>() });
+    Report { human: format!("{lines}\nLost approvals: {}. Nothing was sent.", rows.len()), json }
+}
+
+/// Returns the action of a row, with its first accounts and its whole amount. New money has none.
+fn action_of(row: &LostApproval) -> Option<Action> {
+    let (from, to, amount) = (row.from(), row.to(), row.amount());
+    match row.kind {
+        ApprovalKind::Pay | ApprovalKind::PayOut => Some(Action::Transfer { from, to, amount }),
+        ApprovalKind::Hold | ApprovalKind::Release => Some(Action::Hold { from, to, amount }),
+        ApprovalKind::Open => Some(Action::Open { account: from }),
+        ApprovalKind::Set(state) => Some(Action::Set { account: from, state }),
+        ApprovalKind::Supply => None,
+    }
+}
+
+fn row_text(row: &LostApproval) -> String {
+    let text = match action_of(row) {
+        Some(_) if row.parts.len() > 1 => {
+            row.parts.iter().map(|part| transfer_text(part.from, part.to, part.amount)).collect::<Vec<_>>().join(", ")
+        }
+        Some(action) => action_text_of(&action),
+        None => format!("supply {} at {}", Unit::of(row.from()).show(row.amount()), row.from()),
+    };
+    text + &details_text(Some(&row.details))
+}

@@ -1,0 +1,173 @@
+//! The table of lost approvals, which `paxbank members lost` writes and `paxbank run` reads.
+//!
+//! It begins with the columns of a table of payments. If ordinary payments are all that was lost, it has no others.
+
+mod reader;
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::time::{Duration, UNIX_EPOCH};
+
+pub(in crate::cli) use self::reader::{peek, read};
+use crate::cli::csv::{Dialect, to_read_back};
+use crate::ledger::home::sum;
+use crate::ledger::{AccountState, Details, PaymentPart};
+use crate::types::{AccountId, Amount, Height, TransferId, Unit};
+
+/// An approval that a store had, and the bank lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::cli) struct LostApproval {
+    pub kind: ApprovalKind,
+    /// The id that it had. Refunds, charges and releases in later rows name it.
+    pub id: TransferId,
+    /// One part for each payer, in their order, and at least one. A row about one account has it on both sides.
+    pub parts: Vec<PaymentPart>,
+    pub details: Details,
+    /// The name of its group. Consecutive rows with the same name are made together.
+    pub group: Option<Box<str>>,
+    /// The block that ended the store. An approval that was made again is above it.
+    pub lost_at: Height,
+}
+
+/// The values of the column `action`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::cli) enum ApprovalKind {
+    /// A payment, a refund, or the charge of a hold.
+    Pay,
+    /// The pay-out of a frozen account (L18).
+    PayOut,
+    Hold,
+    Release,
+    Open,
+    Set(AccountState),
+    /// New money. The amount is the new total.
+    Supply,
+}
+
+impl ApprovalKind {
+    const ALL: [Self; 9] = [
+        Self::Pay,
+        Self::PayOut,
+        Self::Hold,
+        Self::Release,
+        Self::Open,
+        Self::Set(AccountState::Frozen),
+        Self::Set(AccountState::Closed),
+        Self::Set(AccountState::Open),
+        Self::Supply,
+    ];
+
+    pub(in crate::cli) fn name(self) -> &'static str {
+        match self {
+            Self::Pay => "pay",
+            Self::PayOut => "pay-out",
+            Self::Hold => "hold",
+            Self::Release => "release",
+            Self::Open => "open",
+            Self::Set(AccountState::Frozen) => "freeze",
+            Self::Set(AccountState::Closed) => "close",
+            Self::Set(AccountState::Open) => "reopen",
+            Self::Supply => "supply",
+        }
+    }
+
+    fn has_payee(self) -> bool {
+        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Release)
+    }
+
+    fn has_amount(self) -> bool {
+        matches!(self, Self::Pay | Self::PayOut | Self::Hold | Self::Supply)
+    }
+}
+
+/// The columns, in their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Field {
+    From,
+    To,
+    Amount,
+    Reference,
+    Note,
+    Refund,
+    Action,
+    Id,
+    LostAt,
+    Parts,
+    Group,
+    Hold,
+    Until,
+}
+
+/// Number of columns that a table of payments has, too.
+const PAYMENT_COLUMNS: usize = 6;
+
+impl LostApproval {
+    /// Returns the first debit account, or the account that the row is about.
+    pub(in crate::cli) fn from(&self) -> AccountId {
+        self.parts[0].from
+    }
+
+    pub(in crate::cli) fn to(&self) -> AccountId {
+        self.parts[0].to
+    }
+
+    pub(in crate::cli) fn amount(&self) -> Amount {
+        sum(self.parts.iter().map(|part| part.amount))
+    }
+
+    /// Returns true if a table of payments can hold the row. `lost` has the ids of all rows.
+    fn is_ordinary(&self, lost: &BTreeSet<TransferId>) -> bool {
+        self.kind == ApprovalKind::Pay
+            && self.parts.len() == 1
+            && self.amount() > Amount::ZERO
+            && self.group.is_none()
+            && self.details.from_hold.is_none()
+            && self.details.refund_of.is_none_or(|payment| !lost.contains(&payment))
+    }
+
+    fn cell(&self, field: Field) -> Cow<'_, str> {
+        let Details { reference, note, refund_of, until_ms, from_hold, .. } = &self.details;
+        let texts = || to_read_back(reference.as_deref().unwrap_or_default(), note.as_deref().unwrap_or_default());
+        let typed = |amount| Unit::of(self.from()).typed(amount);
+        let id = |id: Option<TransferId>| id.map(|id| id.to_string()).unwrap_or_default().into();
+        match field {
+            Field::From => self.accounts(|part| part.from),
+            Field::To if self.kind.has_payee() => self.accounts(|part| part.to),
+            Field::Amount if self.kind.has_amount() => typed(self.amount()).into(),
+            Field::Reference => texts()[0].clone(),
+            Field::Note => texts()[1].clone(),
+            Field::Refund => id(*refund_of),
+            Field::Action => self.kind.name().into(),
+            Field::Id => id(Some(self.id)),
+            Field::LostAt => self.lost_at.to_string().into(),
+            Field::Parts if self.parts.len() > 1 => {
+                self.parts.iter().map(|part| typed(part.amount)).collect::<Vec<_>>().join(" + ").into()
+            }
+            Field::Group => self.group.as_deref().unwrap_or_default().into(),
+            Field::Hold => id(*from_hold),
+            Field::Until => until_ms.map(time_text).unwrap_or_default().into(),
+            Field::To | Field::Amount | Field::Parts => "".into(),
+        }
+    }
+
+    /// Returns the cell of one side of the parts: an account, or a list.
+    fn accounts(&self, side: fn(&PaymentPart) -> AccountId) -> Cow<'static, str> {
+        let mut names: Vec<_> = self.parts.iter().map(|part| side(part).to_string()).collect();
+        names.dedup();
+        if names.len() == 1 { names.concat().into() } else { format!("\"{}\"", names.join(",")).into() }
+    }
+}
+
+fn time_text(unix_ms: u64) -> String {
+    humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(unix_ms)).to_string().replace(".000", "")
+}
+
+/// Formats the table, without a last line feed.
+pub(in crate::cli) fn write(approvals: &[LostApproval]) -> String {
+    let lost = approvals.iter().map(|approval| approval.id).collect();
+    let are_ordinary = approvals.iter().all(|approval| approval.is_ordinary(&lost));
+    let columns = &reader::COLUMNS[..if are_ordinary { PAYMENT_COLUMNS } else { reader::COLUMNS.len() }];
+    let header = Dialect::Programs.header(columns.iter().map(|column| column.names[0]));
+    let row = |approval: &LostApproval| Dialect::Programs.row(columns.iter().map(|column| approval.cell(column.kind)));
+    std::iter::once(header).chain(approvals.iter().map(row)).collect::<Vec<_>>().join("\n")
+}

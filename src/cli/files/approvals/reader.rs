@@ -1,0 +1,220 @@
+//! Reads a table of lost approvals, also after an editor or a spreadsheet has saved it.
+
+use std::fmt::Display;
+use std::io::{self, Cursor, Read};
+use std::str::FromStr;
+use std::time::UNIX_EPOCH;
+
+use super::{ApprovalKind, Field, LostApproval};
+use crate::cli::files::table::{
+    Cell, CellContent, Column, ColumnCount, Fallback, Header, Identifiers, Layout, TableOptions, is_empty,
+    note_without_mark, without_mark,
+};
+use crate::ledger::home::sum;
+use crate::ledger::{Details, PaymentPart};
+use crate::types::text_file::TextReader;
+use crate::types::{AccountId, AccountList, Amount, Height, Unit};
+
+const ROW_BYTES_MAX: usize = 64 << 10;
+
+/// Number of bytes at the beginning of a file in which the header is searched.
+const PEEKED_BYTES: u64 = 16 << 10;
+
+const fn column(
+    kind: Field,
+    names: &'static [&'static str],
+    number: ColumnCount,
+    content: CellContent,
+) -> Column<Field> {
+    Column { kind, names, fallback: Fallback::NONE, number, content }
+}
+
+pub(super) static COLUMNS: [Column<Field>; 13] = {
+    use CellContent::{Amount, Name, Text};
+    use ColumnCount::{AtMostOne, One};
+    [
+        column(Field::From, &["from"], One, Name),
+        column(Field::To, &["to"], One, Name),
+        column(Field::Amount, &["amount"], One, Amount),
+        column(Field::Reference, &["reference"], One, Text),
+        column(Field::Note, &["note"], AtMostOne, Text),
+        column(Field::Refund, &["for"], AtMostOne, Name),
+        column(Field::Action, &["action"], One, Name),
+        column(Field::Id, &["id"], One, Name),
+        column(Field::LostAt, &["block"], One, Name),
+        column(Field::Parts, &["parts"], AtMostOne, Name),
+        column(Field::Group, &["group"], AtMostOne, Name),
+        column(Field::Hold, &["hold"], AtMostOne, Name),
+        column(Field::Until, &["until"], AtMostOne, Name),
+    ]
+};
+
+/// Other columns are allowed, for the remarks of the people who check the file.
+static LAYOUT: Layout<Field> = Layout { columns: &COLUMNS, allows_others: true };
+
+/// Returns true if a file is a table of lost approvals, and the same input from its beginning.
+pub(in crate::cli) fn peek(mut input: impl Read) -> io::Result<(bool, impl Read)> {
+    let mut beginning = Vec::new();
+    input.by_ref().take(PEEKED_BYTES).read_to_end(&mut beginning)?;
+    let has_header = read_header(&mut TextReader::new(&beginning[..], ROW_BYTES_MAX)).is_some();
+    Ok((has_header, Cursor::new(beginning).chain(input)))
+}
+
+/// Reads the first row. Returns `None` unless it names the columns that every such table has.
+fn read_header(lines: &mut TextReader<impl Read>) -> Option<Header<Field>> {
+    loop {
+        let row = lines.next_line().ok()??.notes();
+        if !is_empty(&row) && !row.trim_start().starts_with('#') {
+            return Header::read(&row, &LAYOUT, &TableOptions::default())?.ok();
+        }
+    }
+}
+
+/// Reads all rows. The error names the first invalid line.
+pub(in crate::cli) fn read(input: impl Read) -> Result<Vec<LostApproval>, String> {
+    let at_line = |number: u64, what: &dyn Display| format!("line {number}: {what}");
+    let mut lines = TextReader::new(input, ROW_BYTES_MAX);
+    let header = read_header(&mut lines).ok_or("line 1: the header of paxbank members lost is missing")?;
+    let (mut approvals, mut references) = (Vec::new(), Identifiers::new("reference"));
+    while let Some(line) = lines.next_line().map_err(|error| at_line(error.line, &error.fault))? {
+        let (number, text) = (line.number(), line.text().map_err(|error| at_line(error.line, &error.fault))?);
+        let row = Row { header: &header, cells: header.cells(text).map_err(|what| at_line(number, &what))? };
+        if row.cells.iter().any(|cell| !cell.text.is_empty()) {
+            references.add(number, row.text(Field::Reference)).map_err(|what| at_line(number, &what))?;
+            approvals.push(row.approval().map_err(|what| at_line(number, &what))?);
+        }
+    }
+    references.changed().map_or(Ok(approvals), |(number, what)| Err(at_line(number, &what)))
+}
+
+struct Row<'a> {
+    header: &'a Header<Field>,
+    cells: Vec<Cell<'a>>,
+}
+
+impl Row<'_> {
+    fn approval(&self) -> Result<LostApproval, String> {
+        let action = self.text(Field::Action);
+        let kind = ApprovalKind::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(action));
+        let actions = || ApprovalKind::ALL.map(ApprovalKind::name).join(", ");
+        let kind = kind.ok_or_else(|| format!("{action:?} is no action; write one of {}", actions()))?;
+        let (details, parts) = (self.details(kind)?, self.parts(kind)?);
+        let is_refund = details.refund_of.is_some();
+        let has_wrong_list =
+            |part: &PaymentPart| if is_refund { part.from != parts[0].from } else { part.to != parts[0].to };
+        let may_have_list = matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) && details.from_hold.is_none();
+        if parts.iter().any(has_wrong_list) || parts.len() > 1 && !may_have_list {
+            return Err("only the payers of a payment can be a list, and the payees of its refund".to_owned());
+        }
+        let group: Option<String> = self.optional(Field::Group)?;
+        let may_be_grouped = matches!(kind, ApprovalKind::Pay | ApprovalKind::Hold | ApprovalKind::Release);
+        if group.is_some() && (parts.len() > 1 || !may_be_grouped) {
+            return Err("a group has only payments of one payer, holds and releases".to_owned());
+        }
+        let (id, lost_at) = (self.required(Field::Id)?, Height(self.required(Field::LostAt)?));
+        Ok(LostApproval { kind, id, parts, details, group: group.map(Into::into), lost_at })
+    }
+
+    /// Reads the details that a row of this kind can have.
+    fn details(&self, kind: ApprovalKind) -> Result<Details, String> {
+        let (reference, note) = (without_mark(self.text(Field::Reference)), note_without_mark(self.text(Field::Note)));
+        let details = Details::new(reference, note, None).map_err(|error| error.to_string())?;
+        match kind {
+            ApprovalKind::Pay | ApprovalKind::PayOut if details.reference.is_none() => {
+                Err("the reference is empty; without one, each run could pay the row again".to_owned())
+            }
+            ApprovalKind::Pay => Ok(Details {
+                refund_of: self.optional(Field::Refund)?,
+                from_hold: self.optional(Field::Hold)?,
+                ..details
+            }),
+            ApprovalKind::Hold => {
+                let until: humantime::Timestamp = self.required(Field::Until)?;
+                let until_ms = until.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+                Ok(details.held_until(until_ms.try_into().unwrap_or(u64::MAX)))
+            }
+            ApprovalKind::Release => Ok(details.out_of(self.required(Field::Hold)?)),
+            ApprovalKind::PayOut | ApprovalKind::Open | ApprovalKind::Set(_) | ApprovalKind::Supply => Ok(details),
+        }
+    }
+
+    fn parts(&self, kind: ApprovalKind) -> Result<Vec<PaymentPart>, String> {
+        let from: Vec<_> = self.required::<AccountList>(Field::From)?.iter().collect();
+        let to =
+            if kind.has_payee() { self.required::<AccountList>(Field::To)?.iter().collect() } else { from.clone() };
+        let read_amount = |text: &str| Unit::of(from[0]).read(text.trim()).map_err(|error| error.to_string());
+        let amount = if kind.has_amount() { read_amount(self.text(Field::Amount))? } else { Amount::ZERO };
+        let amounts = match self.text(Field::Parts) {
+            "" => vec![amount],
+            parts => parts.split('+').map(read_amount).collect::<Result<_, _>>()?,
+        };
+        if amounts.len() != from.len().max(to.len()) || sum(amounts.iter().copied()) != amount {
+            return Err(
+                "the cell parts needs an amount for each account of the list, and their sum is the amount".into()
+            );
+        }
+        let account = |list: &[AccountId], index: usize| *list.get(index).unwrap_or(&list[0]);
+        let part = |(index, amount)| PaymentPart::new(account(&from, index), account(&to, index), amount);
+        Ok(amounts.into_iter().enumerate().map(part).collect())
+    }
+
+    fn text(&self, field: Field) -> &str {
+        self.header.position(field).and_then(|at| self.cells.get(at)).map_or("", |cell| cell.text.trim())
+    }
+
+    fn optional<T: FromStr<Err: Display>>(&self, field: Field) -> Result<Option<T>, String> {
+        let text = Some(self.text(field).trim_start_matches('\'')).filter(|text| !text.is_empty());
+        text.map(str::parse).transpose().map_err(|error| format!("the cell {} is invalid: {error}", title(field)))
+    }
+
+    fn required<T: FromStr<Err: Display>>(&self, field: Field) -> Result<T, String> {
+        self.optional(field)?.ok_or_else(|| format!("the cell {} is empty: fill it, or delete the row", title(field)))
+    }
+}
+
+fn title(field: Field) -> &'static str {
+    COLUMNS[field as usize].names[0]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::files::approvals::write;
+
+    const TABLE: &str = "from,to,amount,reference,note,for,action,id,block,parts,group,hold,until
+ann@B,,,,,,open,01ARZ3NDEKTSV4RRFFQ69G5FA1,7,,,,
+\"gift@B,ann@B\",B,35,'17,\"a, #2\",,pay,01ARZ3NDEKTSV4RRFFQ69G5FA2,7,30 + 5,,,
+B,\"gift@B,ann@B\",6,R-1,,01ARZ3NDEKTSV4RRFFQ69G5FA2,pay,01ARZ3NDEKTSV4RRFFQ69G5FA3,7,1 + 5,,,
+ann@B,B,,,,,release,01ARZ3NDEKTSV4RRFFQ69G5FA4,7,,B:5,01ARZ3NDEKTSV4RRFFQ69G5FA0,
+ann@B,B,9,,,,hold,01ARZ3NDEKTSV4RRFFQ69G5FA5,7,,B:5,,2027-01-09T00:00:00.250Z
+bob..A@B,,,,,,freeze,01ARZ3NDEKTSV4RRFFQ69G5FA6,7,,,,";
+
+    #[test]
+    fn a_table_is_written_as_it_was_read_also_after_windows_has_saved_it() {
+        let saved = format!("\u{feff}{}\r\n,,,\r\n# checked\r\n", TABLE.replace('\n', "\r\n"));
+        let utf_16: Vec<u8> = saved.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [TABLE.as_bytes(), saved.as_bytes(), &utf_16] {
+            let (has_header, input) = peek(bytes).unwrap();
+            assert!(has_header);
+            assert_eq!(write(&read(input).unwrap()), TABLE);
+        }
+        assert!(peek("from,to,amount,reference,action,id,block".as_bytes()).unwrap().0, "without its empty columns");
+        assert!(!peek("from,to,amount,id,action\nA,B,4,1,x".as_bytes()).unwrap().0, "a table of payments");
+    }
+
+    #[test]
+    fn invalid_rows_are_named() {
+        for (right, wrong, error) in [
+            (",open,", ",opened,", "line 2: \"opened\" is no action"),
+            (",35,", ",36,", "line 3: the cell parts"),
+            ("R-1", "", "line 4: the reference is empty"),
+            (",01ARZ3NDEKTSV4RRFFQ69G5FA2,pay", ",,pay", "line 4: only the payers"),
+            ("01ARZ3NDEKTSV4RRFFQ69G5FA0", "", "line 5: the cell hold is empty"),
+            ("2027-01-09T", "09.01.2027 ", "line 6: the cell until is invalid"),
+            ("FA6,7,,", "FA6,7,,B:5", "line 7: a group has only"),
+        ] {
+            let message = read(TABLE.replace(right, wrong).as_bytes()).unwrap_err();
+            assert!(message.starts_with(error), "{message}");
+        }
+    }
+}
