@@ -343,6 +343,7 @@ async fn b6_a_bank_under_load_loses_all_stores_and_followers_learn_where_the_his
     bank.kill("C").await;
     let doctor = paxbank(&bank, "doctor").await.1.to_string();
     assert!(doctor.contains("--no-new-bank"), "A alone would begin the bank again from the file: {doctor}");
+    assert!(doctor.contains("has not come back since the restore"), "C may still sell into the lost bank: {doctor}");
     run(&bank, "members remove C --heir A --yes").await;
     let missing = run(&bank, &format!("members lost --store redb:{}", path(&bank, "old-B"))).await;
     let (own, of_others): (Vec<_>, Vec<_>) =

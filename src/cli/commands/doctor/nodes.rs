@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{CheckResults, access};
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
-use crate::client::{Client, NodeError, State, Status, StatusReport};
+use crate::client::{Client, NodeError, STATUS_WITHIN, State, Status, StatusReport};
+use crate::ledger::members::ENDED_STORE;
 use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_UNIT};
 use crate::types::{Height, NodeId, nodes_text};
 
@@ -13,7 +14,10 @@ const VERSION_ADVICE: &str = "run this program in the version of the nodes";
 
 pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
     match client.status().await {
-        Ok(report) => check_bank(&report, findings),
+        Ok(report) => {
+            check_bank(&report, findings);
+            check_sites_of_lost_bank(client, &report, findings).await;
+        }
         Err(error) => match error.node_error().as_deref() {
             Some(NodeError::Nobody { failed }) => {
                 failed.iter().for_each(|error| report_unreachable("node", error, findings));
@@ -79,6 +83,23 @@ fn check_sites(statuses: &[&Status], off: &BTreeSet<NodeId>, findings: &mut Chec
             message,
             "add --no-new-bank to the settings of each founder",
         );
+    }
+}
+
+/// Names the sites that have not come back since the bank was restored. They look as if they were off, but one that runs
+/// on its old store still approves payments (B4).
+async fn check_sites_of_lost_bank(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
+    let off = report.sites_off();
+    if off.is_empty() {
+        return;
+    }
+    let Ok(members) = client.members(STATUS_WITHIN).await else { return };
+    for site in members.told.iter().filter(|site| off.contains(&site.node) && site.peer.store == Some(ENDED_STORE)) {
+        let message =
+            "has not come back since the restore; on its old store it approves payments that are never settled";
+        let advice = "stop it, start it with an empty store and --bank, and run paxbank members replace; paxbank members \
+                      lost lists its approvals";
+        findings.problem(&format!("node {}", site.node), message, advice);
     }
 }
 
