@@ -86,8 +86,8 @@ fn check_sites(statuses: &[&Status], off: &BTreeSet<NodeId>, findings: &mut Chec
     }
 }
 
-/// Names the sites that have not come back since the bank was restored. They look as if they were off, but one that runs
-/// on its old store still approves payments (B4).
+/// Names the sites that have not come back since the bank was restored. They look as if they were off, but one that
+/// runs on its old store still approves payments (B4).
 async fn check_sites_of_lost_bank(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
     let off = report.sites_off();
     if off.is_empty() {

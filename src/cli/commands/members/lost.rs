@@ -103,7 +103,7 @@ fn check_units(lost: &UnitTable, present: &UnitTable) -> Result<(), Failure> {
     Err(Failure::usage(format!("the lost bank had a unit that this one lacks; add it first: {command}")))
 }
 
-/// Returns an entry for programs, unless it only moves money between the sites of an account, or opens a share for that.
+/// Returns an entry for programs, unless a home has made it to move money between the sites of an account.
 fn entry_json(loss: &Loss) -> Option<EntryJson> {
     let Loss::Entry(entry, details) = loss else { return None };
     let action = entry.operation.action;

@@ -50,7 +50,7 @@ fn is_needed(entry: &Entry, details: &Details) -> bool {
         Action::Transfer { amount: Amount::ZERO, .. } => details.reference.is_some() || details.replaces.is_some(),
         // A later payment may need the money before the new home ends the hold by itself (L4).
         _ if entry.operation.is_hold_expiry() => true,
-        // Homes move money between sites, open shares and collect debts by themselves. A repeated sale needs no advance.
+        // Homes move money, open shares and collect debts by themselves. A repeated sale needs no advance.
         _ => !is_of_home(entry),
     }
 }
