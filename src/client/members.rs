@@ -4,6 +4,8 @@
 //! *newcomer* is a store with which a node tried to connect, and which the bank does not know: the node is new, or has
 //! lost its old store. Its peers reject it, but report its id, which the client then names in the change.
 
+mod removal;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +14,15 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::error::{ClientError, NodeError};
 use super::reads::{FromNode, MoreAnswers, Retry};
-use super::status::STATUS_WITHIN;
+use super::status::{STATUS_WITHIN, StatusReport};
 use super::survey::Need;
 use super::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, PeerStatus, ReplyBody, State, Status};
 use crate::wire::members::name_is_used_up;
+#[cfg(feature = "cli")]
+pub(crate) use removal::Departure;
 
 /// The largest difference between clocks with which nodes can be replaced or removed.
 const CLOCKS_APART_MAX_MS: i64 = 24 * 3_600 * 1_000;
@@ -90,7 +94,8 @@ impl Client {
         let mut waits_for = None;
         loop {
             let is_last = left() <= POLL_INTERVAL;
-            match self.member_seen_by_peer(node, left()).await {
+            let seen = async { self.member_seen_by_peer(node, &self.status().await?, left()).await };
+            match seen.await {
                 Ok((contact, member)) => match self.try_to_add(node, (contact, member), until).await? {
                     Addition::Done(height) => {
                         self.wait_until_serving(node, height, until).await?;
@@ -180,90 +185,6 @@ impl Client {
         reason.unwrap_or_else(|| "it has not caught up yet; ask again".to_owned())
     }
 
-    /// Returns true if this node serves clients.
-    ///
-    /// # Errors
-    /// [`ClientError`] where no node answers.
-    pub(crate) async fn is_serving(&self, node: NodeId) -> Result<bool, ClientError> {
-        let report = self.status().await?;
-        Ok(report.nodes.get(&node).and_then(Option::as_ref).is_some_and(|status| status.state == State::Ready))
-    }
-
-    /// Removes `node` from the bank. `heir` serves its customers from then on. A running node stops approving, and
-    /// settles its log first. If the node is off for good, its unsettled approvals are lost. Returns the height from
-    /// which it has left. `heir` serves clients then, and all connected nodes know the change. A repetition does no
-    /// harm.
-    ///
-    /// # Errors
-    /// [`ClientError`].
-    pub async fn remove(
-        &self,
-        node: NodeId,
-        heir: NodeId,
-        deadline: Duration,
-    ) -> Result<FromNode<Height>, ClientError> {
-        let runs = self.is_serving(node).await?;
-        self.remove_as(node, heir, runs, deadline).await
-    }
-
-    /// Removes a node like [`Client::remove`]. If it `runs`, the node itself is asked, so that it settles its log
-    /// first. Otherwise it is off for good: another node is asked, and the unsettled approvals are lost.
-    ///
-    /// `runs` holds for the whole call, so a running node that stops meanwhile is not treated as lost.
-    pub(crate) async fn remove_as(
-        &self,
-        node: NodeId,
-        heir: NodeId,
-        runs: bool,
-        deadline: Duration,
-    ) -> Result<FromNode<Height>, ClientError> {
-        self.check_clocks().await?;
-        let until = moment_after(Instant::now(), deadline);
-        let left = || until.saturating_duration_since(Instant::now());
-        let heard = loop {
-            let is_last = left() <= POLL_INTERVAL;
-            match self.member_seen_by_peer(node, left()).await {
-                // Done: another node reports that the node has left, with this heir.
-                Ok((contact, Some(MemberStatus { heir: Some(now), .. }))) if now == heir => {
-                    break FromNode { node: contact, told: self.seen() };
-                }
-                Err(error) if is_last => return Err(error),
-                // Only another node can remove a node that is off, and none has answered. Poll again.
-                Err(_) if !runs => {}
-                seen => {
-                    // Not removed yet, as far as is known. A running node is asked itself, to settle its log first. A
-                    // node that is off goes into `without`, so that an upgrade does not wait for it.
-                    let (contact, without) = match seen {
-                        Ok((contact, _)) if !runs => (contact, [node].into()),
-                        _ => (node, BTreeSet::new()),
-                    };
-                    let ask = |within| CallBody::Remove { node, heir, within_ms: millis(within) };
-                    match self.change(contact, &without, until, ask).await {
-                        Err(error @ ClientError::Failed { .. }) => return Err(error),
-                        // The time is over, and the node has stopped. Only the operator may give up its approvals.
-                        Err(_) if left().is_zero() && runs && !self.is_serving(node).await.unwrap_or(true) => {
-                            let text = format!(
-                                "{node} stopped before it left the bank. Start it, and ask again. If it is permanently \
-                                 down, ask again anyway: transfers that it approved and that are not settled are then \
-                                 lost"
-                            );
-                            return Err(failed(node, FailureCode::BadCall, text));
-                        }
-                        Err(error) if left().is_zero() => return Err(error),
-                        // All nodes restart then, and the next poll shows the result.
-                        _ => {}
-                    }
-                }
-            }
-            sleep(POLL_INTERVAL.min(left())).await;
-        };
-        match runs {
-            true => self.wait_until_serving(heir, heard.told, until).await?,
-            false => self.wait_until_serving_after_loss(heir, heard.told, until).await?,
-        }
-        Ok(heard)
-    }
-
     /// Returns an error if the clocks of the nodes differ by days. After a takeover of accounts, the heir rejects ids
     /// that are older than the clock of the previous home. With a clock that is years ahead, its customers could not
     /// pay for years.
@@ -287,13 +208,16 @@ impl Client {
     async fn member_seen_by_peer(
         &self,
         node: NodeId,
+        report: &StatusReport,
         within: Duration,
     ) -> Result<(NodeId, Option<MemberStatus>), ClientError> {
-        let (report, survey) = (self.status().await?, self.survey_all(Duration::MAX).await);
+        let survey = self.survey_all(Duration::MAX).await;
         let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Need::Log);
         // A new site connects to the voters, and may not know the other sites.
         let others = report.nodes.values().flatten().filter(ready);
-        let Some(other) = others.min_by_key(|status| status.is_site(status.node)) else {
+        // A node that has a link with this one refuses to treat it as lost.
+        let rank = |status: &&Status| (!status.peers_up.contains(&node), status.is_site(status.node));
+        let Some(other) = others.min_by_key(rank) else {
             return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));
         };
         let (contact, response) = self.ask(Some(other.node), false, within, |_| CallBody::Members).await?;

@@ -67,7 +67,7 @@ mod hold_state;
 mod holds;
 pub(crate) mod json;
 mod lists;
-mod members;
+pub(crate) mod members;
 mod older_nodes;
 mod orders;
 mod own_site;

@@ -71,6 +71,7 @@ mod redis_tls;
 mod redis_users;
 mod references;
 mod released;
+mod removals;
 mod renewed;
 #[cfg(feature = "http")]
 mod restored;

@@ -14,6 +14,7 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
+use crate::client::members::Departure;
 use crate::client::{Client, FromNode, Status, StatusReport};
 use crate::ledger::block::NODES_MAX;
 use crate::types::shell::{option, paxbank};
@@ -73,8 +74,9 @@ const REMOVE_EXAMPLES: &str = "Examples:
   paxbank members remove C --heir B          B serves the customers of C from then on";
 
 const REMOVE_NOTES: &str = "\
-A running node stops approving, settles everything, and leaves; then stop it. If the node is permanently down, its
-unsettled approvals are lost: paxbank members lost lists them, if its store still exists. Its name is not used again.
+A running node stops approving, settles everything, and leaves; then stop it. If it is not ready yet, the command waits
+for it. If the node does not answer, its unsettled approvals are lost: paxbank members lost lists them, if its store
+still exists. Its name is not used again.
 
 Exit status: 0 the node has left, 2 wrong use, or the node stopped before it had left, 3 not in time: run it again,
 which is safe; 130 interrupted.";
@@ -88,7 +90,7 @@ struct Remove {
     /// The node that takes over the customers of the leaving node.
     #[arg(long, value_name = "NODE")]
     heir: NodeId,
-    /// Do not ask for confirmation. If the node does not run, it counts as lost.
+    /// Do not ask for confirmation. If the node does not answer, it counts as lost.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -100,18 +102,19 @@ struct Remove {
 impl Remove {
     async fn run(self) -> Result<Finished, Failure> {
         let (client, gone, heir) = (self.nodes.client()?, self.node, self.heir);
-        let is_running = client.is_serving(gone).await?;
+        let is_running = client.status().await?.is_running(gone);
         if !self.yes {
             match is_running {
                 true => confirm(&format!("{gone} will leave for good."), "Remove it?")?,
                 false => confirm(&loss_warning(gone), "Is it off for good?")?,
             }
         }
-        let FromNode { node, told } =
+        let (FromNode { node, told }, departure) =
             unless_interrupted(client.remove_as(gone, heir, is_running, self.deadline.deadline), INTERRUPTED).await?;
-        let rest = match is_running {
-            true => format!("All that it had approved is settled: stop it. {heir} serves its customers."),
-            false => format!(
+        let rest = match departure {
+            Departure::Earlier => format!("It had left before. {heir} serves its customers."),
+            Departure::InOrder => format!("All that it had approved is settled: stop it. {heir} serves its customers."),
+            Departure::Lost => format!(
                 "{heir} serves its customers. What {gone} had approved and no block holds is lost; from its store, paxbank members lost \
                  --store STORE lists it."
             ),

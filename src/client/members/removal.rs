@@ -1,0 +1,164 @@
+//! Removes a node from the bank (R18).
+//!
+//! A node that answers, in any state, is asked to leave by itself, so that it settles its log first. Only a node that
+//! does not answer is *lost*: another node removes it, and its unsettled approvals are given up.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::{POLL_INTERVAL, failed};
+use crate::client::{Client, ClientError, FromNode, NodeError, StatusReport, millis, moment_after};
+use crate::types::{Height, NodeId};
+use crate::wire::client::{CallBody, FailureCode, MemberStatus, State};
+
+/// The way in which a node has left the bank.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Departure {
+    /// The node has settled its log.
+    InOrder,
+    /// The node did not answer, and its unsettled approvals are lost.
+    Lost,
+    /// The node had left before this call.
+    Earlier,
+}
+
+impl Client {
+    /// Removes `node` from the bank. `heir` serves its customers from then on. Returns the height from which it has
+    /// left. `heir` serves clients then, and all connected nodes know the change. A repetition does no harm.
+    ///
+    /// A node that answers stops approving, and settles its log first. If it is not ready, the call waits for it. If
+    /// the node does not answer, it counts as off for good, and its unsettled approvals are lost.
+    ///
+    /// # Errors
+    /// [`ClientError`], also if the node answers and cannot leave, for example because it has stopped for good.
+    pub async fn remove(
+        &self,
+        node: NodeId,
+        heir: NodeId,
+        deadline: Duration,
+    ) -> Result<FromNode<Height>, ClientError> {
+        let runs = self.status().await?.is_running(node);
+        Ok(self.remove_as(node, heir, runs, deadline).await?.0)
+    }
+
+    /// Like [`Client::remove`], for a caller that has seen whether the node `runs`.
+    ///
+    /// A node that has answered once is never treated as lost, even if it stops during the call.
+    pub(crate) async fn remove_as(
+        &self,
+        node: NodeId,
+        heir: NodeId,
+        mut runs: bool,
+        deadline: Duration,
+    ) -> Result<(FromNode<Height>, Departure), ClientError> {
+        self.check_clocks().await?;
+        let until = moment_after(Instant::now(), deadline);
+        let left = || until.saturating_duration_since(Instant::now());
+        let mut departure = Departure::Earlier;
+        let heard = loop {
+            let is_last = left() <= POLL_INTERVAL;
+            // All nodes restart after the change, so none may answer for a moment.
+            let report = self.status().await.unwrap_or_default();
+            runs |= report.is_running(node);
+            match self.member_seen_by_peer(node, &report, left()).await {
+                // Done: another node reports that the node has left, with this heir.
+                Ok((contact, Some(MemberStatus { heir: Some(now), .. }))) if now == heir => {
+                    break FromNode { node: contact, told: self.seen() };
+                }
+                Err(error) if is_last && runs => return Err(self.explain_stay(node, error).await),
+                Err(error) if is_last => return Err(error),
+                // Only another node can remove a node that is off, and none has answered. Poll again.
+                Err(_) if !runs => {}
+                seen => {
+                    // Another node is also asked about a node that has left, because that one decides nothing.
+                    let contact = seen.ok().filter(|_| !runs || report.has_left(node)).map(|(contact, _)| contact);
+                    if !report.has_left(node) {
+                        check_can_leave(node, &report)?;
+                        departure = if runs { Departure::InOrder } else { Departure::Lost };
+                    }
+                    self.ask_for_removal(contact.unwrap_or(node), (node, heir), until).await?;
+                }
+            }
+            sleep(POLL_INTERVAL.min(left())).await;
+        };
+        match departure {
+            Departure::InOrder => self.wait_until_serving(heir, heard.told, until).await?,
+            Departure::Lost | Departure::Earlier => self.wait_until_serving_after_loss(heir, heard.told, until).await?,
+        }
+        Ok((heard, departure))
+    }
+
+    /// Asks `contact` to remove `node`. Returns an error only if a retry cannot help, or if the time is over. All nodes
+    /// restart after the change, so the caller has to look for the result.
+    async fn ask_for_removal(
+        &self,
+        contact: NodeId,
+        (node, heir): (NodeId, NodeId),
+        until: Instant,
+    ) -> Result<(), ClientError> {
+        // An upgrade does not wait for a node that is off.
+        let without = if contact == node { BTreeSet::new() } else { [node].into() };
+        let ask = |within| CallBody::Remove { node, heir, within_ms: millis(within) };
+        match self.change(contact, &without, until, ask).await {
+            Err(error @ ClientError::Failed(_)) => Err(error),
+            Err(error) if Instant::now() >= until && contact == node => Err(self.explain_stay(node, error).await),
+            Err(error) if Instant::now() >= until => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the error for a running node that has not left in time. Only the operator may give up its approvals.
+    async fn explain_stay(&self, node: NodeId, error: ClientError) -> ClientError {
+        let Ok(report) = self.status().await else { return error };
+        match report.nodes.get(&node).and_then(Option::as_ref) {
+            _ if report.has_left(node) => error,
+            Some(status) if status.state != State::Ready => {
+                let reason = status.reason.as_deref().unwrap_or("it has not caught up yet");
+                let text = format!(
+                    "{node} runs, but is not ready to settle its approvals and leave ({reason}). Ask again when it is \
+                     ready. {GIVE_UP}"
+                );
+                failed(node, FailureCode::NotReady, text)
+            }
+            _ if report.is_running(node) => error,
+            _ => {
+                let text = format!(
+                    "{node} stopped before it left the bank. Start it, and ask again. If it is permanently down, ask \
+                     again anyway: transfers that it approved and that are not settled are then lost"
+                );
+                failed(node, FailureCode::BadCall, text)
+            }
+        }
+    }
+}
+
+/// Advice for a node that answers, and may never be able to leave by itself.
+const GIVE_UP: &str = "To give up its unsettled approvals, end its process, and ask again";
+
+/// Fails if the node has stopped for good. It settles nothing then, but its store may be intact.
+fn check_can_leave(node: NodeId, report: &StatusReport) -> Result<(), ClientError> {
+    let status = report.nodes.get(&node).and_then(Option::as_ref);
+    let Some(stopped) = status.filter(|status| status.state == State::Stopped) else { return Ok(()) };
+    let reason = stopped.reason.as_deref().unwrap_or("no reason");
+    let text = format!(
+        "{node} answers, but has stopped for good ({reason}). Start it with its own store, if that exists. {GIVE_UP}"
+    );
+    Err(failed(node, FailureCode::BadCall, text))
+}
+
+impl StatusReport {
+    /// Returns true if the process of a node has answered, in any state. If its store hangs, it only greets.
+    pub(crate) fn is_running(&self, node: NodeId) -> bool {
+        let has_greeted = |error: &NodeError| match error {
+            NodeError::Silent { node: greeter } | NodeError::Failed { node: greeter, .. } => *greeter == node,
+            _ => false,
+        };
+        self.nodes.get(&node).is_some_and(Option::is_some) || self.failed.values().any(has_greeted)
+    }
+
+    fn has_left(&self, node: NodeId) -> bool {
+        self.nodes.values().flatten().any(|status| status.heirs.contains_key(&node))
+    }
+}
