@@ -15,8 +15,9 @@ use room::Room;
 pub use stores::StoreShown;
 use stores::Stores;
 
+use super::index::IndexHealth;
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
-use crate::actors::advice::halt_text;
+use crate::actors::advice::{halt_text, join_reasons};
 use crate::ledger::effect::HaltReason;
 use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Totals, Voters};
 use crate::paxos::message::level_read_by;
@@ -141,6 +142,7 @@ pub struct Board {
     listener: Option<Recipient<Halted>>,
     /// The role that writes the index.
     indexes: Option<Recipient<Applied>>,
+    index_health: Option<IndexHealth>,
     /// Credentials to check others.
     access: Option<Access>,
     /// Other machines can reach the node's ports.
@@ -205,6 +207,7 @@ impl Board {
             waiting: Vec::new(),
             listener: None,
             indexes: None,
+            index_health: None,
             access: None,
             is_reachable: false,
             peers_at: None,
@@ -258,11 +261,10 @@ impl Board {
     }
 
     /// Sends each applied block to the role that writes the index. If that is too slow, it misses some, and reads them
-    /// from the store.
+    /// from the store. The status reports if the index is not usable.
     #[must_use]
-    pub(crate) fn indexed_by(mut self, indexes: Option<Recipient<Applied>>) -> Self {
-        self.indexes = indexes;
-        self
+    pub(crate) fn indexed_by(self, indexes: Option<Recipient<Applied>>, index_health: Option<IndexHealth>) -> Self {
+        Self { indexes, index_health, ..self }
     }
 
     /// Returns the status of each other node: for how long it has had no link, and with which store it has connected.
@@ -448,7 +450,9 @@ impl Handler<ReadStatus> for Board {
     fn handle(&mut self, _: ReadStatus, _: &mut Context<Self>) -> Self::Result {
         let longest = self.heights.values().max().copied().unwrap_or_default();
         let behind = longest.0.saturating_sub(self.status.height.0);
-        let reason = self.status.reason.clone().or_else(|| self.trouble());
+        let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
+        let troubles = || join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
+        let reason = self.status.reason.clone().or_else(troubles);
         let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
         // The level of the chain is known to the store, and not to the Board.
         let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());

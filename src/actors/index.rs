@@ -4,6 +4,8 @@
 //! start, after an upgrade, or if blocks arrive faster than its mailbox takes them. It reads a few blocks at a time and
 //! pauses between them, so that payments go first.
 
+mod health;
+
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,7 +14,7 @@ use std::time::Duration;
 use actix::{
     Actor, ActorFutureExt as _, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, WrapFuture as _,
 };
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -23,6 +25,8 @@ use crate::paxos::BlocksRequest;
 use crate::store::index::{IndexThread, Question, Reached};
 use crate::types::{Height, NodeId};
 use crate::wire::client::{Failure, FailureCode};
+pub(crate) use health::IndexHealth;
+use health::IndexState;
 
 /// Approximate size of the blocks in one read. The store handles nothing else during a read.
 const PORTION_BYTES: usize = 128 << 10;
@@ -46,7 +50,7 @@ const MISSING_BLOCKS_MAX: u64 = 1_024;
 
 /// Time after which an index that could not be opened or written is tried again. It doubles with each failure in a row.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(120);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// The receiver of questions about past payments, or the reason why this node answers none.
 pub(crate) type Statements = Result<Recipient<ReadPast>, &'static str>;
@@ -94,8 +98,7 @@ pub(crate) struct IndexActor {
     is_timer_running: bool,
     /// True while blocks are being read or added, and during the pause after that.
     is_busy: bool,
-    /// The reason why the index cannot be used now.
-    trouble: Option<String>,
+    state: watch::Sender<IndexState>,
     /// Time to wait after the next failure.
     pause: Duration,
     /// Questions that wait for blocks that the index will have shortly.
@@ -118,11 +121,19 @@ impl IndexActor {
             is_due: false,
             is_timer_running: false,
             is_busy: false,
-            trouble: None,
+            state: watch::Sender::new(IndexState::Building(Instant::now())),
             pause: RETRY_DELAY,
             waiting: Vec::new(),
             counts: None,
         }
+    }
+
+    pub(crate) fn health(&self) -> IndexHealth {
+        IndexHealth(self.state.subscribe())
+    }
+
+    fn has_failed(&self) -> bool {
+        matches!(*self.state.borrow(), IndexState::Failed(_))
     }
 
     /// Opens the index for the current chain of the store.
@@ -144,8 +155,9 @@ impl IndexActor {
                 let opened = thread.open(tip, added).into_actor(actor);
                 ctx.spawn(opened.map(|reached, actor, ctx| match reached.unwrap_or_else(|_| Err(thread_ended())) {
                     Ok(height) => {
-                        if actor.trouble.take().is_some() {
-                            info!("the index is available again: statements are answered");
+                        if actor.has_failed() {
+                            info!("the index is available again");
+                            actor.state.send_replace(IndexState::Building(Instant::now()));
                         }
                         actor.indexed = Some(height);
                         actor.feed_next(ctx);
@@ -160,10 +172,11 @@ impl IndexActor {
 
     /// Records that the index cannot be used, and tries to open it again later.
     fn record_failure(&mut self, reason: String, ctx: &mut Context<Self>) {
-        if self.trouble.is_none() {
-            warn!("the index cannot be used ({reason}): the node keeps running, but serves no statements");
+        if !self.has_failed() {
+            warn!("the index cannot be used ({reason}): payments with a reference, refunds and statements fail here");
         }
-        (self.trouble, self.indexed) = (Some(reason), None);
+        self.state.send_replace(IndexState::Failed(reason));
+        self.indexed = None;
         ctx.run_later(self.pause, Self::open);
         self.pause = RETRY_DELAY_MAX.min(self.pause * 2);
         self.retry_waiting();
@@ -177,12 +190,13 @@ impl IndexActor {
             self.forget_oldest();
         }
         let follows = self.recent.front().is_some_and(|block| block.height() == indexed.next());
+        if !follows && indexed < self.durable {
+            return self.read(indexed, ctx);
+        }
+        self.state.send_if_modified(|state| std::mem::replace(state, IndexState::Usable) != IndexState::Usable);
         if !follows {
-            if indexed < self.durable {
-                self.read(indexed, ctx);
-            }
             return;
-        };
+        }
         if self.is_due || self.entries >= BATCH_ENTRIES {
             self.is_due = false;
             self.is_busy = true;
@@ -282,7 +296,7 @@ impl IndexActor {
     /// Returns the reason why a question cannot be answered now. `height` is the height that the answer must include.
     fn refusal(&self, seen: Height, height: Height) -> Option<Failure> {
         let failure = |code, message: String| Some(Failure { code, message });
-        if let Some(reason) = &self.trouble {
+        if let IndexState::Failed(reason) = &*self.state.borrow() {
             let message = format!("this node has no index now ({reason}); ask another node, or retry after the repair");
             return failure(FailureCode::Store, message);
         }
@@ -318,6 +332,7 @@ impl Handler<Feed> for IndexActor {
 
     fn handle(&mut self, feed: Feed, ctx: &mut Context<Self>) {
         self.feed = Some(feed);
+        self.state.send_replace(IndexState::Building(Instant::now()));
         self.open(ctx);
     }
 }
@@ -354,11 +369,11 @@ impl Handler<ReadPast> for IndexActor {
     type Result = ();
 
     fn handle(&mut self, ReadPast { question, durable }: ReadPast, ctx: &mut Context<Self>) {
-        let Some(durable) = durable else { return self.answer_or_queue(ReadPast { question, durable }) };
-        self.durable = self.durable.max(durable);
         if self.indexed.is_some() && self.thread.as_ref().is_some_and(IndexThread::is_unreadable) {
             self.record_failure("a part of it could not be read".to_owned(), ctx);
         }
+        let Some(durable) = durable else { return self.answer_or_queue(ReadPast { question, durable }) };
+        self.durable = self.durable.max(durable);
         self.is_due = true;
         // The question waits for the current height only. Under load, newer blocks arrive all the time.
         self.waiting.push(ReadPast { question, durable: Some(self.durable) });

@@ -20,7 +20,7 @@ use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
 use crate::actors::counts::{ENDS, LATENCIES_MS};
 use crate::ledger::DebtsPage;
-use crate::node::monitor::{Hindrance, Monitor};
+use crate::node::monitor::{Hindrance, Monitor, NO_INDEX};
 use crate::store::room::free_bytes;
 use crate::wire::access::Access;
 use crate::wire::client::{State, Status};
@@ -103,7 +103,7 @@ impl Metrics {
 struct Numbers {
     monitor: Monitor,
     status: Option<Status>,
-    hindrance: Option<Hindrance>,
+    hindrance: Option<&'static str>,
     unsettled: Option<u128>,
     floats: Vec<DebtsPage>,
     places: Option<(usize, usize)>,
@@ -129,7 +129,7 @@ impl Numbers {
         };
         Self {
             status,
-            hindrance: monitor.hindrance().await,
+            hindrance: monitor.hindrance_name().await,
             unsettled: unsettled.ok().flatten(),
             floats: floats.ok().flatten().unwrap_or_default(),
             places: monitor.places().await,
@@ -218,11 +218,11 @@ impl Numbers {
         let Some(status) = &self.status else { return Ok(()) };
         let mut states = encoder.encode_descriptor("state", "1 for the state of this node", None, MetricType::Gauge)?;
         let state = match self.hindrance {
-            Some(hindrance) if status.state == State::Ready => hindrance.name(),
+            Some(hindrance) if status.state == State::Ready => hindrance,
             _ => status.state.name(),
         };
         let names = [State::Baby, State::Zombie, State::Ready, State::Stopped].map(State::name);
-        for name in names.into_iter().chain(Hindrance::ALL.map(Hindrance::name)) {
+        for name in names.into_iter().chain(Hindrance::ALL.map(Hindrance::name)).chain([NO_INDEX]) {
             states.encode_family(&[("state", name)])?.encode_gauge(&i64::from(name == state))?;
         }
         if let Some(reason) = &status.reason {

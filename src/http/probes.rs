@@ -32,7 +32,7 @@ pub(super) async fn get_livez(server_state: web::Data<ServerState>) -> HttpRespo
     tag = "monitoring",
     responses(
         (status = 200, description = "The node is ready.", body = String),
-        (status = 503, description = "The node is not ready. The body is its state, `cannot_write` or `drained`.", body = String),
+        (status = 503, description = "The node is not ready. The body is its state, `cannot_write`, `drained` or `no_index`.", body = String),
     )
 )]
 #[get("/readyz")]
@@ -75,7 +75,7 @@ async fn ready_status(monitor: &Monitor) -> Result<Status, &'static str> {
     if status.state != State::Ready {
         return Err(status.state.name());
     }
-    monitor.hindrance().await.map_or(Ok(status), |hindrance| Err(hindrance.name()))
+    monitor.hindrance_name().await.map_or(Ok(status), Err)
 }
 
 fn readiness(result: Result<(), &str>) -> HttpResponse {

@@ -10,6 +10,7 @@ use crate::actors::advice::join_reasons;
 use crate::actors::board::ReadStatus;
 use crate::actors::client_connection::Service;
 use crate::actors::counts::Counts;
+use crate::actors::index::IndexHealth;
 use crate::actors::ledger::ReadFloats;
 use crate::actors::listener::ReadPlaces;
 use crate::actors::message::{IsHindered, ReadClock, ReadUnsettled};
@@ -29,7 +30,14 @@ pub struct Monitor {
     pub(super) clock: Recipient<ReadClock>,
     pub(super) persistence: Recipient<IsHindered>,
     pub(super) ledger: Recipient<IsHindered>,
+    /// `None` if the node keeps no index.
+    #[cfg_attr(not(feature = "http"), expect(dead_code, reason = "only HTTP reports readiness"))]
+    pub(super) index: Option<IndexHealth>,
 }
+
+/// The name for monitors of a node that makes no payments with a reference, because its index is not usable.
+#[cfg(feature = "http")]
+pub(crate) const NO_INDEX: &str = "no_index";
 
 /// Reasons why a node does not serve all of its customers, although it has caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +103,15 @@ impl Monitor {
             return Some(Hindrance::Store);
         }
         self.ledger.send(IsHindered).await.ok()?.then_some(Hindrance::Drained)
+    }
+
+    /// Returns the name of the [`Hindrance`], or else [`NO_INDEX`] if that applies.
+    #[cfg(feature = "http")]
+    pub(crate) async fn hindrance_name(&self) -> Option<&'static str> {
+        match self.hindrance().await {
+            Some(hindrance) => Some(hindrance.name()),
+            None => (!self.index.as_ref()?.is_usable().await).then_some(NO_INDEX),
+        }
     }
 
     /// Returns the number of connected clients, and its limit.

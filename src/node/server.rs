@@ -16,7 +16,7 @@ use super::{Node, NodeConfig, NotRunning, Others, Seams};
 use crate::actors::board::{HadLink, ReadStatus, Serve, WhenHalted};
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
-use crate::actors::index::{Feed, IndexActor};
+use crate::actors::index::{Feed, IndexActor, IndexHealth};
 use crate::actors::ledger::KeepOrdinary;
 use crate::actors::listener::Drain;
 use crate::actors::network::{AttachTo, NetworkTiming};
@@ -82,6 +82,7 @@ pub struct Server {
     board: Addr<Board>,
     listener: Addr<ListenerActor>,
     index: Option<Addr<IndexActor>>,
+    index_health: Option<IndexHealth>,
     peer_address: SocketAddr,
     client_address: SocketAddr,
     service: Service,
@@ -110,9 +111,12 @@ impl Server {
         let peers_at = addresses.for_peers(node.client_address.as_deref());
         let (id, genesis) = (node.id, Arc::new(node.genesis.clone()));
         info!(node = %id, store = store.describe(), "using this store");
-        let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()).start());
+        let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()));
+        let index_health = index.as_ref().ok().map(IndexActor::health);
+        let index = index.map(IndexActor::start);
         let board = new_board(&node, store.describe(), &addresses, &more, peers.is_empty());
-        let board = board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient())).start();
+        let board =
+            board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
         let network = network.and_at(more.peers).showing(board.clone().recipient());
         let network = network.with_access(more.access.clone()).start();
@@ -149,7 +153,17 @@ impl Server {
         board.do_send(Serve(listener.clone().recipient()));
         addresses.log(id);
         let (index, peer_address, client_address) = (index.ok(), addresses.peer, addresses.client);
-        Ok(Self { node, board, listener, index, peer_address, client_address, service, _preparing: preparing })
+        Ok(Self {
+            node,
+            board,
+            listener,
+            index,
+            index_health,
+            peer_address,
+            client_address,
+            service,
+            _preparing: preparing,
+        })
     }
 
     /// Returns the node.
@@ -191,6 +205,7 @@ impl Server {
             clock: self.node.clock(),
             persistence: self.node.persistence.clone().recipient(),
             ledger: self.node.ledger.clone().recipient(),
+            index: self.index_health.clone(),
         }
     }
 

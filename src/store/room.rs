@@ -1,6 +1,5 @@
 //! Free disk space.
 
-#[cfg(feature = "cli")]
 use std::path::Path;
 
 /// Free bytes below which `paxbank doctor` warns. A busy node writes more in a day.
@@ -10,7 +9,7 @@ pub(crate) const LITTLE_ROOM: u64 = 1 << 30;
 pub(crate) const HARDLY_ANY_ROOM: u64 = 100 << 20;
 
 /// Returns the free bytes on the disk of a file or directory, or `None` if the system does not report them.
-#[cfg(all(unix, feature = "cli"))]
+#[cfg(unix)]
 pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     let disk = nix::sys::statvfs::statvfs(path).ok()?;
     #[allow(clippy::useless_conversion, reason = "these numbers are shorter elsewhere")]
@@ -18,7 +17,7 @@ pub(crate) fn free_bytes(path: &Path) -> Option<u64> {
     blocks.checked_mul(size)
 }
 
-#[cfg(all(not(unix), feature = "cli"))]
+#[cfg(not(unix))]
 pub(crate) fn free_bytes(_: &Path) -> Option<u64> {
     None
 }

@@ -35,6 +35,28 @@ fn reason(metrics: &str) -> Option<&str> {
 }
 
 #[tokio::test]
+async fn a_node_that_cannot_use_its_index_is_not_ready_and_says_why() {
+    let mut bank = Bank::prepared(Stores::Redb, 100).await;
+    let index = bank.store_directory("A").join("A.redb.index");
+    std::fs::create_dir_all(&index).unwrap();
+    for name in NAMES {
+        let arguments = [bank.arguments(name), ["--http-listen", "127.0.0.1:0"].map(str::to_owned).to_vec()].concat();
+        bank.run_with(name, &arguments).await;
+    }
+    bank.all_ready().await;
+    let http = Http::of(&bank, "A").await;
+    let metrics = http.until_state("no_index").await;
+    assert!(reason(&metrics).unwrap().contains("its index cannot be used ("), "{metrics}");
+    let (status, checks) = bank.json(&["doctor"]).await;
+    assert!(status == 1 && checks.to_string().contains("A.redb.index"), "{checks}");
+
+    std::fs::remove_dir(&index).unwrap();
+    http.until_state("ready").await;
+    let (status, sale) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
+    assert_eq!((status, bank.json(&["doctor"]).await.0), (0, 0), "{sale}");
+}
+
+#[tokio::test]
 async fn a_node_whose_redis_is_full_or_away_is_not_ready_and_says_why() {
     let mut bank = Bank::prepared_on(&["A"], 100).await;
     for name in NAMES {

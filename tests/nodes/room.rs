@@ -1,4 +1,4 @@
-//! Tests of the warnings about a disk that fills up, while it still has room.
+//! Tests of a disk that fills up, while it still has room.
 
 use tokio::time::Instant;
 
@@ -41,4 +41,43 @@ async fn the_doctor_names_each_disk_that_fills_up_before_its_node_stands_still()
     disks[0].has_left(50 << 20);
     disks[2].has_left(5 << 30);
     wait_for_warnings(&bank, &[("node A", "problem")]).await;
+}
+
+#[tokio::test]
+async fn a_site_sells_with_references_while_its_store_has_room() {
+    let (mut bank, disk) = (Bank::prepared(Stores::Redb, 100).await, FaultyDisk::new());
+    disk.has_left(900 << 20);
+    bank.places.insert("A", Place { environment: disk.environment(), ..Place::default() });
+    for name in NAMES {
+        bank.run(name).await;
+    }
+    bank.all_ready().await;
+    let sell = async |bank: &Bank, reference: &str| {
+        let (status, sale) = bank.json(&["transfer", "A", "B", "1", "--reference", reference, "--wait=settled"]).await;
+        assert_eq!(status, 0, "{sale}");
+        // The statement waits until the index has the sale.
+        let (status, statement) = bank.json(&["statement", "A"]).await;
+        assert_eq!((status, &statement["node"]), (0, &"A".into()), "{statement}");
+    };
+    sell(&bank, "R-1").await;
+    let index = bank.store_directory("A").join("A.redb.index");
+    let length = index.metadata().unwrap().len();
+
+    disk.has_left(8 << 20);
+    sell(&bank, "R-2").await;
+    bank.kill("A").await;
+    bank.run("A").await;
+    bank.all_ready().await;
+    for reference in ["R-1", "R-2", "R-3"] {
+        sell(&bank, reference).await;
+    }
+    assert_eq!(bank.json(&["balance", "A"]).await.1["total"], 97);
+    let (_, listed) = bank.json(&["payments", "--nodes", &bank.client_address("A")]).await;
+    assert_eq!(listed["payments"].as_array().map(Vec::len), Some(3), "{listed}");
+    assert_eq!(index.metadata().unwrap().len(), length, "the rest of the disk is left to the store");
+    wait_for_warnings(&bank, &[("node A", "problem")]).await;
+
+    disk.has_left(5 << 30);
+    sell(&bank, "R-4").await;
+    assert!(index.metadata().unwrap().len() > length);
 }

@@ -3,30 +3,37 @@
 
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
 use redb::StorageBackend as _;
 
 use super::row::{CHECKED_BYTES, ROW_BYTES};
 use crate::store::redb::Lock;
+use crate::store::room::free_bytes;
 
 /// Number of bytes that are collected before a write. This many still fit in the processor's cache.
 const BUFFER_BYTES: usize = 1 << 17;
 
-/// Free disk space that is left to the store. Without space there, the node cannot continue. The operator gets a
-/// warning before.
-const LEFT_TO_STORE_BYTES: u64 = 1 << 30;
+/// Free disk space that is left to the store. Without space there, the node cannot continue.
+const LEFT_TO_STORE_BYTES: u64 = 16 << 20;
+
+/// Number of bytes that wait in memory while the file has no room. Payments with a reference need the index, so this
+/// lasts longer than the space that is left to the store: an entry has twice as many bytes here as there.
+const UNWRITTEN_BYTES_MAX: usize = 64 << 20;
 
 /// Rows of a file that only this process uses, and rows that are not written yet.
 pub(super) struct Rows {
     file: Lock,
+    path: PathBuf,
     /// Number of rows in the file.
     written: u64,
     buffer: Vec<u8>,
     /// Number of buffered bytes that are in the checksum.
     summed: usize,
     sum: RowsChecksum,
+    /// Free bytes of the disk that the file does not use.
+    left_to_store: u64,
 }
 
 /// The checksum of the rows up to a seal.
@@ -60,7 +67,8 @@ impl Rows {
         })?;
         let file = Lock(file);
         let written = file.len()? / ROW_BYTES as u64;
-        Ok(Self { file, written, buffer: Vec::new(), summed: 0, sum: RowsChecksum::default() })
+        let (sum, left_to_store) = (RowsChecksum::default(), LEFT_TO_STORE_BYTES);
+        Ok(Self { file, path: path.to_owned(), written, buffer: Vec::new(), summed: 0, sum, left_to_store })
     }
 
     /// Returns the number of rows, which is also the position of the next one.
@@ -85,35 +93,41 @@ impl Rows {
 
     /// Writes the buffered rows if the buffer is full.
     pub(super) fn write_if_full(&mut self) -> io::Result<()> {
-        if self.buffer.len() < BUFFER_BYTES {
+        if self.buffer.len() - self.summed < BUFFER_BYTES {
             return Ok(());
         }
         self.sum.add(&self.buffer[self.summed..]);
         self.write()
     }
 
+    /// Writes the buffered rows, which must be in the checksum. If the file has no room, they stay in the buffer.
     fn write(&mut self) -> io::Result<()> {
-        require_free_bytes(&self.file.0, LEFT_TO_STORE_BYTES)?;
-        self.file.write(self.written * ROW_BYTES as u64, &self.buffer)?;
-        self.written = self.len();
-        self.buffer.clear();
-        self.summed = 0;
+        let written = require_free_bytes(&self.path, self.left_to_store)
+            .and_then(|()| self.file.write(self.written * ROW_BYTES as u64, &self.buffer));
+        match written {
+            Ok(()) => {
+                self.written = self.len();
+                self.buffer.clear();
+                self.buffer.shrink_to(2 * BUFFER_BYTES);
+            }
+            Err(error) if lacks_room(&error) && self.buffer.len() <= UNWRITTEN_BYTES_MAX => {}
+            Err(error) => return Err(error),
+        }
+        self.summed = self.buffer.len();
         Ok(())
     }
 
     /// Reads rows from `position` on, as many as exist and fit. Returns the number of bytes.
     pub(super) fn read(&self, position: u64, out: &mut [u8]) -> io::Result<usize> {
-        if position >= self.written {
-            let from = usize::try_from(position - self.written).map_err(io::Error::other)?.saturating_mul(ROW_BYTES);
-            let rows = self.buffer.get(from..).unwrap_or_default();
-            let length = rows.len().min(out.len());
-            out[..length].copy_from_slice(&rows[..length]);
-            return Ok(length);
+        let bytes_of = |rows: u64| usize::try_from(rows).unwrap_or(usize::MAX).saturating_mul(ROW_BYTES);
+        let (from_file, rest) = out.split_at_mut(bytes_of(self.written.saturating_sub(position)).min(out.len()));
+        if !from_file.is_empty() {
+            self.file.read(position * ROW_BYTES as u64, from_file)?;
         }
-        let available = (self.written - position).saturating_mul(ROW_BYTES as u64);
-        let length = usize::try_from(available).unwrap_or(usize::MAX).min(out.len());
-        self.file.read(position * ROW_BYTES as u64, &mut out[..length])?;
-        Ok(length)
+        let buffered = self.buffer.get(bytes_of(position.saturating_sub(self.written))..).unwrap_or_default();
+        let length = buffered.len().min(rest.len());
+        rest[..length].copy_from_slice(&buffered[..length]);
+        Ok(from_file.len() + length)
     }
 
     /// Keeps the first `count` rows, and drops all others.
@@ -124,28 +138,22 @@ impl Rows {
     }
 }
 
+fn lacks_room(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::FileTooLarge)
+}
+
 /// Returns an error if the disk of this file is nearly full.
 pub(super) fn check_free_space(path: &Path) -> io::Result<()> {
-    require_free_bytes(&File::open(path)?, LEFT_TO_STORE_BYTES)
+    require_free_bytes(path, LEFT_TO_STORE_BYTES)
 }
 
-/// Returns an error unless more than `bytes` of the disk are free.
-#[cfg(unix)]
-fn require_free_bytes(file: &File, bytes: u64) -> io::Result<()> {
-    let disk = rustix::fs::fstatvfs(file)?;
-    if disk.f_bavail.saturating_mul(disk.f_frsize) > bytes {
+/// Returns an error if at most `bytes` are free on the disk of this file.
+fn require_free_bytes(path: &Path, bytes: u64) -> io::Result<()> {
+    if free_bytes(path).is_none_or(|free| free > bytes) {
         return Ok(());
     }
-    let what = format!(
-        "less than {} MB of disk space are free, and they are reserved for the store; free some space",
-        bytes >> 20
-    );
+    let what = format!("the last {} MiB of the disk are reserved for the store; free some space", bytes >> 20);
     Err(io::Error::new(ErrorKind::StorageFull, what))
-}
-
-#[cfg(not(unix))]
-fn require_free_bytes(_: &File, _: u64) -> io::Result<()> {
-    Ok(())
 }
 
 #[cfg(all(test, unix))]
@@ -154,8 +162,29 @@ mod tests {
 
     #[test]
     fn the_index_leaves_the_last_free_disk_space_to_the_store() {
-        let file = tempfile::tempfile().unwrap();
-        require_free_bytes(&file, 0).unwrap();
-        assert_eq!(require_free_bytes(&file, u64::MAX).unwrap_err().kind(), ErrorKind::StorageFull);
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut rows = Rows::open(file.path()).unwrap();
+        rows.seal([1; ROW_BYTES]).unwrap();
+        rows.left_to_store = u64::MAX;
+        rows.push(&[2; ROW_BYTES]);
+        rows.seal([3; ROW_BYTES]).unwrap();
+        let mut both = [0; 2 * ROW_BYTES];
+        assert_eq!((rows.read(0, &mut both).unwrap(), rows.written), (2 * ROW_BYTES, 1));
+        assert_eq!((both[0], &both[ROW_BYTES..]), (1, &[2; ROW_BYTES][..]), "from the file and from memory");
+
+        // Once there is room, the file is the same as if there had always been some.
+        rows.left_to_store = 0;
+        rows.seal([4; ROW_BYTES]).unwrap();
+        let other = tempfile::NamedTempFile::new().unwrap();
+        let mut unhindered = Rows::open(other.path()).unwrap();
+        unhindered.seal([1; ROW_BYTES]).unwrap();
+        unhindered.push(&[2; ROW_BYTES]);
+        [3, 4].into_iter().for_each(|byte| unhindered.seal([byte; ROW_BYTES]).unwrap());
+        assert_eq!(std::fs::read(file.path()).unwrap(), std::fs::read(other.path()).unwrap());
+
+        rows.left_to_store = u64::MAX;
+        rows.buffer = vec![0; UNWRITTEN_BYTES_MAX];
+        rows.summed = UNWRITTEN_BYTES_MAX;
+        assert_eq!(rows.seal([5; ROW_BYTES]).unwrap_err().kind(), ErrorKind::StorageFull);
     }
 }

@@ -1,0 +1,52 @@
+//! The health of the index, for the status and for monitors. A node makes payments with a reference only while its
+//! index is usable.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// Time in which a start opens a small index. Until then, the status does not mention it.
+const OPENED_WITHIN: Duration = Duration::from_secs(1);
+
+/// The state of an index.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum IndexState {
+    /// The index is being opened, or lacks blocks that it reads from the store, since this time.
+    Building(Instant),
+    Usable,
+    /// The index cannot be used, for this reason.
+    Failed(String),
+}
+
+/// Reads the state of an index.
+#[derive(Clone)]
+pub(crate) struct IndexHealth(pub(super) watch::Receiver<IndexState>);
+
+impl IndexHealth {
+    /// Returns true if the index is usable. Waits for one that has just begun to open.
+    #[cfg(feature = "http")]
+    pub(crate) async fn is_usable(&self) -> bool {
+        let mut state = self.0.clone();
+        let since = match *state.borrow() {
+            IndexState::Building(since) => since,
+            ref other => return *other == IndexState::Usable,
+        };
+        let opened = tokio::time::timeout_at(since + OPENED_WITHIN, state.wait_for(|now| *now == IndexState::Usable));
+        matches!(opened.await, Ok(Ok(_)))
+    }
+
+    /// Returns the reason why the node makes no payments with a reference.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        const EFFECT: &str = "payments with a reference, refunds and statements fail here";
+        match &*self.0.borrow() {
+            IndexState::Building(since) if since.elapsed() >= OPENED_WITHIN => {
+                Some(format!("its index is being built: {EFFECT} until that is done"))
+            }
+            IndexState::Failed(reason) => {
+                Some(format!("its index cannot be used ({reason}): {EFFECT} until the cause is fixed"))
+            }
+            IndexState::Building(_) | IndexState::Usable => None,
+        }
+    }
+}
