@@ -8,7 +8,7 @@ use super::encumbrances::{AccountEvent, Encumbrances};
 use super::{Action, Bank, Entry, Extras};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
 
-/// Maximum number of new names to try for an account.
+/// Maximum number of numbered names to try for an account.
 const NAMES_MAX: usize = 1_000;
 
 /// The local log in one copy of a store.
@@ -40,6 +40,8 @@ pub(crate) struct Restored {
     pub(crate) behind: BTreeMap<NodeId, Seq>,
     /// Accounts of nodes that had left, with their names in the new bank.
     pub(crate) renamed: BTreeMap<AccountId, AccountId>,
+    /// Accounts of sites that are added to the new bank later, with the accounts that keep their balances until then.
+    pub(crate) parked: BTreeMap<AccountId, AccountId>,
 }
 
 impl Restored {
@@ -61,6 +63,7 @@ impl Restored {
             without_store: bank.nodes().filter(|node| !newest.contains_key(node)).collect(),
             behind: behind.map(|log| (log.node, bank.watermark(log.node).max(log.last))).collect(),
             renamed: BTreeMap::new(),
+            parked: BTreeMap::new(),
         };
         let is_unsettled = |entry: &Entry| entry.seq > bank.watermark(entry.origin);
         restored.add(newest.values().map(|log| log.entries.iter().copied().filter(is_unsettled).collect()).collect());
@@ -108,20 +111,48 @@ impl Restored {
                 self.balances.insert(share.purse(), sum);
             }
         }
-        let homeless: Vec<_> =
-            self.balances.keys().filter(|account| !nodes.contains(&account.home())).copied().collect();
-        for account in homeless {
-            let (name, gone, home) = (account.name(), account.home(), bank.home_of(account));
-            // Long names are cut to make room for the suffix. They keep the word of their unit (U1).
-            let others = (1..).map(|number| format!("{name:.10}.{gone}.{number}"));
-            let names = [name.to_owned(), format!("{name:.15}.{gone}")].into_iter().chain(others);
-            let free =
-                |name: String| AccountId::new(&name, home).ok().filter(|account| !self.balances.contains_key(account));
-            let Some(new) = names.take(NAMES_MAX).find_map(free) else { continue };
-            let balance = self.balances.remove(&account).unwrap_or_default();
-            self.balances.insert(new, balance);
+        for account in self.accounts_outside(nodes) {
+            let (name, gone) = (account.name(), account.home());
+            let names = [name.to_owned(), format!("{name:.15}.{gone}")];
+            let new = self.move_account(account, bank.home_of(account), names, self.renamed.len());
             self.renamed.insert(account, new);
         }
+    }
+
+    /// Moves the accounts of all other nodes than the `founders` to the first of these.
+    pub(crate) fn park_accounts(&mut self, founders: &BTreeSet<NodeId>) {
+        let Some(keeper) = founders.first() else { return };
+        for account in self.accounts_outside(founders) {
+            let name = format!("{}.{}", account.name(), account.home());
+            let new = self.move_account(account, *keeper, [name], self.parked.len());
+            self.parked.insert(account, new);
+        }
+    }
+
+    fn accounts_outside(&self, nodes: &BTreeSet<NodeId>) -> Vec<AccountId> {
+        self.balances.keys().filter(|account| !nodes.contains(&account.home())).copied().collect()
+    }
+
+    /// Moves a balance to a new account at `home`, and returns that account. It has the first of `names` that is free
+    /// and valid, or else a name with a number above `moved`.
+    fn move_account(
+        &mut self,
+        account: AccountId,
+        home: NodeId,
+        names: impl IntoIterator<Item = String>,
+        moved: usize,
+    ) -> AccountId {
+        // Long names are cut to make room for the suffix. They keep the word of their unit (U1).
+        let stem = format!("{:.10}.{}", account.name(), account.home());
+        // Two dots would make it the name of a share.
+        let stem = stem.split('.').filter(|piece| !piece.is_empty()).collect::<Vec<_>>().join(".");
+        let numbered = (moved + 1..).map(|number| format!("{stem}.{number}"));
+        let is_free = |new: &AccountId| !new.is_share() && !self.balances.contains_key(new);
+        let names = names.into_iter().chain(numbered.take(NAMES_MAX));
+        let new = names.filter_map(|name| AccountId::new(&name, home).ok()).find(is_free).unwrap_or(account);
+        let balance = self.balances.remove(&account).unwrap_or_default();
+        self.balances.insert(new, balance);
+        new
     }
 }
 

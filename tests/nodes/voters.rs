@@ -200,6 +200,43 @@ async fn v9_the_sixteenth_node_needs_a_confirmation_and_earlier_clients_are_told
     bank.ends("status", 0, "1 on, 14 off").await;
     let reply = greet_as_release_0_1(&bank).await;
     assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.code == FailureCode::Version), "{reply:?}");
+    the_balances_of_all_sites_are_restored(bank).await;
+}
+
+/// Continues with a bank of 16 nodes, of which A and S16 run.
+async fn the_balances_of_all_sites_are_restored(mut bank: Shops) {
+    const CARD: &str = "card:0b1e6a52-7c1d-4f0e-9a53-2d4c8e7f6a10@S16";
+    let balances = [(CARD, 30), ("sales@S16", 7), ("sales@A", 2), ("total@S16", 0), ("S16@S16", 1)];
+    for (account, amount) in balances {
+        bank.ok(&format!("open {account}")).await;
+        if amount > 0 {
+            bank.ok(&format!("transfer A {account} {amount} --wait settled")).await;
+        }
+    }
+    // This site never returns.
+    bank.run("S2", &[]).await;
+    bank.ok("open sales@S2").await;
+    bank.kill(&["S2"]).await;
+    bank.ok("export bank.jsonl").await;
+    bank.ends("restore bank.jsonl --out missing/genesis.toml", 2, "cannot be written").await;
+    bank.ends("restore bank.jsonl --out genesis.toml", 0, "paxbank run genesis.S16.balances.csv").await;
+    bank.kill(&["A", "S16"]).await;
+
+    let genesis = bank.directory.path().join("genesis.toml").display().to_string();
+    for name in ["A", "S16"] {
+        std::fs::remove_dir_all(bank.directory.path().join(name)).unwrap();
+        bank.run(name, &["--genesis", &genesis]).await;
+    }
+    bank.ok("members voters A").await;
+    assert_eq!(bank.json("balance sales.S16@A").await["total"], 7);
+    bank.ok("members add S16").await;
+    for _ in 0..2 {
+        bank.ok("open genesis.S16.accounts.csv").await;
+        bank.ok("run genesis.S16.balances.csv --window 1000").await;
+    }
+    for (account, amount) in balances {
+        assert_eq!(bank.json(&format!("balance {account} --read fresh")).await["total"], amount, "{account}");
+    }
 }
 
 /// Starts three nodes with certificates, as `docs/access.md` does.

@@ -4,6 +4,7 @@ mod continuing;
 mod file;
 mod progress;
 mod report;
+mod sites;
 mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,7 @@ use serde_json::json;
 
 pub(in crate::cli) use self::file::RestoredFile;
 pub(in crate::cli) use self::progress::ChainProgress;
+use self::sites::SiteReturn;
 use super::again::{hold_command, repay_command};
 use super::archive::Archive;
 use crate::cli::check::audits;
@@ -24,6 +26,7 @@ use crate::cli::files::genesis_file::beginning;
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, RedisLogin, Report};
 use crate::client::render::{entry_text, set_totals};
+use crate::ledger::block::NODES_MAX;
 use crate::ledger::restore::{Restored, SurvivingLog};
 use crate::ledger::{AccountState, Bank, Entry, Genesis, Held};
 use crate::store::durable::create_new;
@@ -49,7 +52,8 @@ changed: stores are read from temporary copies, which need room beside --out.
 
 Without --continue the new bank knows no id and no reference of the old one: a payment that is sent again is made again.
 It has no holds and no debts, and all its accounts are open: the file lists the commands that hold money, collect debts,
-and freeze and close accounts, as before.
+and freeze and close accounts, as before. A bank of more than 15 nodes begins again with its voters: tables beside
+--out bring the accounts of each other site back, once it is added.
 
 Exit status: 0 written, 2 wrong use, or the sources are of different banks, 5 a source is damaged, or two differ, 130
 interrupted.";
@@ -134,12 +138,39 @@ impl Restore {
         let longest = longest.ok_or_else(|| Failure::usage("no source holds anything"))?;
         check_sources_agree(&sources, longest)?;
         let mut restored = restore(&sources, &longest.bank);
-        if let Some(known) = self.with.filter(|node| longest.bank.nodes().any(|other| other == *node)) {
+        let (bank, founders) = (&longest.bank, self.founders(&longest.bank)?);
+        restored.rehome_accounts(bank, &bank.nodes().chain(self.with).collect());
+        restored.park_accounts(&founders);
+        let sites: BTreeSet<_> = bank.nodes().filter(|node| !founders.contains(node)).collect();
+        bank.units().speak();
+        let genesis = Genesis::with_units(founders, restored.balances.clone(), bank.units());
+        let genesis = genesis.map_err(|error| Failure::damage(error.to_string()))?;
+        let SiteReturn { files: tables, steps } = SiteReturn::new(&sites, &restored, &genesis, &self.out);
+        let remarks = [steps, remarks(longest, &restored)].concat();
+        let mut files = vec![(self.out.clone(), toml(&remarks, &restored, &genesis))];
+        files.extend(tables);
+        create_all(&files)?;
+        let mut report = report(longest, &restored, &genesis, &self.out.display().to_string(), &remarks);
+        if !sites.is_empty() {
+            let parked = restored.parked.iter().map(|(account, parked)| (account.to_string(), json!(parked)));
+            report.json["sites"] = json!(sites);
+            report.json["parked"] = parked.collect::<serde_json::Map<_, _>>().into();
+            report.json["tables"] = files[1..].iter().map(|(path, _)| path.display().to_string()).collect();
+        }
+        Ok(report.into())
+    }
+
+    /// Returns the nodes that the new bank begins with: all nodes of the old one, or its voters if those are too many.
+    fn founders(&self, bank: &Bank) -> Result<BTreeSet<NodeId>, Failure> {
+        let mut nodes: BTreeSet<_> = bank.nodes().collect();
+        if let Some(voters) = bank.members().voters().filter(|_| nodes.len() > NODES_MAX) {
+            nodes.clone_from(voters);
+        }
+        if let Some(known) = self.with.filter(|node| !nodes.insert(*node)) {
             return Err(Failure::usage(format!(
                 "--with {known}: the old bank has that node; name one that it has not"
             )));
         }
-        let nodes: BTreeSet<_> = longest.bank.nodes().chain(self.with).collect();
         if nodes.len().is_multiple_of(2) {
             let message = format!(
                 "these are {} nodes, and a new bank begins with an odd number: name one more with --with, which is to run as well",
@@ -147,15 +178,19 @@ impl Restore {
             );
             return Err(Failure::usage(message));
         }
-        restored.rehome_accounts(&longest.bank, &nodes);
-        longest.bank.units().speak();
-        let genesis = Genesis::with_units(nodes, restored.balances.clone(), longest.bank.units());
-        let genesis = genesis.map_err(|error| Failure::damage(error.to_string()))?;
-        let text = toml(longest, &restored, &genesis);
-        create_new(&self.out, &text)
-            .map_err(|error| Failure::usage(format!("{} cannot be written: {error}", self.out.display())))?;
-        Ok(report(longest, &restored, &genesis, &self.out.display().to_string()).into())
+        Ok(nodes)
     }
+}
+
+/// Creates all of these files with their texts, or none.
+fn create_all(files: &[(PathBuf, String)]) -> Result<(), Failure> {
+    for (count, (path, text)) in files.iter().enumerate() {
+        if let Err(error) = create_new(path, text) {
+            files[..count].iter().for_each(|(created, _)| drop(std::fs::remove_file(created)));
+            return Err(Failure::usage(format!("{} cannot be written: {error}", path.display())));
+        }
+    }
+    Ok(())
 }
 
 /// Fails if the sources belong to different banks, or have different histories.
@@ -240,13 +275,14 @@ fn remarks(longest: &RestoreSource, restored: &Restored) -> Vec<String> {
     remarks
 }
 
-fn toml(longest: &RestoreSource, restored: &Restored, genesis: &Genesis) -> String {
+fn toml(remarks: &[String], restored: &Restored, genesis: &Genesis) -> String {
     let mut text = format!("# The bank {}.\n", genesis.id());
-    for remark in remarks(longest, restored) {
+    for remark in remarks {
         text += &format!("# {remark}\n");
     }
     text += &format!("\n{}", beginning(genesis.nodes(), genesis.units()));
-    let before: BTreeMap<_, _> = restored.renamed.iter().map(|(before, now)| (now, before)).collect();
+    let before: BTreeMap<_, _> =
+        restored.renamed.iter().chain(&restored.parked).map(|(before, now)| (now, before)).collect();
     for (account, amount) in genesis.opening() {
         let before = before.get(account).map(|before| format!(" # {before}")).unwrap_or_default();
         let _ = writeln!(text, "\"{account}\" = {}{before}", genesis.units().of(*account).digits(*amount));
@@ -254,12 +290,12 @@ fn toml(longest: &RestoreSource, restored: &Restored, genesis: &Genesis) -> Stri
     text
 }
 
-fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file: &str) -> Report {
+fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file: &str, remarks: &[String]) -> Report {
     let human = format!(
         "{file}: {} accounts with {} in all\n{}",
         genesis.balances().len(),
         genesis.totals(),
-        remarks(longest, restored).join("\n")
+        remarks.join("\n")
     );
     let mut json = json!({
         "file": file, "cluster": genesis.id(), "continues": longest.genesis.cluster(), "height": longest.bank.height(),

@@ -39,7 +39,7 @@ fn unsettled_approvals_are_applied_once_if_the_balances_allow_it() {
     assert_eq!(restored.without_store, ["C".parse().unwrap()].into());
     let longest = source(None);
     let genesis = Genesis::new(longest.genesis.nodes().iter().copied(), restored.balances.clone()).unwrap();
-    let text = toml(&longest, &restored, &genesis);
+    let text = toml(&remarks(&longest, &restored), &restored, &genesis);
     assert!(text.contains("# Not in it: A:2 A→B 80") && text.contains("what C had approved after entry C:0"), "{text}");
     let read = crate::cli::files::genesis_file::parse("genesis.toml".as_ref(), &text).unwrap();
     assert_eq!(read, genesis);
@@ -88,8 +88,7 @@ fn u1_an_account_keeps_its_unit_if_its_name_is_shortened() {
     assert_eq!(restored.renamed.values().map(ToString::to_string).collect::<Vec<_>>(), ["loyalty8-c.C.1@B"]);
     let genesis = Genesis::with_units(nodes, restored.balances.clone(), bank.units()).unwrap();
     let read =
-        crate::cli::files::genesis_file::parse("genesis.toml".as_ref(), &toml(&source(None), &restored, &genesis))
-            .unwrap();
+        crate::cli::files::genesis_file::parse("genesis.toml".as_ref(), &toml(&[], &restored, &genesis)).unwrap();
     assert_eq!(read.totals(), bank.totals());
 }
 
@@ -111,4 +110,19 @@ fn a_hold_that_no_block_has_is_not_in_the_new_bank_and_can_be_made_again() {
     assert!(remarks.contains("Approvals that no block holds, and that are in it: 1."), "{remarks}");
     let command = "Run: paxbank hold A B 50 --until 2100-01-01T00:00:00Z --note 'room 12'";
     assert!(remarks.contains(command) && !remarks.contains("boat"), "{remarks}");
+}
+
+#[test]
+fn any_number_of_similar_accounts_is_parked_under_names_of_their_own() {
+    let [a, site] = ["A", "eu-central-1"].map(|name| name.parse::<NodeId>().unwrap());
+    let long = (0..2_000).map(|number| format!("customer:00000000-0000-4000-8000-{number:012}@{site}"));
+    let names = long.chain([format!("dot.@{site}"), format!("sales@{site}"), format!("sales.{site}@A")]);
+    let mut restored = restore(&[], &source(None).bank);
+    restored.balances = names.zip(1..).map(|(name, units)| (name.parse().unwrap(), Amount::new(units))).collect();
+    let before = restored.balances.clone();
+    restored.park_accounts(&[a].into());
+    assert_eq!((restored.parked.len(), restored.balances.len()), (2_002, 2_003));
+    for (account, parked) in &restored.parked {
+        assert!(parked.home() == a && !parked.is_share() && restored.balances[parked] == before[account], "{parked}");
+    }
 }
