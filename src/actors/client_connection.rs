@@ -38,14 +38,15 @@ use super::counts::{Counted, Counts};
 use super::index::{NO_INDEX, Statements};
 use super::message::{ReadClock, StopWaiting};
 use super::task::Task;
-use crate::ledger::{Answers, Described};
+use crate::ledger::Answers;
+use crate::ledger::answers::Facts;
 use crate::wire::access::Access;
-use crate::wire::client::{Failure, FailureCode, Outcome, ReplyBody, TRANSFERS_MAX};
+use crate::wire::client::{BALANCES, Failure, FailureCode, Outcome, ReplyBody, TRANSFERS_MAX};
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
+use orders::QueuedOrder;
 use questions::QuestionQueues;
 use socket::Outcomes;
-use up_to::Gathering;
 
 mod accounts;
 pub(crate) mod audit;
@@ -58,6 +59,7 @@ mod members;
 mod older_clients;
 mod opening;
 mod orders;
+mod preparing;
 mod pulse;
 pub(crate) mod questions;
 mod recall;
@@ -68,7 +70,6 @@ mod service;
 mod socket;
 mod units;
 mod unsettled;
-mod up_to;
 mod upgrade;
 
 pub(crate) use pulse::Pulse;
@@ -110,11 +111,6 @@ struct OpenCall {
     counted: Option<Counted>,
     /// End of the client's waiting time.
     until: Instant,
-    /// A copy of the payments if they are a group, which is approved or refused as a whole. It is kept until the
-    /// Ledger's first answer, because the group may have to be sent again after a settlement.
-    group: Option<Vec<Described>>,
-    /// A payment up to a price that is tried again if the Ledger leaves it undecided.
-    gathering: Option<Box<Gathering>>,
     /// The number of further units with which the call was checked.
     units_known: usize,
     /// The call's share of the window, which is freed with the call. `None` if the call could not be read.
@@ -152,6 +148,8 @@ pub struct ClientConnection {
     /// Open calls by their slot.
     calls: BTreeMap<u32, OpenCall>,
     last_slot: u32,
+    /// Orders that are being prepared, and those that arrived after them.
+    queued: VecDeque<QueuedOrder>,
     /// Calls with outcomes or a failure to send, in the order in which these came.
     ready: VecDeque<u32>,
     /// Open calls by the end of their waiting time.
@@ -215,6 +213,7 @@ impl ClientConnection {
             outcomes: None,
             calls: BTreeMap::new(),
             last_slot: 0,
+            queued: VecDeque::new(),
             ready: VecDeque::new(),
             deadlines: BTreeSet::new(),
             next_timer: None,
@@ -339,14 +338,15 @@ impl ClientConnection {
             counted.hear(answers);
         }
         let outcome = |(number, answer, cause)| Outcome::with_cause(slot_and_index(number).1, answer, cause);
+        let before = call.decided.len();
         answers.with_causes().map(outcome).for_each(|outcome| call.decided.push(outcome));
-        if let (Some(paid), Some(outcome)) = (answers.paid(), call.decided.last_mut()) {
-            outcome.set_paid(paid);
-        }
-        if let (Some(split), Some(outcome)) = (answers.split(), call.decided.last_mut())
-            && self.pulse.newest_version() >= crate::wire::client::BALANCES
-        {
-            outcome.set_split(split.clone());
+        let mut outcomes = call.decided[before..].iter_mut();
+        for (number, Facts { paid, split }) in answers.facts() {
+            let Some(outcome) = outcomes.find(|outcome| outcome.index() == slot_and_index(*number).1) else { break };
+            paid.iter().for_each(|paid| outcome.set_paid(*paid));
+            if let Some(split) = split.as_deref().filter(|_| self.pulse.newest_version() >= BALANCES) {
+                outcome.set_split(split.clone());
+            }
         }
     }
 
@@ -420,16 +420,10 @@ impl Actor for ClientConnection {
 impl Handler<Answers> for ClientConnection {
     type Result = ();
 
-    fn handle(&mut self, answers: Answers, ctx: &mut Context<Self>) {
+    fn handle(&mut self, answers: Answers, _: &mut Context<Self>) {
         // All answers belong to one call, because the Ledger groups them by batch.
         if let Some((slot, _)) = answers.iter().next().map(|(number, _)| slot_and_index(number)) {
-            // If a group lacks money or an account, the Ledger answers `Pending`, because it may only refuse after a
-            // settlement (R9). The client does not get that answer: this actor settles, and sends the group again.
-            match self.undecided_group(slot, &answers) {
-                Some(payments) => self.settle_and_retry(slot, payments, ctx),
-                None if self.retry_up_to(slot, &answers, ctx) => {}
-                None => self.add_outcomes(slot, &answers),
-            }
+            self.add_outcomes(slot, &answers);
         }
         self.flush();
     }

@@ -72,7 +72,7 @@ impl Client {
     /// Other accounts may have used the same id. [`Client::find`] finds their payments.
     ///
     /// # Errors
-    /// As [`Client::transfer`], if no site responded. [`ClientError::WrongPlace`] if the home runs 0.1.0, which cannot
+    /// As [`Client::open`], if no site responded. [`ClientError::WrongPlace`] if the home runs 0.1.0, which cannot
     /// cancel.
     pub async fn cancel(&self, id: TransferId, account: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
         match account.is_share() {
@@ -84,7 +84,7 @@ impl Client {
     /// Cancels a payment at one site. `part` is the account's money at that site: see [`AccountId::at`]. The
     /// answer is final, even if other sites do not respond.
     ///
-    /// A payment with a reference may be made by [another site](Client::pay) than the named one. Its approval is
+    /// A payment with a reference may be made by [another site](super::Order::at) than the named one. Its approval is
     /// returned if a node that responds knows it, but only [`Client::cancel`] with the whole account cancels it.
     ///
     /// # Errors

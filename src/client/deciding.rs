@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::cancelling::{has_expired, is_same_request};
 use super::reads::{MoreAnswers, is_impossible_share};
 use super::survey::{Need, Questions, Survey};
-use super::{Client, ClientError, Outcome, Payer, Payment, Receipt, Unknown, Why, moment_after};
+use super::{Client, ClientError, Outcome, Payer, Receipt, Unknown, Why, moment_after};
 use crate::ledger::{Action, Cause, Found, Reason, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{CallBody, Known, ReplyBody};
@@ -27,8 +27,6 @@ use crate::wire::client::{CallBody, Known, ReplyBody};
 pub(super) enum SiteRequestKind {
     /// A payment with a reference that names a site.
     Order,
-    /// The same, of as much as the payer has.
-    OrderUpTo,
     /// A new hold.
     Hold,
     /// A charge, the release or a replacement of the hold with this id.
@@ -46,6 +44,8 @@ pub(super) struct SiteRequest {
     /// The account or the share that the request names.
     pub(super) named: AccountId,
     pub(super) action: Action,
+    /// True if the entry of this payer may have less than the amount of `action`.
+    pub(super) may_pay_less: bool,
 }
 
 /// The 12 bits after the time in each id that a client generates. No UUID of version 7 has them.
@@ -97,14 +97,14 @@ impl SiteRequest {
     fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
         let Verdict::Approved(approval) = found.verdict else { return None };
         let receipt = Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from);
-        Some(match (self.kind, self.action) {
-            (SiteRequestKind::OrderUpTo, Action::Transfer { to, amount, .. })
-                if found.to == to && found.amount <= amount =>
-            {
-                Ok(Receipt { paid: Some(found.amount), ..receipt })
-            }
-            _ if is_same_request(&self.action, &found.action()) => Ok(receipt),
-            _ => Err(ClientError::Conflict(found.id)),
+        let (_, to, amount) = self.action.parts();
+        if self.may_pay_less && found.to == to && found.amount <= amount {
+            return Some(Ok(Receipt { paid: Some(found.amount), ..receipt }));
+        }
+        Some(if is_same_request(&self.action, &found.action()) {
+            Ok(receipt)
+        } else {
+            Err(ClientError::Conflict(found.id))
         })
     }
 }
@@ -115,11 +115,6 @@ impl Client {
         (!self.directory.clocks.is_unsent(id)).then_some(id)
     }
 
-    /// Returns a payment or a hold as a request of this kind.
-    pub(super) fn site_request(&self, kind: SiteRequestKind, payment: &Payment) -> SiteRequest {
-        SiteRequest { kind, sent_id: self.sent_id(payment.id), named: payment.from, action: payment.action() }
-    }
-
     /// Has a request decided by the right site. `send` gets the part at that site, and the remaining time.
     pub(super) async fn decide_at_one_site<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
@@ -127,21 +122,8 @@ impl Client {
         deadline: Duration,
         send: impl FnOnce(AccountId, Duration) -> F,
     ) -> Result<Receipt, ClientError> {
-        self.decide_as_one(&[request], deadline, send).await
-    }
-
-    /// Like [`Client::decide_at_one_site`], for a payment with one request for each of its payers. A site may have its id
-    /// under any of them.
-    pub(super) async fn decide_as_one<F: Future<Output = Result<Receipt, ClientError>>>(
-        &self,
-        requests: &[SiteRequest],
-        deadline: Duration,
-        send: impl FnOnce(AccountId, Duration) -> F,
-    ) -> Result<Receipt, ClientError> {
         let (until, patience) = (moment_after(Instant::now(), deadline), self.patience(deadline));
-        let survey = self.survey_for(requests, patience).await;
-        let known = |request: &&SiteRequest| self.site_with_id(**request, &survey).map(|(known, _)| known);
-        let request = *requests.iter().rev().max_by_key(known).expect("a payment has a payer");
+        let survey = self.survey_for(&[request], patience).await;
         match self.route(request, &survey, patience).await {
             Route::To(part) => {
                 let result = send(part, until.saturating_duration_since(Instant::now())).await;
@@ -154,14 +136,14 @@ impl Client {
     /// Asks the sites for all that [`Client::route`] must know about these requests.
     pub(super) async fn survey_for(&self, requests: &[SiteRequest], patience: Duration) -> Survey {
         let mut questions = Questions::new(BTreeSet::new(), patience);
-        if requests.iter().all(|request| matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::OrderUpTo)) {
+        if requests.iter().all(|request| request.kind == SiteRequestKind::Order) {
             let sites = requests.iter().flat_map(|request| [request.named.home(), request.account().home()]);
             questions.named = Some(sites.map(|site| self.directory.serving_node(site)).collect());
         }
         for request in requests {
             let hold = if let SiteRequestKind::EndOfHold(hold) = request.kind { Some(hold) } else { None };
             questions.ids.extend(request.sent_id.into_iter().chain(hold).map(|id| (id, request.account())));
-            if matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::OrderUpTo | SiteRequestKind::Freeze) {
+            if matches!(request.kind, SiteRequestKind::Order | SiteRequestKind::Freeze) {
                 questions.preferred.insert(request.account().home());
             }
         }

@@ -18,7 +18,7 @@ impl Client {
     pub(super) async fn first_choice(&self, request: SiteRequest, survey: &Survey, patience: Duration) -> Route {
         match request.kind {
             SiteRequestKind::Hold => Route::To(request.named),
-            SiteRequestKind::Order | SiteRequestKind::OrderUpTo => self.site_for_order(request, survey, patience).await,
+            SiteRequestKind::Order => self.site_for_order(request, survey, patience).await,
             SiteRequestKind::EndOfHold(hold) => {
                 let holder = self.site_with_hold(hold, request, survey, patience).await;
                 holder.map_or_else(|error| Route::ended(Err(error)), Route::To)

@@ -3,18 +3,19 @@
 
 use std::collections::BTreeMap;
 
-use super::{Client, ClientError, Payment, Receipt};
+use super::leg::CheckedLeg;
+use super::{Client, ClientError, Receipt};
 use crate::ledger::Cause;
 
 impl Client {
     /// Sets [`Receipt::site_clock_ms`] in the receipts of holds that were refused because of their end.
     pub(super) async fn describe_passed_ends(
         &self,
-        payments: &[Payment],
+        legs: &[CheckedLeg],
         receipts: &mut [Result<Receipt, ClientError>],
     ) {
         let mut clocks = BTreeMap::new();
-        for (payment, receipt) in payments.iter().zip(receipts) {
+        for (CheckedLeg { payment, .. }, receipt) in legs.iter().zip(receipts) {
             let (Some(until_ms), Ok(receipt)) = (payment.details.until_ms, receipt) else { continue };
             if receipt.cause != Some(Cause::TooLate) {
                 continue;

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use super::deciding::{SiteRequest, SiteRequestKind};
-use super::{Client, ClientError, FromNode, Payment, Receipt};
-use crate::ledger::{Action, Found, Verdict, Wait};
+use super::{Client, ClientError, FromNode};
+use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, Hold, ReplyBody};
 use crate::wire::wall_clock_ms;
@@ -52,59 +52,8 @@ impl Client {
         failed.map_or(Ok(None), Err)
     }
 
-    /// Pays out of a hold, or releases it, at whatever site keeps the hold. A repeated payment gets its first answer.
-    ///
-    /// If the site of the hold does not respond, the outcome of a retry is unknown, unless a block has the payment. If
-    /// the payer is a share, only its site is asked. A payment with a reference is only made by the home, which knows
-    /// the references of the account.
-    ///
-    /// # Errors
-    /// As [`Client::transfer`]. Also if no site is known to have the hold, and one did not respond.
-    pub async fn charge(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        let has_site = payment.from.is_share() || payment.details.reference.is_some();
-        let Some(hold) = payment.details.from_hold.filter(|_| !has_site) else {
-            return self.pay(payment, wait, deadline).await;
-        };
-        let request = self.site_request(SiteRequestKind::EndOfHold(hold), payment);
-        self.decide_at_one_site(request, deadline, |part, left| self.pay_out_of(part, payment, wait, left)).await
-    }
-
-    /// Sends a payment, which may be a hold, or be made out of one.
-    pub(crate) async fn send(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        match (payment.details.from_hold, payment.details.until_ms) {
-            (Some(_), _) => self.charge(payment, wait, deadline).await,
-            (None, Some(_)) => self.hold(payment, wait, deadline).await,
-            (None, None) => self.pay(payment, wait, deadline).await,
-        }
-    }
-
-    /// Sends a payment or a hold to the site of `part`.
-    async fn pay_out_of(
-        &self,
-        part: AccountId,
-        payment: &Payment,
-        wait: Wait,
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        Ok(self.pay(&Payment { from: part, ..payment.clone() }, wait, deadline).await?.by(part))
-    }
-
-    /// Makes a hold. A repeated request gets its first answer, also at another site, and after the end time.
-    ///
-    /// # Errors
-    /// As [`Client::transfer`].
-    pub async fn hold(&self, hold: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        let request = self.site_request(SiteRequestKind::Hold, hold);
-        if request.sent_id.is_none() {
-            return self.pay(hold, wait, deadline).await;
-        }
-        let send = |part, left| self.pay_out_of(part, hold, wait, left);
-        let receipt = self.decide_at_one_site(request, deadline, send).await?;
-        Ok(Receipt { payer: receipt.payer.filter(|payer| *payer != hold.from), ..receipt })
-    }
-
     /// Returns the end time of a hold for which the user names none. `id` is the id that the user gave, if any.
-    pub(crate) async fn end_of_hold(&self, id: Option<TransferId>, from: AccountId, within: Duration) -> u64 {
+    pub(super) async fn end_of_hold(&self, id: Option<TransferId>, from: AccountId, within: Duration) -> u64 {
         let now_ms = wall_clock_ms();
         let Some(id) = id else { return default_end(now_ms) };
         let end_ms = default_end(id.unix_ms());
@@ -149,7 +98,8 @@ impl Client {
             return Ok(None);
         }
         let action = Action::Transfer { from, to, amount: Amount::ZERO };
-        let request = SiteRequest { kind: SiteRequestKind::EndOfHold(hold), sent_id: charge, named: from, action };
+        let kind = SiteRequestKind::EndOfHold(hold);
+        let request = SiteRequest { kind, sent_id: charge, named: from, action, may_pay_less: false };
         let patience = self.patience(within);
         let survey = self.survey_for(&[request], patience).await;
         let part = match self.site_with_id(request, &survey) {

@@ -2,8 +2,8 @@
 //! executing anything twice.
 //!
 //! - [`Client::new`], [`Client::with_identity`]: a client of one bank, with its [`ClientOptions`].
-//! - [`Client::transfer`], [`Client::pay`], [`Client::hold`], [`Client::open`], [`Client::cancel`]: requests to homes.
-//! - [`Client::prepare`]: the [`Payment`] for an account and a site.
+//! - [`Order`] and [`Client::send`]: payments, holds and refunds, alone or in batches.
+//! - [`Client::open`], [`Client::set_state`], [`Client::cancel`]: other requests to homes.
 //! - [`Client::whole_balance`], [`Client::whole_statement`], [`Client::find`], [`Client::chain`]: reads.
 //! - [`Client::list_accounts`], [`Client::list_payments`], [`Client::debts`]: lists, page by page. [`Client::report`]: sums of a period.
 //! - [`Client::status`], [`Client::settle`], [`Client::add`], [`Client::remove`], [`Client::upgrade`]: for operators.
@@ -14,23 +14,22 @@
 //! connection with each node that it uses, for many calls at the same time. Clones share these connections. A client
 //! needs a tokio runtime of any kind.
 //!
-//! Each transfer has an id from [`Client::new_id`]. After an error, the client retries with the same id, so the
-//! transfer is executed at most once. If the deadline passes without a decision, the outcome is [`Outcome::Unknown`].
-//! To find it out, repeat the transfer with the same id, also after a restart of the client:
+//! After an error, the client retries with the same id, so an order is executed at most once. If the deadline passes
+//! without a decision, the outcome is [`Outcome::Unknown`]. To find it out, send the order again with the same reference,
+//! also after a restart of the client:
 //!
 //! ```no_run
 //! use std::time::Duration;
 //!
-//! use paxos_banking::client::{Client, ClientOptions, Outcome, Payment, ReadLevel};
-//! use paxos_banking::ledger::Wait;
-//! use paxos_banking::types::Amount;
+//! use paxos_banking::client::{Client, ClientOptions, Order, Outcome, ReadLevel};
+//! use paxos_banking::types::{AccountId, Amount};
 //!
 //! #[tokio::main(flavor = "current_thread")]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let bank = Client::new(["127.0.0.1:7101", "127.0.0.1:7102"], ClientOptions::default())?;
-//!     let (from, to, amount) = ("A".parse()?, "B".parse()?, Amount::new(250));
-//!     let payment = Payment::new(bank.new_id(), from, to, amount);
-//!     match bank.pay(&payment, Wait::Local, Duration::from_secs(10)).await?.outcome {
+//!     let (from, to): (AccountId, AccountId) = ("A".parse()?, "B".parse()?);
+//!     let order = Order::pay(from, to, Amount::new(250)).reference("R-1042");
+//!     match bank.send(&order).await?.outcome {
 //!         Outcome::Approved(approval) => println!("approved as entry {}:{}", approval.origin, approval.seq),
 //!         Outcome::Refused(reason) => println!("refused: {}", reason.code()),
 //!         Outcome::Unknown(unknown) => println!("ask again for {}: {}", unknown.id, unknown.why),
@@ -42,11 +41,8 @@
 //! ```
 
 mod all_sites;
-mod balancing;
 mod calls;
 mod cancelling;
-#[cfg(feature = "cli")]
-mod choice;
 mod clocks;
 mod connection;
 #[cfg(feature = "cli")]
@@ -54,10 +50,10 @@ pub(crate) mod csv;
 mod debts;
 mod deciding;
 mod directory;
-mod draft;
 mod error;
 mod findings;
 mod first_choice;
+mod forgotten;
 mod greeting;
 mod heights;
 #[doc(hidden)]
@@ -66,10 +62,11 @@ mod hold_ends;
 mod hold_state;
 mod holds;
 pub(crate) mod json;
+mod leg;
 mod lists;
 pub(crate) mod members;
 mod older_nodes;
-mod orders;
+mod order;
 mod own_site;
 mod pages;
 mod payer;
@@ -82,7 +79,7 @@ mod released;
 pub mod render;
 mod replacing;
 mod report;
-#[cfg(feature = "cli")]
+mod routing;
 mod sending;
 mod statements;
 mod states;
@@ -91,7 +88,6 @@ mod steady;
 mod survey;
 mod transfers;
 mod units;
-mod up_to;
 mod upgrade;
 mod voters;
 
@@ -103,33 +99,39 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 
-pub use balancing::BalancingPayment;
 #[doc(hidden)]
 pub use cancelling::{Decision, decision};
-#[cfg(feature = "cli")]
-pub(crate) use choice::Choice;
 pub(crate) use connection::locked;
 use directory::Directory;
-pub use draft::{Draft, DraftError};
 pub use error::{ClientError, NodeError, Outcome, Unknown, Why};
 pub use findings::{Findings, Traced};
 use greeting::Greeter;
 pub use hold_state::HoldState;
+pub(crate) use leg::CheckedLeg;
+pub use leg::{OneLeg, OrderError};
+pub use order::{ManyLegs, Order};
 pub use pages::{ChainPages, LogPages};
 pub(crate) use payer::Payer;
 #[doc(hidden)]
 pub use payer::parts_at;
+#[doc(hidden)]
 pub use payments::Payment;
 pub use reads::FromNode;
 #[doc(hidden)]
 pub use reads::FromNode as Heard;
 pub use receipt::Receipt;
 pub use recorded::{balance_line, outcome_line, receipt_line};
+#[doc(hidden)]
+pub use released::{BalancingPayment, Draft, DraftError};
 pub use report::{PeriodReport, PeriodSums, ReportLine, ReportQuery};
+pub(crate) use sending::Delivery;
+pub use sending::Legs;
 pub use statements::{PastBalance, StatementPages, WholeStatement};
 pub use status::{ClockLead, STATUS_WITHIN, StatusReport};
 
-pub use crate::ledger::{Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, PaymentPart, WholeBalance};
+pub use crate::ledger::{
+    Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, PayerBalance, PaymentPart, WholeBalance,
+};
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, ListedAccount, ListedPayment,
     MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry,

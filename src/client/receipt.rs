@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::Outcome;
-use crate::ledger::{Cause, PaymentPart};
+use super::leg::CheckedLeg;
+use crate::ledger::home::sum;
+use crate::ledger::{Cause, PayerBalance, PaymentPart};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 
 /// The result of a payment or of a cancellation.
@@ -20,9 +22,14 @@ pub struct Receipt {
     pub id: Option<TransferId>,
     /// The debited account: the share of a site if that site paid. `None` if it is the requested account.
     pub payer: Option<AccountId>,
+    /// The sum that an approved leg has paid or held.
+    pub amount: Option<Amount>,
+    /// The money that the payers of a single payment have left. `None` in a batch or a group, and if the client may not
+    /// read the payers.
+    pub balance: Option<PayerBalance>,
     /// The sum of all refunds of the approved payment. Only known for earlier payments, which are not made again.
     pub refunded: Option<Amount>,
-    /// The amount of an approved payment up to a price: see [`Client::pay_up_to`](super::Client::pay_up_to).
+    /// Like `amount`, only if the site has chosen it: see [`Order::up_to`](super::Order::up_to).
     pub paid: Option<Amount>,
     /// The part of that price which is not paid, or 0.
     pub rest: Option<Amount>,
@@ -53,12 +60,14 @@ impl Receipt {
             _ => None,
         };
         let (payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms, site_clock_ms) = Default::default();
-        let (parts, out_of_reach) = Default::default();
+        let (amount, balance, parts, out_of_reach) = Default::default();
         Self {
             outcome,
             cause,
             id,
             payer,
+            amount,
+            balance,
             refunded,
             paid,
             rest,
@@ -82,6 +91,27 @@ impl Receipt {
     /// Adds the account that decided.
     pub(super) fn by(self, payer: AccountId) -> Self {
         Self { payer: Some(payer), ..self }
+    }
+
+    /// Adds the account that decided, unless the receipt is about a payment of another one.
+    pub(super) fn or_by(self, payer: AccountId) -> Self {
+        Self { payer: self.payer.or(Some(payer)), ..self }
+    }
+
+    /// Adds the paid sum to an approval, and the rest of a price that may be paid in part.
+    pub(super) fn add_amounts(&mut self, leg: &CheckedLeg) {
+        let asked = leg.payment.amount;
+        self.amount = self.is_approved().then(|| self.paid.filter(|_| leg.may_pay_less()).unwrap_or(asked));
+        self.paid = self.amount.filter(|_| leg.may_pay_less());
+        self.rest = self.paid.filter(|_| leg.price.is_fixed()).and_then(|paid| asked.checked_sub(paid));
+    }
+
+    /// Returns true if this is the approval of a leg with a list, and lacks entries. A site knows only the first one of
+    /// an earlier refund that it has from its index.
+    pub(super) fn lacks_parts_of(&self, leg: &CheckedLeg) -> bool {
+        let is_short = || sum(self.parts.iter().map(|part| part.amount)) < leg.payment.amount;
+        let is_incomplete = || self.parts.is_empty() || leg.is_refund() && self.was_paid_before() && is_short();
+        !leg.others.is_empty() && self.is_approved() && is_incomplete()
     }
 
     /// Returns true if the payment was approved.

@@ -18,7 +18,7 @@ pub fn outcome_line(asked: Line, ret: u64, result: &Result<Outcome, ClientError>
     }
 }
 
-/// Returns the line of a payment that was made with [`Client::pay`](super::Client::pay).
+/// Returns the line of a payment that was made with [`Client::send`](super::Client::send).
 ///
 /// Refusals with a cause are recorded as unknown, because a history only has rules for refusals that depend on
 /// balances.

@@ -1,12 +1,12 @@
 //! Payments that were made before under the same reference: the sites that made them, and their refunds.
 
 use std::cmp::Reverse;
-use std::slice::{from_mut, from_ref};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 
+use super::leg::CheckedLeg;
 use super::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
 use crate::ledger::Cause;
 use crate::ledger::home::sum;
@@ -37,17 +37,16 @@ impl Referred {
 
 /// The way in which a payment was requested.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum RequestKind {
-    Single,
-    UpTo,
+struct RequestKind {
+    may_pay_less: bool,
     /// All payments of a group have the same outcome, so none may become a conflict, or stop being one.
-    InGroup,
+    is_in_group: bool,
 }
 
 impl RequestKind {
     /// Returns true if an earlier payment with the reference of `request` pays it.
     fn is_paid_by(self, request: &Payment, earlier: &Referred) -> bool {
-        let has_amount = earlier.amount == request.amount || self == Self::UpTo && earlier.amount < request.amount;
+        let has_amount = earlier.amount == request.amount || self.may_pay_less && earlier.amount < request.amount;
         has_amount && (earlier.from.purse(), earlier.to) == (request.from.purse(), request.to)
     }
 }
@@ -55,26 +54,35 @@ impl RequestKind {
 impl Client {
     /// Adds the payer and the refunds of earlier payments to their receipts. Another site may have made the payment
     /// (S10), and an order that was paid and refunded is not paid now.
-    pub(super) async fn describe_earlier(&self, payments: &[Payment], receipts: &mut [Result<Receipt, ClientError>]) {
-        self.describe_all(payments, receipts, RequestKind::Single).await;
-    }
-
-    /// Like [`Client::describe_earlier`], for payments that are made together.
-    pub(super) async fn describe_earlier_group(
+    pub(super) async fn describe_earlier(
         &self,
-        group: &[Payment],
-        receipts: &mut [Result<Receipt, ClientError>],
+        legs: &[CheckedLeg],
+        results: &mut [Result<Receipt, ClientError>],
+        together: bool,
     ) {
-        self.describe_all(group, receipts, RequestKind::InGroup).await;
+        let earlier = legs.iter().zip(results).filter(|(leg, result)| match result {
+            Ok(receipt) => receipt.was_paid_before(),
+            Err(ClientError::Conflict(_)) => !together && leg.payment.details.is_invoice(),
+            Err(_) => false,
+        });
+        let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
+        iter(descriptions).buffer_unordered(SEARCHES_MAX).count().await;
     }
 
-    /// Like [`Client::describe_earlier`], for a payment up to a price.
-    pub(super) async fn describe_earlier_up_to(&self, payment: &Payment, receipt: &mut Result<Receipt, ClientError>) {
-        self.describe_all(from_ref(payment), from_mut(receipt), RequestKind::UpTo).await;
+    async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
+        let (payment, kind) = (&leg.payment, RequestKind { may_pay_less: leg.may_pay_less(), is_in_group });
+        let corrected = match result {
+            _ if !leg.others.is_empty() => return self.describe_earlier_parts(payment, result).await,
+            Ok(receipt) => self.describe_paid_before(payment, receipt, kind).await,
+            Err(_) => self.find_despite_conflict(payment, kind).await.map(Ok),
+        };
+        if let Some(corrected) = corrected {
+            *result = corrected;
+        }
     }
 
     /// Adds the refunds of all parts to the receipt of an earlier payment with several payers.
-    pub(super) async fn describe_earlier_parts(&self, payment: &Payment, result: &mut Result<Receipt, ClientError>) {
+    async fn describe_earlier_parts(&self, payment: &Payment, result: &mut Result<Receipt, ClientError>) {
         if let (Ok(receipt), Some(reference)) = (result, payment.details.reference.as_deref())
             && receipt.was_paid_before()
             && let Ok(found) = self.referred_at(Some(payment.to.home()), reference, WITHIN).await
@@ -84,29 +92,6 @@ impl Client {
             };
             receipt.refunded = Some(sum(found.told.iter().filter(is_part).filter_map(|paid| paid.refunded)));
         }
-    }
-
-    async fn describe_all(
-        &self,
-        payments: &[Payment],
-        results: &mut [Result<Receipt, ClientError>],
-        kind: RequestKind,
-    ) {
-        let earlier = payments.iter().zip(results).filter(|(payment, result)| match result {
-            Ok(receipt) => receipt.was_paid_before(),
-            Err(ClientError::Conflict(_)) => kind != RequestKind::InGroup && payment.details.is_invoice(),
-            Err(_) => false,
-        });
-        let describe = async |(payment, result): (&Payment, &mut Result<Receipt, ClientError>)| {
-            let corrected = match result {
-                Ok(receipt) => self.describe_paid_before(payment, receipt, kind).await,
-                Err(_) => self.find_despite_conflict(payment, kind).await.map(Ok),
-            };
-            if let Some(corrected) = corrected {
-                *result = corrected;
-            }
-        };
-        iter(earlier).for_each_concurrent(SEARCHES_MAX, describe).await;
     }
 
     /// Completes the receipt of an earlier payment. Returns another result if two sites have paid the order, and
@@ -134,7 +119,7 @@ impl Client {
             return self.receipt_of_earlier(other, kind).await.map(Ok);
         }
         // The result is that of an order with only the remaining payment.
-        (paid.is_refunded() && kind != RequestKind::InGroup).then_some(Err(ClientError::Conflict(payment.id)))
+        (paid.is_refunded() && !kind.is_in_group).then_some(Err(ClientError::Conflict(payment.id)))
     }
 
     /// Finds the payment of an order that two sites have paid, if the site that reported a conflict knows the other one.
@@ -148,7 +133,7 @@ impl Client {
 
     async fn receipt_of_earlier(&self, earlier: &Referred, kind: RequestKind) -> Option<Receipt> {
         let found = self.find_approval(earlier.id, Payer::Part(earlier.from)).await?;
-        let paid = (kind == RequestKind::UpTo).then_some(earlier.amount);
+        let paid = kind.may_pay_less.then_some(earlier.amount);
         Some(Receipt { cause: Some(Cause::PaidBefore(earlier.id)), refunded: earlier.refunded, paid, ..found })
     }
 

@@ -1,7 +1,14 @@
-//! The call that [`Client::whole_balance`] has replaced.
+//! Calls and types of earlier releases, for programs that still use them.
+
+mod balancing;
+mod draft;
+mod payments;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+pub use balancing::BalancingPayment;
+pub use draft::{Draft, DraftError};
 
 use crate::client::{Client, ReadLevel};
 use crate::types::{AccountId, Amount, NodeId};

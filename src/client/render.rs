@@ -252,13 +252,12 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
 
 /// Returns a request as text: `promo@A,ann@A→shop@B up to 50 at B`. `action` is that of its first account.
 #[cfg(feature = "cli")]
-pub(crate) fn request_text_of(order: &super::BalancingPayment, action: &Action) -> String {
+pub(crate) fn request_text_of(order: &super::CheckedLeg, action: &Action) -> String {
     use crate::ledger::Price;
 
     let (from, to, amount) = action.parts();
-    if order.is_simple() {
-        // The first blank comes before the amount.
-        return action_text_of(action).replacen(' ', " up to ", order.manner.pays_part.into());
+    if order.is_simple() && !order.manner.pays_part {
+        return action_text_of(action);
     }
     let list = |first: AccountId, has_others: bool| {
         let accounts = std::iter::once(&first).chain(order.others.iter().filter(|_| has_others));
@@ -271,7 +270,12 @@ pub(crate) fn request_text_of(order: &super::BalancingPayment, action: &Action) 
         (Price::Fixed, price) if order.manner.pays_part => format!("up to {price}"),
         (Price::Fixed, price) => price.to_string(),
     };
-    format!("{payers}→{payees} {price}{}{}", site_text(" at ", from), site_text(" to ", to))
+    let (kind, price) = match action {
+        Action::Hold { amount: Amount::ZERO, .. } => ("release ", String::new()),
+        Action::Hold { .. } => ("hold ", format!(" {price}")),
+        _ => ("", format!(" {price}")),
+    };
+    format!("{kind}{payers}→{payees}{price}{}{}", site_text(" at ", from), site_text(" to ", to))
 }
 
 /// Returns the state of a hold as text that follows its outcome. Empty if the state is unknown, or if the request was

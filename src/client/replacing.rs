@@ -5,74 +5,54 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
-
-use super::deciding::SiteRequestKind;
 use super::holds::{LOOKUP_WITHIN, default_end, is_approved_hold};
+use super::leg::CheckedLeg;
 use super::payments::interrupted;
-use super::{Client, ClientError, Details, Payment, Receipt, moment_after};
-use crate::ledger::{Cause, Wait};
+use super::sending::Delivery;
+use super::{Client, ClientError, Details, Payment, Receipt};
+use crate::ledger::{Cause, Manner, Price};
 use crate::types::{AccountId, Amount, Hasher, TransferId};
 use crate::wire::wall_clock_ms;
 
 impl Client {
-    /// Ends the hold `old` and makes a new one for the same payee, in one step. If the new hold is refused, the old one
-    /// stays. The new hold can use the money of the old one.
-    ///
-    /// Without an end time, `hold` gets the end time and the note of the old hold. A repeated request gets its first
-    /// answer. With an access file, the client needs the rights to make the new hold and to release the old one.
-    ///
-    /// # Errors
-    /// As [`Client::charge`].
-    pub async fn hold_instead(
+    /// Sends the release of `old` and the new hold to the site of the hold's payers.
+    pub(super) async fn replace_hold(
         &self,
         old: TransferId,
-        hold: &Payment,
-        wait: Wait,
-        deadline: Duration,
+        hold: &CheckedLeg,
+        delivery: Delivery,
     ) -> Result<Receipt, ClientError> {
-        let (mut hold, until) = (hold.clone(), moment_after(Instant::now(), deadline));
-        let left = || until.saturating_duration_since(Instant::now());
-        if hold.details.until_ms.is_none() {
-            hold.details = self.details_instead_of(old, (hold.from, hold.to), hold.details.clone(), left()).await?;
-        }
-        let request = self.site_request(SiteRequestKind::EndOfHold(old), &hold);
-        let replace = |from, left| self.replace_hold(old, Payment { from, ..hold }, wait, left);
-        self.decide_at_one_site(request, left(), replace).await
-    }
-
-    /// Sends the release of `old` and the new hold to the site of the hold's payer.
-    async fn replace_hold(
-        &self,
-        old: TransferId,
-        hold: Payment,
-        wait: Wait,
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let Payment { id, from, to, .. } = hold;
-        let release = Payment::new(release_id(id), from, to, Amount::ZERO).out_of(old);
-        let mut receipts = self.pay_together(&[release, hold], wait, deadline).await?;
+        let Payment { id, from, to, .. } = hold.payment;
+        let payment = Payment::new(release_id(id), from, to, Amount::ZERO).out_of(old);
+        let manner = Manner { pays_part: false, ..hold.manner };
+        let group = [CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() }, hold.clone()];
+        let mut receipts = self.deliver_as_named(&group, Delivery { together: true, ..delivery }).await;
         let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(id)));
-        let receipt = match next()? {
+        match next()? {
             // The release has the real cause.
-            Receipt { cause: Some(Cause::Together), .. } => next()?,
-            receipt => receipt,
-        };
-        Ok(receipt.by(from))
+            Receipt { cause: Some(Cause::Together), .. } => next(),
+            receipt => Ok(receipt),
+        }
     }
 
     /// Completes the details of a hold that replaces `old`. It keeps the old end time and note unless it has its own.
-    pub(crate) async fn details_instead_of(
+    pub(super) async fn details_instead_of(
         &self,
         old: TransferId,
-        (from, to): (AccountId, AccountId),
-        details: Details,
+        hold: &CheckedLeg,
         within: Duration,
     ) -> Result<Details, ClientError> {
-        let Details { until_ms, note, .. } = self.details_of_hold(old, (from.purse(), to), within).await?;
+        let (Payment { to, details, .. }, mut of_old) = (hold.payment.clone(), Details::default());
+        // Only the payers that have money in the old hold know it.
+        for payer in hold.payers() {
+            of_old = self.details_of_hold(old, (payer.purse(), to), within).await?;
+            if of_old.until_ms.is_some() {
+                break;
+            }
+        }
         // The site refuses a replacement for a hold that does not exist, whatever its end time is.
-        let until_ms = details.until_ms.or(until_ms).unwrap_or_else(|| default_end(wall_clock_ms()));
-        Ok(Details { note: details.note.or(note), ..details }.held_until(until_ms))
+        let until_ms = details.until_ms.or(of_old.until_ms).unwrap_or_else(|| default_end(wall_clock_ms()));
+        Ok(Details { note: details.note.or(of_old.note), ..details }.held_until(until_ms))
     }
 
     /// Returns the end time and the note of a hold that may have ended, or no details if there is no such hold.

@@ -64,7 +64,7 @@ impl Client {
     /// - Only the home closes it.
     ///
     /// # Errors
-    /// As [`Client::transfer`].
+    /// As [`Client::open`].
     pub async fn set_state(
         &self,
         id: TransferId,
@@ -85,7 +85,7 @@ impl Client {
     /// [`AccountId::at`].
     ///
     /// # Errors
-    /// As [`Client::transfer`].
+    /// As [`Client::open`].
     pub async fn set_state_at(
         &self,
         id: TransferId,
@@ -147,8 +147,8 @@ impl Client {
     /// Freezes an account at one of its sites.
     async fn freeze(&self, account: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
         let action = Action::Set { account, state: change.state };
-        let request =
-            SiteRequest { kind: SiteRequestKind::Freeze, sent_id: self.sent_id(change.id), named: account, action };
+        let (kind, sent_id) = (SiteRequestKind::Freeze, self.sent_id(change.id));
+        let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };
         let send = |part, _| async move {
             match self.send_state(part, change).await {
                 // The chain has no room for the account's shares, so only its home can freeze it (N2).

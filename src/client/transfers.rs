@@ -22,10 +22,10 @@ use super::connection::NodeConnection;
 use super::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use super::receipt::Receipt;
 use super::{Client, millis, moment_after};
-use crate::ledger::{Answer, Approval, Opening, Reason, Request, Split, Wait};
+use crate::ledger::{Answer, Approval, Reason, Split, Wait};
 use crate::types::{NodeId, TransferId};
-use crate::wire::client::{FailureCode, KEEPS_DEADLINES, Transfer};
-pub(super) use orders::{Cancelling, ClientOrder, DescribedTransfer, NewAccount, NewState, Terms, Together};
+use crate::wire::client::{FailureCode, KEEPS_DEADLINES};
+pub(super) use orders::{Cancelling, ClientOrder, LegRequest, NewAccount, NewState, Terms};
 
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]
@@ -36,8 +36,6 @@ struct OpenRequest {
     turned_away: bool,
     /// True if the home may have decided the request, because an answer is missing or was not final.
     undecided: bool,
-    /// Set if the request is approved, and its settlement is not known yet.
-    approved: Option<Approval>,
 }
 
 /// Message for a home that is not ready.
@@ -65,6 +63,8 @@ struct RequestQueue<'a, T> {
     waiting: VecDeque<usize>,
     /// All requests without a result, waiting or in flight, by their index in `orders`.
     open: BTreeMap<usize, OpenRequest>,
+    /// The receipts of open requests that are approved, and whose settlement is not known yet.
+    unsettled: BTreeMap<usize, Receipt>,
     decided: Vec<(usize, Result<Receipt, ClientError>)>,
     /// Maximum number of requests in the next call. It is halved to isolate a request that makes the home reject a
     /// whole call, and doubles after any other call.
@@ -81,55 +81,6 @@ struct RequestQueue<'a, T> {
 }
 
 impl Client {
-    /// Transfers money. Asks the home of the debit account until it decides, or until the deadline. All attempts have
-    /// the id of the request.
-    ///
-    /// With [`Wait::Settled`], the call returns when the home has applied the block that contains the transfer. If the
-    /// deadline passes first, the outcome is approved, without a height.
-    ///
-    /// # Errors
-    /// After any error, this call has executed nothing:
-    ///
-    /// - [`ClientError::NoNode`], [`ClientError::WrongPlace`] and [`ClientError::UnknownNode`]: nothing was sent.
-    /// - [`ClientError::NotReady`]: the home accepted no attempt.
-    /// - [`ClientError::Conflict`]: the id was used before.
-    /// - [`ClientError::Failed`]: the home will never accept such a call.
-    ///
-    /// [`ClientError::NotReady`] also means that the home rejected the time in the id because a clock is wrong, if this
-    /// client generated the id and has not sent it before. From then on, [`Client::new_id`] uses the clock of that
-    /// home.
-    pub async fn transfer(&self, request: Request, deadline: Duration) -> Result<Outcome, ClientError> {
-        let Request { id, from, to, amount, wait } = request;
-        let mut outcomes = self.transfers(&[Transfer(id, from, to, amount)], wait, deadline).await;
-        outcomes.pop().unwrap_or_else(|| Ok(unknown(id, deadline, None)))
-    }
-
-    /// Opens an empty account at the home in its name. That home can use the account at once, unless its name begins
-    /// with a word and a hyphen that are new to the bank. Other nodes can once it is settled. Otherwise like
-    /// [`Client::transfer`].
-    ///
-    /// # Errors
-    /// As [`Client::transfer`].
-    pub async fn open(&self, opening: Opening, deadline: Duration) -> Result<Outcome, ClientError> {
-        Ok(self.open_account(opening, deadline).await?.outcome)
-    }
-
-    /// Makes many transfers. The results have the order of `transfers`.
-    ///
-    /// Each home gets thousands of transfers per call, and several calls at the same time. It decides them in this
-    /// order unless some have to be retried.
-    ///
-    /// Only undecided transfers are retried, with the same ids, until the deadline.
-    pub async fn transfers(
-        &self,
-        transfers: &[Transfer],
-        wait: Wait,
-        deadline: Duration,
-    ) -> Vec<Result<Outcome, ClientError>> {
-        let receipts = self.receipts(transfers, wait, deadline).await;
-        receipts.into_iter().map(|receipt| Ok(receipt?.outcome)).collect()
-    }
-
     /// Sends requests to their homes. With `wants_enforcement`, the homes refuse requests that they have not decided by
     /// the deadline.
     pub(super) async fn orders<T: ClientOrder>(
@@ -159,6 +110,7 @@ impl Client {
                 is_enforced: wants_enforcement && deadline.is_zero(),
                 waiting,
                 open,
+                unsettled: BTreeMap::new(),
                 decided,
                 per_call: usize::MAX,
                 resume: began,
@@ -186,6 +138,10 @@ impl Client {
 }
 
 impl<T: ClientOrder> RequestQueue<'_, T> {
+    fn is_group(&self) -> bool {
+        self.orders.first().is_some_and(T::is_together)
+    }
+
     /// Returns the time at which the client stops asking.
     fn end(&self) -> Instant {
         if self.is_enforced { self.until + PAST_DEADLINE } else { self.until }
@@ -200,9 +156,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Drops requests that must not be sent after the deadline. Requests that a home may have received stay, because a
     /// home that enforces the deadline can still report its decision.
     fn drop_late(&mut self) {
-        let (open, is_too_late) = (&self.open, self.is_too_late());
-        let is_asked = |open: &OpenRequest| (open.sent || is_too_late) && open.approved.is_none();
-        self.waiting.retain(|index| open.get(index).is_some_and(is_asked));
+        let (open, unsettled, is_too_late) = (&self.open, &self.unsettled, self.is_too_late());
+        let is_asked = |open: &OpenRequest| open.sent || is_too_late;
+        self.waiting.retain(|index| open.get(index).is_some_and(is_asked) && !unsettled.contains_key(index));
     }
 
     /// Sends the requests until all are decided, or until the deadline.
@@ -223,9 +179,10 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                     );
                     break;
                 }
-                let options = if T::TOGETHER { usize::MAX } else { self.client.options.transfers_per_call };
-                let per_call = options.min(T::PER_CALL_MAX);
-                let count = self.waiting.len().min(per_call).min(self.per_call);
+                let per_call = if self.is_group() { usize::MAX } else { self.client.options.transfers_per_call };
+                let most = self.waiting.len().min(per_call).min(self.per_call);
+                let next = self.waiting.iter().take(most).map(|index| self.orders[*index]);
+                let count = most.min(T::call_len(next, connection.protocol_version()));
                 let chunk: Vec<usize> = self.waiting.drain(..count).collect();
                 self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
                 in_flight.push(self.submit(connection, chunk));
@@ -286,13 +243,15 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
         let soon = self.end().min(Instant::now() + self.client.options.try_within);
         let (wait, until, is_enforced) = (self.wait, self.until, self.is_enforced);
+        let are_approved = chunk.iter().all(|index| self.unsettled.contains_key(index));
+        let version = connection.protocol_version();
         async move {
             let until_ms = if is_enforced { Some(connection.deadline(until).await) } else { None };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
                 let left = until.saturating_duration_since(Instant::now()) + SOON_AFTER;
                 let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
-                T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms })
+                T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms, version, are_approved })
             };
             let batch = connection.submit(soon, orders.len(), ask).await;
             (chunk, batch)
@@ -308,7 +267,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         });
         // Nodes accept or reject a call as a whole. One invalid request must not fail the others, so send them in
         // smaller calls.
-        let must_split = !T::TOGETHER
+        let must_split = !self.is_group()
             && chunk.len() > 1
             && final_failure.is_some_and(|error| error.code() == FailureCode::BadCall.name());
         self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
@@ -362,13 +321,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             }
             answer => answer,
         };
+        let awaits_block = self.wait == Wait::Settled && matches!(answer, Answer::Approved(_));
         let result = match answer {
-            Answer::Approved(approval) if approval.height.is_none() && self.wait == Wait::Settled => {
-                let open =
-                    OpenRequest { sent: true, undecided: true, approved: Some(approval), ..OpenRequest::default() };
-                self.open.insert(index, open);
-                return Err((FailureCode::TimedOut, "it is approved, and not settled yet"));
-            }
             Answer::Approved(approval) => {
                 self.client.record_height(approval.height.unwrap_or_default());
                 Ok(Outcome::Approved(approval))
@@ -407,11 +361,20 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 );
             }
         };
-        let Split { parts, out_of_reach } = split.map(|split| *split).unwrap_or_default();
-        self.set_result(
-            index,
-            result.map(|outcome| Receipt { paid, parts, out_of_reach, ..Receipt::new(outcome, cause) }),
-        );
+        let Split { parts, out_of_reach, balance } = split.map(|split| *split).unwrap_or_default();
+        let result = result.map(|outcome| match self.unsettled.remove(&index) {
+            // The first answer has the amounts.
+            Some(first) => Receipt { outcome, ..first },
+            None => Receipt { paid, parts, out_of_reach, balance, ..Receipt::new(outcome, cause) },
+        });
+        match result {
+            Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {
+                self.open.insert(index, OpenRequest { sent: true, undecided: true, turned_away: false });
+                self.unsettled.insert(index, receipt);
+                return Err((FailureCode::TimedOut, "it is approved, and not settled yet"));
+            }
+            result => self.set_result(index, result),
+        }
         Ok(())
     }
 
@@ -428,10 +391,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             );
             return Err(self.not_ready(&why));
         }
-        Ok(match open.and_then(|open| open.approved) {
-            Some(approval) => Outcome::Approved(approval),
-            None => Outcome::Unknown(Unknown { id, why: Why::Expired }),
-        })
+        let approved = self.unsettled.get(&index).map(|receipt| receipt.outcome.clone());
+        Ok(approved.unwrap_or(Outcome::Unknown(Unknown { id, why: Why::Expired })))
     }
 
     /// Records that the home has received the request, and returns the error with which `decide` asks for a retry.
@@ -467,9 +428,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     fn finish(mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
         let within = self.deadline;
         let never_ready = self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready"));
-        for (index, OpenRequest { sent, turned_away, approved, .. }) in std::mem::take(&mut self.open) {
-            let result = match (approved, &self.last) {
-                (Some(approval), _) => Ok(Outcome::Approved(approval)),
+        for (index, OpenRequest { sent, turned_away, .. }) in std::mem::take(&mut self.open) {
+            let result = match (self.unsettled.remove(&index), &self.last) {
+                (Some(receipt), _) => Ok(receipt),
                 // The home accepted nothing before it became unreachable, so the outcome is certain.
                 (None, _) if turned_away && !sent => Err(never_ready.clone()),
                 (None, last) if !sent => {
@@ -481,9 +442,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                         error => error,
                     })
                 }
-                (None, last) => Ok(unknown(self.orders[index].id(), within, last.clone())),
+                (None, last) => Ok(unknown(self.orders[index].id(), within, last.clone()).into()),
             };
-            self.decided.push((index, result.map(Receipt::from)));
+            self.decided.push((index, result));
         }
         self.decided
     }

@@ -50,7 +50,8 @@ pub(super) async fn open_account(
     request: HttpRequest,
     account: Body<NewAccount>,
 ) -> Result<HttpResponse, Problem> {
-    let (NewAccount { account, id }, wait, within) = (account.0, Wait::from(settling.wait), settling.within_ms.0);
+    let (NewAccount { account, id }, wait, within) =
+        (account.0, settling.wait.map_or(Wait::Settled, Wait::from), settling.within_ms.0);
     let id = id.or(id_of(&request)?);
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
@@ -115,7 +116,7 @@ pub(super) async fn set_state(
     new: Body<NewState>,
 ) -> Result<HttpResponse, Problem> {
     let (NewState { state, at, id }, SettleParams { wait, within_ms }) = (new.0, settling.into_inner());
-    let (account, id, wait) = (*account, id.or(id_of(&request)?), wait.into());
+    let (account, id, wait) = (*account, id.or(id_of(&request)?), wait.map_or(Wait::Settled, Wait::from));
     let part = at.map(|site| account.at(site)).transpose().map_err(|error| Problem::usage(error.to_string()))?;
     let action = Action::Set { account, state };
     let set = move |client: Borrowed| async move {

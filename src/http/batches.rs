@@ -4,21 +4,19 @@ use std::time::Duration;
 
 use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse, post, web};
-use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use utoipa::ToSchema;
 
 use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{AnyKey, Key};
-use super::new_payment::{Checked, NewPayment};
+use super::new_payment::{NewPayment, Sendable, sendable};
 use super::payments::{asked, outcome_of_receipt, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::WaitParams;
 use crate::client::json::{OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{Client, Payment};
+use crate::client::{CheckedLeg, Client, Delivery, OrderError};
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{Cause, NOTE_BYTES_MAX, REFERENCE_BYTES_MAX, Wait};
 use crate::wire::client::{DESCRIBED_MAX, TRANSFERS_MAX};
@@ -31,10 +29,13 @@ pub(super) struct NewPayments {
     /// a hold.
     #[schema(value_type = Vec<NewPayment>, min_items = 1, max_items = 8192)]
     transfers: Vec<Object<NewPayment>>,
-    /// Make either all payments or none: up to 1,000, out of accounts of one node. Each payment can spend money that
+    /// Make either all payments or none: with up to 1,000 payers in all, of one node. Each payment can spend money that
     /// the payments before it have brought.
     #[serde(default)]
     together: bool,
+    /// Each payment has `alone`, and so needs its `at`.
+    #[serde(default)]
+    alone: bool,
 }
 
 /// The outcome of each payment.
@@ -69,8 +70,9 @@ pub(super) async fn make_transfers(
     payments: Body<NewPayments>,
 ) -> Result<HttpResponse, Problem> {
     let WaitParams { wait, within_ms } = waiting.into_inner();
-    let together = payments.0.together;
-    let transfers: Vec<NewPayment> = payments.0.transfers.into_iter().map(|new| new.0).collect();
+    let NewPayments { transfers, together, alone } = payments.0;
+    let transfers: Vec<_> =
+        transfers.into_iter().map(|Object(new)| NewPayment { alone: alone || new.alone, ..new }).collect();
     let key = Key::of_any_time(&request)?;
     check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
     let is_described = |new: &NewPayment| {
@@ -92,101 +94,68 @@ pub(super) async fn make_transfers(
             format!("a reference has up to {REFERENCE_BYTES_MAX} characters, and a note up to {NOTE_BYTES_MAX}");
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
-    if let Some(index) = transfers.iter().position(NewPayment::is_balancing) {
-        let advice =
-            "send a payment with `up_to`, `fill_to`, `all`, `alone` or a list of accounts on its own, to /v1/transfers";
-        return Err(Problem::usage(format!("transfers[{index}]: {advice}; nothing is paid")));
-    }
     let terms = (wait.into(), within_ms.left(&request));
-    if together {
-        let outcomes = caller.run_to_completion(move |client| pay_together(client, transfers, key, terms)).await??;
-        // A group has a single result, so the first status that is not 200 describes all of its payments.
-        let status = outcomes.iter().map(status_of).find(|status| *status != StatusCode::OK);
-        return Ok(HttpResponse::build(status.unwrap_or(StatusCode::OK)).json(BatchOutcomes { outcomes }));
-    }
-    let outcomes = caller.run_to_completion(move |client| pay_all(client, transfers, key, terms)).await??;
-    Ok(HttpResponse::Ok().json(BatchOutcomes { outcomes }))
+    let outcomes = caller.run_to_completion(move |client| pay(client, transfers, (key, together), terms)).await??;
+    // A group has a single result, so the first status that is not 200 describes all of its payments.
+    let status = outcomes.iter().filter(|_| together).map(status_of).find(|status| *status != StatusCode::OK);
+    Ok(HttpResponse::build(status.unwrap_or(StatusCode::OK)).json(BatchOutcomes { outcomes }))
 }
 
-/// Checks the payments of a list. Returns each payment that can be sent, and the outcome of each that cannot.
-///
-/// The holds that they name are looked up concurrently.
+/// Checks the payments of a list. Returns each leg that can be sent, and the outcome of each that cannot.
 async fn check_all(
+    client: &Client,
     transfers: Vec<NewPayment>,
     key: Option<&Key>,
-    client: &Client,
-    within: Duration,
-) -> Result<Vec<Checked>, Problem> {
+    delivery: Delivery,
+) -> Result<Vec<Sendable<CheckedLeg>>, Problem> {
     check_units(client, &transfers).await?;
-    let prepared = transfers.into_iter().zip(0..).map(|(new, index)| {
+    let (mut legs, mut rejected) = (Vec::with_capacity(transfers.len()), Vec::new());
+    for (new, index) in transfers.into_iter().zip(0..) {
         let key = key.filter(|key| matches!(key, Key::Id(_)) || !new.has_reference()).map(|key| key.at(index));
-        new.prepare((key, true), client, within)
-    });
-    Ok(join_all(prepared).await.into_iter().collect::<Result<_, _>>()?)
-}
-
-async fn pay_together(
-    client: Borrowed,
-    transfers: Vec<NewPayment>,
-    key: Option<Key>,
-    (wait, within): (Wait, Duration),
-) -> Result<Vec<OutcomeJson>, Problem> {
-    let until = Instant::now() + within;
-    // The reference that a key makes is no invoice: only the site that this group names is ever asked to pay it.
-    let are_invoices: Vec<_> = transfers.iter().map(NewPayment::has_reference).collect();
-    let checked = check_all(transfers, key.as_ref(), &client, within).await?;
-    let within = until.saturating_duration_since(Instant::now());
-    let payments: Vec<_> = checked.iter().flatten().map(|(_, payment)| payment.clone()).collect();
-    let payers: Vec<_> = payments.iter().map(|payment| payment.from).collect();
-    let has_one_home = client.find_two_homes(&payers, within).await.is_none();
-    let has_order_at_site =
-        payments.iter().zip(are_invoices).any(|(one, is_invoice)| is_invoice && one.is_order_at_site());
-    if payments.len() < checked.len() || !has_one_home || has_order_at_site {
-        let why = match has_one_home {
-            true if has_order_at_site => "payments that are made together at another site take no reference",
-            true => "another payment of the same group cannot be sent",
-            false => "payments that are made together come out of accounts of one node",
-        };
-        let not_sent = |(_, payment): (_, Payment)| {
-            let reason = ReasonJson::new(Cause::Together.code(), Some(why.to_owned()));
-            let (action, details) = asked(&payment);
-            OutcomeJson::without_entry(payment.id, OutcomeCode::NotSent, reason).asked(&action, details)
-        };
-        return Ok(checked.into_iter().map(|checked| checked.map_or_else(|refused| *refused, not_sent)).collect());
-    }
-    let results = client.pay_together(&payments, wait, within).await?;
-    let outcomes = payments
-        .iter()
-        .zip(results)
-        .map(|(payment, result)| outcome_of_receipt(payment.id, asked(payment), wait, result));
-    Ok(outcomes.collect::<Result<_, _>>()?)
-}
-
-async fn pay_all(
-    client: Borrowed,
-    transfers: Vec<NewPayment>,
-    key: Option<Key>,
-    (wait, within): (Wait, Duration),
-) -> Result<Vec<OutcomeJson>, Problem> {
-    let until = Instant::now() + within;
-    let checked = check_all(transfers, key.as_ref(), &client, within).await?;
-    let within = until.saturating_duration_since(Instant::now());
-    let payments: Vec<_> = checked.iter().flatten().map(|(_, payment)| payment.clone()).collect();
-    let results = client.pay_all(&payments, wait, within).await;
-    let outcome = |(payment, result): (&Payment, _)| match outcome_of_receipt(payment.id, asked(payment), wait, result)
-    {
-        Ok(outcome) => outcome,
-        Err(error) => {
-            let reason = ReasonJson::new(error.code(), Some(error.to_string()));
-            let Payment { id, from, to, amount, .. } = payment;
-            // All errors that reach this line mean that nothing was executed.
-            OutcomeJson::without_entry(*id, OutcomeCode::NotSent, reason).moving(*from, *to, *amount)
+        match new.into_leg(key.as_ref(), client) {
+            Ok(leg) => legs.push(leg),
+            Err(outcome) => rejected.push((legs.len() + rejected.len(), outcome)),
         }
+    }
+    let checked = client.check_legs(&legs, delivery.together, delivery.left()).await;
+    let checked = legs.iter().zip(checked).map(|(leg, checked)| sendable(leg, checked, client));
+    let mut checked: Vec<_> = checked.collect::<Result<_, _>>()?;
+    rejected.into_iter().for_each(|(position, outcome)| checked.insert(position, Err(outcome)));
+    Ok(checked)
+}
+
+async fn pay(
+    client: Borrowed,
+    transfers: Vec<NewPayment>,
+    (key, together): (Option<Key>, bool),
+    (wait, within): (Wait, Duration),
+) -> Result<Vec<OutcomeJson>, Problem> {
+    let delivery = Delivery::new(wait, within).together(together);
+    let checked = check_all(&client, transfers, key.as_ref(), delivery).await?;
+    let legs: Vec<_> = checked.iter().flatten().cloned().collect();
+    let not_sent = |leg: &CheckedLeg, code: &str, why: String| {
+        let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, ReasonJson::new(code, Some(why)));
+        outcome.asked(&leg.action(), Some(&leg.payment.details))
     };
-    let mut results = payments.iter().zip(results).map(outcome);
-    let outcomes = checked.iter().filter_map(|checked| match checked {
-        Ok(_) => results.next(),
-        Err(refused) => Some((**refused).clone()),
-    });
-    Ok(outcomes.collect())
+    let objection = match together {
+        true if legs.len() < checked.len() => Some("another payment of the same group cannot be sent".to_owned()),
+        true => client.check_group(&legs, delivery.left()).await.err().as_ref().map(OrderError::to_string),
+        false => None,
+    };
+    let mut outcomes = Vec::with_capacity(legs.len());
+    if let Some(why) = objection {
+        outcomes.extend(legs.iter().map(|leg| not_sent(leg, Cause::Together.code(), why.clone())));
+    } else {
+        for (leg, result) in legs.iter().zip(client.send_legs(&legs, delivery).await) {
+            outcomes.push(match outcome_of_receipt(leg.id(), asked(leg), wait, result) {
+                Ok(outcome) => outcome,
+                Err(error) if together => return Err(error.into()),
+                // All errors that reach this line mean that nothing was executed.
+                Err(error) => not_sent(leg, error.code(), error.to_string()),
+            });
+        }
+    }
+    let mut outcomes = outcomes.into_iter().zip(&legs).map(|(outcome, leg)| outcome.of_leg(leg));
+    let outcome = |checked: Sendable<_>| checked.map_or_else(|rejected| Some(*rejected), |_| outcomes.next());
+    Ok(checked.into_iter().filter_map(outcome).collect())
 }

@@ -13,14 +13,14 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{AnyKey, Key, id_at, reference_for};
-use super::new_payment::NewPayment;
-use super::payments::{send, send_with, status_of};
+use super::new_payment::{NewPayment, sendable, unsent};
+use super::payments::{send, send_checked, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
-use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{Client, Details, Draft, FromNode, Payment};
-use crate::ledger::{Action, Cause, Wait};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson};
+use crate::client::{CheckedLeg, Client, Details, FromNode, OneLeg};
+use crate::ledger::{Action, Cause, Manner, Wait};
+use crate::types::{AccountId, AccountList, Amount, Height, NodeId, TransferId};
 use crate::wire::client::HOLDS_TOLD_MAX;
 use crate::wire::wall_clock_ms;
 
@@ -28,8 +28,9 @@ use crate::wire::wall_clock_ms;
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewHold {
-    /// The account whose money is held.
-    from: AccountId,
+    /// The account whose money is held. Up to 8 accounts each hold what they have, in their order, until the amount is
+    /// reached. The answer has the `parts`.
+    from: AccountList,
     /// The site that holds the money, out of its part of the account [default: the account's home].
     #[serde(default)]
     at: Option<NodeId>,
@@ -53,9 +54,16 @@ pub(super) struct NewHold {
     #[schema(max_length = 140)]
     note: Option<String>,
     /// Id of a hold for the same payee that this one replaces, in one step. If this one is refused, the old one stays.
-    /// The end time and the note of the old hold are the defaults. Leave out `at`.
+    /// The end time and the note of the old hold are the defaults.
     #[serde(default)]
     instead_of: Option<TransferId>,
+    /// Hold as much as the payers have, up to `amount`. The answer has the held `amount`, and the `rest`.
+    #[serde(default)]
+    up_to: bool,
+    /// The site `at` decides, and does not wait for a line that is down. The default of `wait` is `local` then. Send
+    /// retries to the same site.
+    #[serde(default)]
+    alone: bool,
 }
 
 /// Reserves money for a payee. The money stays on the account, and only the hold can spend it.
@@ -83,7 +91,8 @@ pub(super) async fn hold_money(
 ) -> Result<HttpResponse, Problem> {
     let SettleParams { wait, within_ms } = settling.into_inner();
     let until = Instant::now() + within_ms.left(&request);
-    let NewHold { from, at, to, amount, unit, until_ms, id, note, instead_of } = hold.0;
+    let NewHold { from, at, to, amount, unit, until_ms, id, note, instead_of, up_to, alone } = hold.0;
+    let wait = wait.map_or(if alone { Wait::Local } else { Wait::Settled }, Wait::from);
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -93,9 +102,8 @@ pub(super) async fn hold_money(
     check_unambiguous(&caller, once(&amount)).await?;
     // An id in the body identifies the hold without the help of a text.
     let key = Key::of_any_time(&request)?.filter(|key| id.is_none() || matches!(key, Key::Id(_)));
-    let record = Draft { site: at, ..Draft::new(from, to, amount.amount) };
-    let (reference, refund_of, from_hold, up_to, alone, to_at, fill_to, all) = Default::default();
-    let (from, to, amount) = (from.into(), to.into(), Some(amount));
+    let (reference, refund_of, from_hold, to_at, fill_to, all) = Default::default();
+    let (to, amount) = (to.into(), Some(amount));
     let payment = NewPayment {
         from,
         at,
@@ -115,36 +123,23 @@ pub(super) async fn hold_money(
     };
     let hold = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment)).await?;
-        let key = match key {
-            Some(Key::Reference(text)) => match id_for_key(&client, &text, record, within_ms.0).await? {
-                Ok(id) => Some(Key::Id(id)),
+        let mut hold = match payment.into_leg(key.as_ref().filter(|key| matches!(key, Key::Id(_))), &client) {
+            Ok(leg) => OneLeg { is_hold: true, instead_of, ..leg },
+            Err(outcome) => return Ok(*outcome),
+        };
+        if let Some(Key::Reference(text)) = key {
+            match id_for_key(&client, &text, &hold, within_ms.0).await? {
+                Ok(id) => hold.id = Some(id),
                 Err(outcome) => return Ok(*outcome),
-            },
-            key => key,
-        };
-        let (given, payment) = match payment.prepare((key, false), &client, within_ms.0).await? {
-            Ok(checked) => checked,
-            Err(refused) => return Ok(*refused),
-        };
+            }
+        }
         // A hold with an id may be a retry, and its home repeats the first answer.
-        if given.is_none() && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
+        if hold.id.is_none() && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
             let why = "`until_ms` is in the past; it counts milliseconds since 1970".to_owned();
-            return Ok(OutcomeJson::without_entry(
-                payment.id,
-                OutcomeCode::NotSent,
-                ReasonJson::new("until", Some(why)),
-            ));
+            return Ok(*unsent(&hold, &client, (OutcomeCode::NotSent, "until"), why));
         }
-        if let Some(old) = instead_of {
-            let details = Details { until_ms, ..payment.details.clone() };
-            return replace_hold(&client, old, (given, payment.with(details)), wait.into(), until).await;
-        }
-        let until_ms = match until_ms {
-            Some(until_ms) => until_ms,
-            None => client.end_of_hold(given, payment.from, within_ms.0).await,
-        };
-        let left = until.saturating_duration_since(Instant::now());
-        send(&client, (given, payment.held_until(until_ms)), wait.into(), left).await
+        hold.details = until_ms.into_iter().fold(hold.details, Details::held_until);
+        send(&client, &hold, wait, until).await
     };
     let outcome = caller.run_to_completion(hold).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
@@ -157,21 +152,17 @@ pub(super) async fn hold_money(
 async fn id_for_key(
     client: &Client,
     key: &str,
-    hold: Draft,
+    hold: &OneLeg,
     within: Duration,
 ) -> Result<Result<TransferId, Box<OutcomeJson>>, Problem> {
-    let action = Action::Hold { from: hold.from, to: hold.to, amount: hold.amount };
-    let details = Details::new(&reference_for(key, "hold"), "", None);
-    let details = details.map_err(|error| Problem::usage(format!("Idempotency-Key: {error}")))?;
-    let outcome = match client.prepare(Draft { amount: Amount::ZERO, details, ..hold }, within).await {
-        Ok(record) => {
-            let pay = async |record: Payment, left| client.pay_balancing(&record.into(), Wait::Local, left).await;
-            send_with(client, (None, record), (Wait::Local, within), pay).await?
-        }
-        Err(error) => {
-            let reason = ReasonJson::new("at", Some(error.to_string()));
-            OutcomeJson::without_entry(client.new_id(), OutcomeCode::Refused, reason)
-        }
+    let (from, to) = (hold.from.first(), hold.to.first());
+    let action = Action::Hold { from, to, amount: hold.amount };
+    let manner = Manner { pays_part: false, ..hold.manner };
+    let mut record = OneLeg { site: hold.site, manner, ..OneLeg::new(from.into(), to.into(), Amount::ZERO) };
+    record.add_texts(Details::new(&reference_for(key, "hold"), "", None));
+    let outcome = match sendable(&record, client.check_leg(&record, within).await, client)? {
+        Ok(leg) => send_checked(client, (&CheckedLeg { is_record: true, ..leg }, false), Wait::Local, within).await?,
+        Err(outcome) => *outcome,
     };
     let id = id_at(outcome.id, 0);
     Ok(match outcome.outcome {
@@ -180,29 +171,18 @@ async fn id_for_key(
     })
 }
 
-/// Makes a hold in place of the hold `old`. `given` is its id, if the request has one.
-async fn replace_hold(
-    client: &Client,
-    old: TransferId,
-    (given, mut hold): (Option<TransferId>, Payment),
-    wait: Wait,
-    until: Instant,
-) -> Result<OutcomeJson, Problem> {
-    let left = || until.saturating_duration_since(Instant::now());
-    hold.details = client.details_instead_of(old, (hold.from, hold.to), hold.details.clone(), left()).await?;
-    let replace = async |hold: Payment, left| client.hold_instead(old, &hold, wait, left).await;
-    send_with(client, (given, hold), (wait, left()), replace).await
-}
-
 /// The accounts of a hold.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = Ends)]
 pub(super) struct HoldAccounts {
-    /// The account whose money is held.
-    from: AccountId,
+    /// The account whose money is held, or the list of the hold.
+    from: AccountList,
     /// The payee.
     to: AccountId,
+    /// The site of the hold, which is then the only one that is asked [default: the site is searched].
+    #[serde(default)]
+    at: Option<NodeId>,
 }
 
 /// Ends a hold without a payment. Its money is available at once.
@@ -228,13 +208,13 @@ pub(super) async fn release_hold(
     timeout: web::Query<TimeoutParams>,
     ends: Body<HoldAccounts>,
 ) -> Result<HttpResponse, Problem> {
-    let (HoldAccounts { from, to }, within) = (ends.0, timeout.within_ms.0);
+    let (HoldAccounts { from, to, at: site }, until) = (ends.0, Instant::now() + timeout.within_ms.0);
     let (hold, key) = (*hold, Key::of_any_time(&request)?);
     let release = move |client: Borrowed| async move {
-        let release = |id: Option<TransferId>| {
-            let payment = Payment::new(id.unwrap_or_else(|| client.new_id_for(from)), from, to, Amount::ZERO);
-            send(&client, (id, payment.out_of(hold)), Wait::Local, within)
-        };
+        let (manner, details) =
+            (Manner { is_alone: site.is_some(), ..Manner::default() }, Details::default().out_of(hold));
+        let leg = OneLeg { site, manner, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
+        let release = async |id| send(&client, &OneLeg { id, ..leg.clone() }, Wait::Local, until).await;
         let outcome = release(key.as_ref().map(|key| key.release_id(hold))).await?;
         // The id for a text is as old as the hold, so the home of a busy account may no longer accept it.
         let is_too_old = outcome.reason.as_ref().is_some_and(|reason| &*reason.code == Cause::Expired.code());

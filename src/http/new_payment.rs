@@ -1,14 +1,12 @@
 //! The body of a request for a payment, and the checks before it is sent.
 
-use std::time::Duration;
-
 use serde::{Deserialize, Deserializer, de};
 use utoipa::ToSchema;
 
 use super::key::Key;
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{Choice, Client, ClientError, Details, Draft, DraftError, Payment};
-use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX, SiteError};
+use crate::client::{CheckedLeg, Client, ClientError, Details, OneLeg, OrderError};
+use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
 use crate::types::{AccountList, Amount, NodeId, TransferId};
 
 /// A payment to make.
@@ -16,7 +14,7 @@ use crate::types::{AccountList, Amount, NodeId, TransferId};
 #[serde(deny_unknown_fields, remote = "Self")]
 pub(super) struct NewPayment {
     /// The account that pays. Up to 8 accounts of one unit, with one home or one site `at`, pay in their order: each
-    /// what it has, until the price is paid. The answer has the `parts`. No list in batches.
+    /// what it has, until the price is paid. The answer has the `parts`.
     pub(super) from: AccountList,
     /// The site that pays, out of its part of the account [default: the account's home]. With a reference, the
     /// account's home pays, and another site only while that node cannot decide. Retry such a payment at the
@@ -34,11 +32,11 @@ pub(super) struct NewPayment {
     #[schema(nullable = false)]
     pub(super) amount: Option<json::Units>,
     /// Pay what the payee lacks of this total at all sites. That may be 0, which also uses the reference. Needs the right
-    /// to read the payee. Not in batches.
+    /// to read the payee.
     #[serde(default)]
     pub(super) fill_to: Option<json::Units>,
     /// Pay all that the payer can spend at all sites. That may be 0. Empties a frozen account if the caller may freeze
-    /// it; refunds of its payments can then go to the payee. Not in batches.
+    /// it; refunds of its payments can then go to the payee.
     #[serde(default)]
     pub(super) all: bool,
     /// Name of the unit in which the amount is meant. The request fails if the payer counts in another one.
@@ -60,16 +58,16 @@ pub(super) struct NewPayment {
     #[serde(default)]
     pub(super) refund_of: Option<TransferId>,
     /// Id of the hold that the money comes from. The hold ends with this payment, and the rest of its money is
-    /// available at once.
+    /// available at once. Name the payers as the hold did.
     #[serde(default)]
     pub(super) from_hold: Option<TransferId>,
-    /// Pay as much as the payer has, up to `amount`. The answer has the paid `amount`, and the `rest`. Not for refunds,
-    /// out of holds, or in batches.
+    /// Pay as much as the payer has, up to `amount`. The answer has the paid `amount`, and the `rest`. A refund passes over
+    /// closed accounts.
     #[serde(default)]
     pub(super) up_to: bool,
     /// The site `at` decides, whatever the reference or the key, and does not wait for a line that is down. If it has
-    /// too little then, the reason is `cut_off`. Send retries to the same site. For a refund, `at` is the payer's
-    /// home. Not out of holds, or in batches.
+    /// too little then, the reason is `cut_off`. Send retries to the same site. A refund comes out of the money
+    /// that was paid at that site.
     #[serde(default)]
     pub(super) alone: bool,
 }
@@ -86,32 +84,13 @@ impl<'de> Deserialize<'de> for NewPayment {
     }
 }
 
-/// A payment that can be sent, with the id that the request gave it, or the outcome of a payment that cannot be sent.
-pub(super) type Checked = Result<(Option<TransferId>, Payment), Box<OutcomeJson>>;
+/// A leg, or the outcome of one that cannot be sent.
+pub(super) type Sendable<T> = Result<T, Box<OutcomeJson>>;
 
 impl NewPayment {
     /// Returns the amount or the total, unless everything is paid.
     pub(super) fn units(&self) -> Option<&json::Units> {
         self.amount.as_ref().or(self.fill_to.as_ref())
-    }
-
-    /// Returns true if the payment needs a call of its own, because it waits only briefly for money.
-    pub(super) fn is_balancing(&self) -> bool {
-        self.up_to
-            || self.alone
-            || self.amount.is_none()
-            || !self.from.others().is_empty()
-            || !self.to.others().is_empty()
-    }
-
-    pub(super) fn choice(&self) -> Choice {
-        let price = match self.fill_to {
-            Some(_) => Price::FillTo,
-            None if self.all => Price::All,
-            None => Price::Fixed,
-        };
-        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
-        Choice { from: self.from.clone(), at: self.at, to: self.to.clone(), to_at: self.to_at, price, manner }
     }
 
     pub(super) fn has_reference(&self) -> bool {
@@ -124,72 +103,71 @@ impl NewPayment {
         texts.into_iter().any(|(text, most)| text.as_ref().is_some_and(|text| text.chars().count() > most))
     }
 
-    /// Checks the payment, and returns it with the id from the body or the header.
-    pub(super) async fn prepare(
-        self,
-        (key, is_in_batch): (Option<Key>, bool),
-        client: &Client,
-        within: Duration,
-    ) -> Result<Checked, ClientError> {
-        let draft = match self.draft(key.as_ref(), client) {
-            Ok(draft) => Draft { is_in_batch, ..draft },
-            Err(outcome) => return Ok(Err(outcome)),
-        };
-        let Draft { id, from, to, amount, .. } = draft;
-        let why = match client.prepare(draft, within).await {
-            Ok(payment) => return Ok(Ok((id, payment))),
-            Err(DraftError::Client(error)) => return Err(error),
-            Err(DraftError::Site(SiteError::ReferenceOutOfHold)) if matches!(key, Some(Key::Reference(_))) => {
-                "out of a hold at another site, the header Idempotency-Key must be a ULID or a UUID of version 7; any \
-                 other key counts only at the account's home"
-                    .to_owned()
-            }
-            Err(DraftError::Site(error)) => error.to_string(),
-        };
-        let (id, reason) = (id.unwrap_or_else(|| client.new_id_for(from)), ReasonJson::new("at", Some(why)));
-        Ok(Err(Box::new(OutcomeJson::without_entry(id, OutcomeCode::Refused, reason).moving(from, to, amount))))
-    }
-
     /// Joins the body and the header Idempotency-Key.
-    fn draft(self, key: Option<&Key>, client: &Client) -> Result<Draft, Box<OutcomeJson>> {
-        let (from, to) = (self.from.first(), self.to.first());
+    pub(super) fn into_leg(self, key: Option<&Key>, client: &Client) -> Sendable<OneLeg> {
         let amount = self.units().map_or(Amount::new(u64::MAX), |units| units.amount);
-        let Self { at, to_at, id, reference, note, refund_of, from_hold, up_to, alone, .. } = self;
-        let ended = |kind, id: Option<TransferId>, code, why| {
-            let id = id.unwrap_or_else(|| client.new_id_for(from));
-            Box::new(OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why))).moving(from, to, amount))
+        let price = match self.fill_to {
+            Some(_) => Price::FillTo,
+            None if self.all => Price::All,
+            None => Price::Fixed,
         };
-        let refused = |id, code, why| ended(OutcomeCode::Refused, id, code, why);
-        let given = |text: Option<String>| text.filter(|text| !text.trim().is_empty());
-        let (note, mut id, mut reference) = (given(note), id, given(reference));
+        let Self { from, to, at: site, to_at: payee_site, id, refund_of, from_hold, .. } = self;
+        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
+        let details = Details { refund_of, from_hold, ..Details::default() };
+        let mut leg = OneLeg { id, site, payee_site, price, manner, details, ..OneLeg::new(from, to, amount) };
+        let mut reference = self.reference.filter(|text| !text.trim().is_empty());
         match key {
             Some(Key::Id(key)) if id.is_some_and(|id| id != *key) => {
                 // The payment may already have been made under either of the two ids.
                 let why = "`id` and the header Idempotency-Key name two payments, and nothing was sent; send one of them, and keep it \
                            through retries";
-                return Err(ended(OutcomeCode::NotSent, id, "key", why.to_owned()));
+                return Err(unsent(&leg, client, (OutcomeCode::NotSent, "key"), why.to_owned()));
             }
-            Some(Key::Id(key)) => id = Some(*key),
+            Some(Key::Id(key)) => leg.id = Some(*key),
             Some(Key::Reference(_)) if reference.is_some() => {
                 let why = "the reference already identifies the payment, without the header Idempotency-Key; to send \
                            both, generate a ULID or a UUID of version 7 for the header";
-                return Err(refused(id, "key", why.to_owned()));
+                return Err(unsent(&leg, client, (OutcomeCode::Refused, "key"), why.to_owned()));
             }
             Some(Key::Reference(key)) => reference = Some(key.clone()),
             None => {}
         }
-        let details = Details::new(&reference.unwrap_or_default(), &note.unwrap_or_default(), refund_of);
-        let details = details.map_err(|error| refused(id, "details", error.to_string()))?;
-        if up_to && (refund_of.is_some() || from_hold.is_some()) {
-            let why = "`up_to` cannot be combined with `refund_of` or `from_hold`";
-            return Err(refused(id, "details", why.to_owned()));
-        }
-        if alone && (at.is_none() || from_hold.is_some()) {
-            let why = "`alone` needs the site that decides in `at`, and cannot be combined with `from_hold`";
-            return Err(ended(OutcomeCode::NotSent, id, "at", why.to_owned()));
-        }
-        let to = to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| refused(id, "at", error.to_string()))?;
-        let details = Details { from_hold, ..details };
-        Ok(Draft { id, site: at, details, is_alone: alone, ..Draft::new(from, to, amount) })
+        leg.add_texts(Details::new(&reference.unwrap_or_default(), &self.note.unwrap_or_default(), None));
+        Ok(leg)
     }
+}
+
+/// Turns the error of a leg's check into its outcome.
+///
+/// # Errors
+/// The bank could not be asked.
+pub(super) fn sendable(
+    leg: &OneLeg,
+    checked: Result<CheckedLeg, OrderError>,
+    client: &Client,
+) -> Result<Sendable<CheckedLeg>, ClientError> {
+    let (code, error) = match checked {
+        Ok(checked) => return Ok(Ok(checked)),
+        Err(OrderError::Client(error)) => return Err(error),
+        Err(error @ OrderError::Site(_)) => ((OutcomeCode::Refused, "at"), error),
+        Err(error @ OrderError::NoSite) => ((OutcomeCode::NotSent, "at"), error),
+        Err(error @ OrderError::Details(_)) => ((OutcomeCode::Refused, "details"), error),
+        Err(error @ OrderError::Excluded(_)) if leg.manner.pays_part => ((OutcomeCode::Refused, "details"), error),
+        Err(error) => ((OutcomeCode::NotSent, "details"), error),
+    };
+    Ok(Err(unsent(leg, client, code, error.to_string())))
+}
+
+/// Returns the outcome of a leg that is not sent.
+pub(super) fn unsent(
+    leg: &OneLeg,
+    client: &Client,
+    (outcome, code): (OutcomeCode, &str),
+    why: String,
+) -> Box<OutcomeJson> {
+    let (from, to) = (leg.from.first(), leg.to.first());
+    let id = leg.id.unwrap_or_else(|| client.new_id_for(from));
+    let outcome =
+        OutcomeJson::without_entry(id, outcome, ReasonJson::new(code, Some(why))).moving(from, to, leg.amount);
+    Box::new(if leg.price.is_fixed() { outcome } else { OutcomeJson { amount: None, amount_text: None, ..outcome } })
 }

@@ -15,11 +15,11 @@ use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
 use super::key::{DAY_MS, Key, OneKey};
-use super::new_payment::NewPayment;
+use super::new_payment::{NewPayment, sendable};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
-use crate::client::{self, Client, ClientError, Details, Payment, Receipt};
+use crate::client::{self, CheckedLeg, Client, ClientError, Delivery, Details, OneLeg, Receipt};
 use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
@@ -52,57 +52,40 @@ pub(super) async fn make_transfer(
     check_unambiguous(&caller, payment.0.units().into_iter()).await?;
     let pay = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment.0)).await?;
-        let choice = payment.0.choice();
-        let (given, payment) = match payment.0.prepare((key, false), &client, within_ms.0).await? {
-            Ok(checked) => checked,
-            Err(refused) if choice.price.is_fixed() => return Ok(*refused),
-            Err(refused) => return Ok(OutcomeJson { amount: None, amount_text: None, ..*refused }),
-        };
-        let id = payment.id;
-        let order = &match client.prepare_choice(&choice, payment, within_ms.0).await {
-            Ok(order) => order,
-            Err(error) => {
-                let reason = ReasonJson::new("details", Some(error.to_string()));
-                return Ok(OutcomeJson::without_entry(id, OutcomeCode::NotSent, reason));
-            }
-        };
-        let (client, wait, left) = (&client, wait.into(), until.saturating_duration_since(Instant::now()));
-        let pay = |id, left| async move { client.send_as(&order.with_id(id), wait, left).await };
-        let asked = (order.action(), Some(&order.payment.details));
-        let outcome = send_until_decided(client, (id, given.is_some()), asked, (wait, left), pay).await;
-        outcome.map(|outcome| outcome.of_balancing(order))
+        match payment.0.into_leg(key.as_ref(), &client) {
+            Ok(leg) => send(&client, &leg, wait.into(), until).await,
+            Err(outcome) => Ok(*outcome),
+        }
     };
     let outcome = caller.run_to_completion(pay).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
-/// Sends a payment under the given id. Without one, uses a new id that the home accepts.
-pub(super) async fn send(
+/// Sends an order with one leg. Without an id of its own, it gets one that the home accepts.
+pub(super) async fn send(client: &Client, asked: &OneLeg, wait: Wait, until: Instant) -> Result<OutcomeJson, Problem> {
+    let left = || until.saturating_duration_since(Instant::now());
+    match sendable(asked, client.check_leg(asked, left()).await, client)? {
+        Ok(leg) => send_checked(client, (&leg, asked.id.is_some()), wait, left()).await,
+        Err(outcome) => Ok(*outcome),
+    }
+}
+
+/// Like [`send`], for a leg that is checked.
+pub(super) async fn send_checked(
     client: &Client,
-    payment: (Option<TransferId>, Payment),
+    (leg, has_own_id): (&CheckedLeg, bool),
     wait: Wait,
     within: Duration,
 ) -> Result<OutcomeJson, Problem> {
-    let pay = async |payment: Payment, left| client.send(&payment, wait, left).await;
-    send_with(client, payment, (wait, within), pay).await
-}
-
-/// Like [`send`], with `pay` as the call of the client.
-pub(super) async fn send_with(
-    client: &Client,
-    (given, payment): (Option<TransferId>, Payment),
-    (wait, within): (Wait, Duration),
-    pay: impl AsyncFn(Payment, Duration) -> Result<Receipt, ClientError>,
-) -> Result<OutcomeJson, Problem> {
-    let pay = |id, left| pay(Payment { id, ..payment.clone() }, left);
-    send_until_decided(client, (payment.id, given.is_some()), asked(&payment), (wait, within), pay).await
+    let send = |id, left| async move { client.send_one(&leg.with_id(id), Delivery::new(wait, left)).await };
+    Ok(send_until_decided(client, (leg.id(), has_own_id), asked(leg), (wait, within), send).await?.of_leg(leg))
 }
 
 /// An action to decide, and its details.
 pub(super) type AskedAction<'a> = (Action, Option<&'a Details>);
 
-pub(super) fn asked(payment: &Payment) -> AskedAction<'_> {
-    (payment.action(), Some(&payment.details))
+pub(super) fn asked(leg: &CheckedLeg) -> AskedAction<'_> {
+    (leg.action(), Some(&leg.payment.details))
 }
 
 /// Sends a request until it is decided. Unless the caller gave the id, it is replaced if the home does not accept its

@@ -144,17 +144,12 @@ pub(super) struct WaitParams {
 #[into_params(parameter_in = Query)]
 pub(super) struct SettleParams {
     /// The event to wait for.
-    #[serde(default = "settled")]
-    #[param(inline, default = "settled")]
-    pub(super) wait: Until,
+    #[param(inline, value_type = Until, required = false, default = "settled")]
+    pub(super) wait: Option<Until>,
     /// Timeout in milliseconds.
     #[serde(default)]
     #[param(value_type = u64, minimum = 500, maximum = 60000, default = 10000)]
     pub(super) within_ms: Within,
-}
-
-fn settled() -> Until {
-    Until::Settled
 }
 
 /// The timeout of a request.

@@ -12,8 +12,24 @@ use crate::types::{Amount, TransferId};
 pub struct Answers {
     runs: Vec<AnswerRun>,
     len: usize,
-    paid: Option<Amount>,
-    split: Option<Box<Split>>,
+    /// Facts about some answers, with the numbers of their requests, in the same order.
+    facts: Vec<(u64, Facts)>,
+}
+
+/// The amounts that a home adds to its decision about a leg.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Facts {
+    /// The sum of the entries, if that is less than the amount of the request.
+    pub(crate) paid: Option<Amount>,
+    pub(crate) split: Option<Box<Split>>,
+}
+
+impl Facts {
+    /// Returns these facts, or `None` if they say nothing.
+    pub(super) fn new(paid: Option<Amount>, split: Split) -> Option<Self> {
+        let split = (split != Split::default()).then(|| split.into());
+        (paid.is_some() || split.is_some()).then_some(Self { paid, split })
+    }
 }
 
 /// A single answer, or the approvals of requests with consecutive numbers and entries.
@@ -79,23 +95,34 @@ impl Answers {
         self.runs.push(AnswerRun { number, count: 1, answer, cause });
     }
 
-    pub(super) fn set_paid(&mut self, paid: Amount) {
-        self.paid = Some(paid);
+    /// Adds facts to the last answer, which is for the request with this number.
+    pub(super) fn describe(&mut self, number: u64, facts: Facts) {
+        self.facts.push((number, facts));
     }
 
-    /// Returns the amount of a payment up to a price, if that is less than the price. Such a payment is the only
-    /// request of its batch.
+    /// Returns the facts about some answers with the numbers of their requests, in the order of the answers.
+    pub(crate) fn facts(&self) -> &[(u64, Facts)] {
+        &self.facts
+    }
+
+    /// Returns the sum that the request with this number has paid, if that is less than its amount.
+    pub fn paid_by(&self, number: u64) -> Option<Amount> {
+        self.facts.iter().find(|(other, _)| *other == number)?.1.paid
+    }
+
+    /// Returns the parts of the request with this number, the money that was out of its reach, and its payers' balance.
+    pub fn split_of(&self, number: u64) -> Option<&Split> {
+        self.facts.iter().find(|(other, _)| *other == number)?.1.split.as_deref()
+    }
+
+    /// Like [`Answers::paid_by`], for a batch with one request.
     pub fn paid(&self) -> Option<Amount> {
-        self.paid
+        self.paid_by(self.runs.first()?.number)
     }
 
-    pub(super) fn split_mut(&mut self) -> &mut Split {
-        self.split.get_or_insert_default()
-    }
-
-    /// Returns the parts of a balancing payment, and the money that was out of its reach.
+    /// Like [`Answers::split_of`], for a batch with one request.
     pub fn split(&self) -> Option<&Split> {
-        self.split.as_deref()
+        self.split_of(self.runs.first()?.number)
     }
 
     /// Returns the number of answers.
@@ -124,18 +151,27 @@ impl Answers {
     #[must_use]
     pub fn numbered_from(mut self, offset: u64) -> Self {
         self.runs.iter_mut().for_each(|run| run.number += offset);
+        self.facts.iter_mut().for_each(|(number, _)| *number += offset);
         self
     }
 
     /// Groups consecutive answers of the same batch. Returns each batch with its answers by the index of their tickets.
     pub fn by_batch(answers: impl IntoIterator<Item = (Ticket, Answer)>) -> Vec<(u64, Self)> {
+        Self::by_batch_with_facts(answers.into_iter().map(|(ticket, answer)| (ticket, answer, None)))
+    }
+
+    /// Like [`Answers::by_batch`], with the facts about each answer.
+    pub(super) fn by_batch_with_facts(
+        answers: impl Iterator<Item = (Ticket, Answer, Option<Facts>)>,
+    ) -> Vec<(u64, Self)> {
         let mut batches: Vec<(u64, Self)> = Vec::new();
-        for (Ticket { batch, index }, answer) in answers {
+        for (Ticket { batch, index }, answer, facts) in answers {
             if batches.last().is_none_or(|(last, _)| *last != batch) {
                 batches.push((batch, Self::default()));
             }
             if let Some((_, answers)) = batches.last_mut() {
                 answers.push(index.into(), answer);
+                answers.facts.extend(facts.map(|facts| (index.into(), facts)));
             }
         }
         batches

@@ -68,7 +68,8 @@ pub enum DetailsError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SiteError {
-    /// A payment out of a hold has a reference, and names a site.
+    /// Not returned: a payment out of a hold can have a reference at any site.
+    #[doc(hidden)]
     #[error(
         "the hold is not at the account's own site, and each site could pay the reference once; write it as a note"
     )]
@@ -130,7 +131,6 @@ impl Details {
     /// [`SiteError`] if the payment cannot name a site.
     pub fn payer_at(&self, from: AccountId, to: AccountId, site: NodeId) -> Result<AccountId, SiteError> {
         match self {
-            Self { reference: Some(_), from_hold: Some(_), .. } => Err(SiteError::ReferenceOutOfHold),
             _ if from.purse() == to.purse() => Err(SiteError::SameAccount),
             Self { refund_of: Some(_), .. } if site != from.home() => Err(SiteError::Refund),
             _ => Ok(from.at(site)?),

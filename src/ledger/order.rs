@@ -2,10 +2,12 @@
 
 use super::cause::Deadline;
 use super::entry::{AccountState, EXPIRY_ID};
+use super::exclusions::{Exclusion, LegOptions};
 use super::extras::TOGETHER_MAX;
-use super::home::{Described, Home, HomeAction, UpTo};
+use super::home::{Described, Home, HomeAction};
+use super::leg::Leg;
+use super::released::UpTo;
 use super::request::{Opening, Request, Ticket, Wait};
-use super::split::Price;
 use crate::ledger::effect::Effect;
 use crate::types::{AccountId, AccountList, PAYERS_MAX, TransferId};
 
@@ -16,12 +18,14 @@ const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Order {
-    /// Makes transfers without details, which are nearly all requests. Those that are not decided by the deadline are
-    /// refused for good.
+    /// Makes transfers without details: the compact form of legs without any option. Those that are not decided by the
+    /// deadline are refused for good.
     Transfers(Vec<Request>, Deadline),
-    /// Makes payments with details, holds, or groups of payments.
+    /// The earlier form of [`Order::Legs`] with one payer each.
+    #[doc(hidden)]
     Payments(Vec<Described>),
-    /// Makes a payment whose amounts the home chooses, or decides a payment without sites that cannot be reached.
+    /// The earlier form of [`Order::Legs`] with one leg.
+    #[doc(hidden)]
     UpTo(Box<UpTo>),
     /// Opens an account.
     Open(Opening),
@@ -43,23 +47,24 @@ pub enum Order {
         /// The account that the id was used with: the debit account, or the account to open.
         account: AccountId,
     },
+    /// Makes payments, holds, charges, releases and refunds, with any options.
+    Legs {
+        /// The legs, which are decided in this order.
+        legs: Vec<Leg>,
+        /// True if all legs are made, or none (L6).
+        together: bool,
+    },
 }
 
 /// The reason why no home decides an order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum OrderError {
-    #[error("payments that are made together must be a call of their own, with at most {TOGETHER_MAX} payments")]
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(crate) enum FormError {
+    #[error("payments that are made together must be a call of their own, with at most {TOGETHER_MAX} payers in all")]
     Group,
-    #[error("a hold cannot be funded from another hold: pay from that hold, or release it")]
-    HoldOutOfHold,
+    #[error(transparent)]
+    Excluded(&'static Exclusion),
     #[error("the id 0 is reserved for expired holds; use another id")]
     ReservedId,
-    #[error(
-        "a payment up to a price, or one that a site decides alone, cannot be a hold, end a hold, or begin a group"
-    )]
-    UpTo,
-    #[error("a payment up to a price cannot be a refund")]
-    RefundUpTo,
     #[error("money can be held for at most 400 days")]
     HeldTooLong,
     #[error("only a node makes advances and repayments; send the payment without that mark")]
@@ -70,34 +75,33 @@ pub(crate) enum OrderError {
         "the transfers of one payment are 1 to {PAYERS_MAX}, and differ only in their payers; those of a refund in their payees"
     )]
     List,
-    #[error("a site cannot fill an account alone, because the other sites know what it has")]
-    FillAlone,
 }
 
 impl Order {
     /// Checks the rules that depend on nothing but the order (L2, L4, L6, L14, A6).
-    pub(crate) fn check_form(&self) -> Result<(), OrderError> {
+    pub(crate) fn check_form(&self) -> Result<(), FormError> {
         match self {
-            Self::Payments(payments) => check_payments(payments),
-            Self::UpTo(up_to) => check_up_to(up_to),
-            Self::Set { id, .. } if *id == EXPIRY_ID.into() => Err(OrderError::ReservedId),
+            Self::Legs { together: true, .. } if self.transfers().count() > TOGETHER_MAX => Err(FormError::Group),
+            Self::Legs { legs, together } => {
+                let is_group_alone = *together && legs.iter().any(|leg| leg.manner.is_alone);
+                legs.iter().try_for_each(|leg| check_leg(leg, is_group_alone))
+            }
+            Self::Set { id, .. } if *id == EXPIRY_ID.into() => Err(FormError::ReservedId),
             _ => Ok(()),
         }
     }
 
     /// Checks the end times of holds against the wall clock (L2).
-    pub(crate) fn check_times(&self, now_ms: u64) -> Result<(), OrderError> {
-        let is_too_long = |payment: &Described| payment.details.until_ms > Some(now_ms.saturating_add(HELD_MAX_MS));
-        match self {
-            Self::Payments(payments) if payments.iter().any(is_too_long) => Err(OrderError::HeldTooLong),
-            _ => Ok(()),
-        }
+    pub(crate) fn check_times(&self, now_ms: u64) -> Result<(), FormError> {
+        let is_too_long = |leg: &Leg| leg.payment.details.until_ms > Some(now_ms.saturating_add(HELD_MAX_MS));
+        if self.legs().iter().any(is_too_long) { Err(FormError::HeldTooLong) } else { Ok(()) }
     }
 
     /// Returns the number of requests.
     pub fn len(&self) -> usize {
         match self {
             Self::Transfers(requests, _) => requests.len(),
+            Self::Legs { legs, .. } => legs.len(),
             Self::Payments(payments) => payments.len(),
             Self::UpTo(_) | Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => 1,
         }
@@ -108,19 +112,25 @@ impl Order {
         self.len() == 0
     }
 
+    /// Returns the legs of [`Order::Legs`]. Any other order has none.
+    pub(crate) fn legs(&self) -> &[Leg] {
+        if let Self::Legs { legs, .. } = self { legs } else { &[] }
+    }
+
+    /// Returns the id and the account of an order that is about an account, and moves no money.
+    fn subject(&self) -> Option<(TransferId, AccountId)> {
+        match *self {
+            Self::Open(Opening { id, account, .. }) | Self::Set { id, account, .. } | Self::Cancel { id, account } => {
+                Some((id, account))
+            }
+            _ => None,
+        }
+    }
+
     /// Returns true if an account of the order has an extended name (N2).
     pub(crate) fn is_extended(&self) -> bool {
-        match self {
-            Self::UpTo(up_to) => {
-                up_to.payments().any(|one| one.request.from.is_extended() || one.request.to.is_extended())
-            }
-            Self::Transfers(..) | Self::Payments(_) => {
-                self.transfers().any(|(request, _)| request.from.is_extended() || request.to.is_extended())
-            }
-            Self::Open(Opening { account, .. }) | Self::Set { account, .. } | Self::Cancel { account, .. } => {
-                account.is_extended()
-            }
-        }
+        self.subject().is_some_and(|(_, account)| account.is_extended())
+            || self.transfers().any(|(request, _)| request.from.is_extended() || request.to.is_extended())
     }
 
     /// Returns true if the order only takes something back: it cancels an id, or reopens an account.
@@ -131,64 +141,51 @@ impl Order {
     /// Returns the ids of the requests, in their order.
     pub(crate) fn ids(&self) -> Vec<TransferId> {
         match self {
-            Self::Transfers(..) | Self::Payments(_) | Self::UpTo(_) => {
-                self.transfers().map(|(request, _)| request.id).collect()
-            }
-            Self::Open(Opening { id, .. }) | Self::Set { id, .. } | Self::Cancel { id, .. } => vec![*id],
+            Self::Transfers(requests, _) => requests.iter().map(|request| request.id).collect(),
+            Self::Legs { legs, .. } => legs.iter().map(|leg| leg.payment.request.id).collect(),
+            _ => self.subject().map(|(id, _)| id).into_iter().collect(),
         }
     }
 
-    /// Returns the requests that move or hold money, with their deadlines.
+    /// Returns the requests that move or hold money, one for each account of a list, with their deadlines.
     pub(crate) fn transfers(&self) -> impl Iterator<Item = (&Request, Deadline)> {
-        let (requests, until, payments): (&[Request], _, &[Described]) = match self {
-            Self::Transfers(requests, until) => (requests, *until, &[]),
-            Self::Payments(payments) => (&[], Deadline::NEVER, payments),
-            Self::UpTo(up_to) => (&[], Deadline::NEVER, std::slice::from_ref(&up_to.payment)),
-            Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => (&[], Deadline::NEVER, &[]),
+        let (requests, until): (&[Request], _) = match self {
+            Self::Transfers(requests, until) => (requests, *until),
+            _ => (&[], Deadline::NEVER),
         };
-        let payments = payments.iter().map(|payment| (&payment.request, payment.until));
-        requests.iter().map(move |request| (request, until)).chain(payments)
+        let parts = self.legs().iter().flat_map(Leg::parts).map(|part| (&part.request, part.until));
+        requests.iter().map(move |request| (request, until)).chain(parts)
     }
 }
 
-fn check_up_to(up_to: &UpTo) -> Result<(), OrderError> {
-    let Described { request: first, details, .. } = &up_to.payment;
+fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
+    let Described { request: first, details, .. } = &leg.payment;
+    let (is_refund, is_list) = (details.refund_of.is_some(), !leg.others.is_empty());
     // The account that the list names, and the one that all its transfers share.
-    let sides = |one: &Request| if details.refund_of.is_some() { (one.to, one.from) } else { (one.from, one.to) };
-    let requests = || up_to.payments().map(|payment| &payment.request);
-    let is_list = requests().all(|one| (one.id, one.amount, sides(one).1) == (first.id, first.amount, sides(first).1))
-        && AccountList::new(requests().map(|one| sides(one).0)).is_ok();
-    match up_to.price {
-        _ if details.debt.is_some() => Err(OrderError::DebtMark),
-        _ if details.replaces.is_some() => Err(OrderError::Replaces),
-        _ if details.has_terms() => Err(OrderError::UpTo),
-        _ if up_to.may_pay_less() && details.refund_of.is_some() => Err(OrderError::RefundUpTo),
-        _ if !is_list => Err(OrderError::List),
-        Price::FillTo if up_to.manner.is_alone => Err(OrderError::FillAlone),
-        _ => Ok(()),
+    let sides = |one: &Request| if is_refund { (one.to, one.from) } else { (one.from, one.to) };
+    let requests = || leg.parts().map(|part| &part.request);
+    let is_well_formed = || {
+        requests().all(|one| (one.id, one.amount, sides(one).1) == (first.id, first.amount, sides(first).1))
+            && AccountList::new(requests().map(|one| sides(one).0)).is_ok()
+    };
+    let options = LegOptions {
+        details,
+        price: leg.price,
+        manner: if is_group_alone { leg.manner.alone() } else { leg.manner },
+        has_several_payers: is_list && !is_refund,
+        has_several_payees: is_list && is_refund,
+    };
+    match details {
+        _ if details.debt.is_some() => Err(FormError::DebtMark),
+        _ if details.replaces.is_some() => Err(FormError::Replaces),
+        _ if details.together > 0 => Err(FormError::Group),
+        _ if is_list && !is_well_formed() => Err(FormError::List),
+        // A charge may release the holds of the payers that it does not need.
+        _ if first.id == EXPIRY_ID.into() && (details.is_hold(first.amount) || is_list && details.has_terms()) => {
+            Err(FormError::ReservedId)
+        }
+        _ => options.check().map_err(FormError::Excluded),
     }
-}
-
-fn check_payments(payments: &[Described]) -> Result<(), OrderError> {
-    for (index, Described { request, details, .. }) in payments.iter().enumerate() {
-        if details.debt.is_some() {
-            return Err(OrderError::DebtMark);
-        }
-        if details.replaces.is_some() {
-            return Err(OrderError::Replaces);
-        }
-        let is_whole_call = index == 0 && details.together as usize == payments.len();
-        if details.together > 0 && !(is_whole_call && payments.len() <= TOGETHER_MAX) {
-            return Err(OrderError::Group);
-        }
-        if details.until_ms.is_some() && details.from_hold.is_some() {
-            return Err(OrderError::HoldOutOfHold);
-        }
-        if request.id == EXPIRY_ID.into() && details.is_hold(request.amount) {
-            return Err(OrderError::ReservedId);
-        }
-    }
-    Ok(())
 }
 
 impl Home {
@@ -199,8 +196,8 @@ impl Home {
             Order::Transfers(ref requests, until) => {
                 self.submit_until((0..).zip(requests).map(|(index, request)| (ticket(index), request, until)))
             }
-            Order::Payments(ref payments) => self.submit_described((0..).map(ticket).zip(payments)),
-            Order::UpTo(ref up_to) => self.pay_up_to(ticket(0), up_to),
+            Order::Legs { ref legs, together } => self.submit_legs((0..).map(ticket), legs, together),
+            Order::Payments(_) | Order::UpTo(_) => self.execute(batch, &order.clone().into_current()),
             Order::Open(opening) => self.open(ticket(0), opening),
             Order::Set { id, account, state, wait } => self.set(ticket(0), (id, account, state), wait),
             Order::Cancel { id, account } => self.cancel(ticket(0), account, id),

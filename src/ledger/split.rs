@@ -1,4 +1,4 @@
-//! The terms and the result of a *balancing* payment, whose amounts the payer's home chooses (L14 to L18).
+//! The price of a leg, and the amounts that its home reports (L14 to L18).
 
 use std::collections::BTreeMap;
 
@@ -46,13 +46,33 @@ impl PaymentPart {
     }
 }
 
-/// The facts that a home adds to its decision about a balancing payment.
+/// The money that the payers of a payment have left, for its receipt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PayerBalance {
+    /// The money at all sites, as far as the deciding site knows it, less debts. Held money counts.
+    pub amount: Amount,
+    /// True if the deciding site has no link with another site of these accounts, which may have paid since.
+    pub is_incomplete: bool,
+}
+
+impl PayerBalance {
+    /// Creates a balance.
+    pub fn new(amount: Amount, is_incomplete: bool) -> Self {
+        Self { amount, is_incomplete }
+    }
+}
+
+/// The facts that a home adds to its decision about a leg.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Split {
     /// The entries, if the request named several accounts.
     pub parts: Vec<PaymentPart>,
     /// Money that would have counted, by the site that could not be reached.
     pub out_of_reach: BTreeMap<NodeId, Amount>,
+    /// The balance of the payers, if the call has asked for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub balance: Option<PayerBalance>,
 }
 
 /// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.

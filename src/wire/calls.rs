@@ -2,7 +2,9 @@
 
 use std::fmt::Display;
 
-use super::client::{CLIENT_PROTOCOL_VERSION, CallBody, KNOWS_ALL_SITES, READS_EXTENDED, RECALLS, Transfer};
+use super::client::{
+    CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Transfer,
+};
 use super::version::LISTS_UNSETTLED;
 use crate::ledger::Details;
 use crate::types::{AccountId, FurtherUnit, TransferId};
@@ -25,6 +27,8 @@ pub(crate) enum Right<'a> {
     Known,
     /// Spending from the debit account of each transfer. The details name the transfers that are paid out of holds.
     Debit(&'a [Transfer], &'a [(u32, Details)]),
+    /// Like `Debit`, for the transfers of these legs.
+    Legs(&'a [CallLeg]),
     /// Cancelling requests of this account.
     Cancel(AccountId),
     /// Opening this account.
@@ -59,6 +63,8 @@ pub(crate) enum Audit<'a> {
 pub(crate) enum Route<'a> {
     /// The Ledger decides these transfers.
     Transfers(&'a [Transfer]),
+    /// The Ledger decides these legs.
+    Legs(&'a [CallLeg]),
     /// The Ledger decides one request with this id.
     Order(TransferId),
     /// The connection answers from the node's copy of the bank. A node with a new store has none, and refuses the call.
@@ -91,6 +97,7 @@ impl CallBody {
                 let request = &transfers[..transfers.len().min(1)];
                 ("transfer", super::version::BALANCES, Right::Debit(transfers, &[]), Name, Transfers(request))
             }
+            Self::Order { legs, .. } => ("transfer", ORDERS, Right::Legs(legs), Name, Route::Legs(legs)),
             Self::Cancel { id, account } => ("cancel", 3, Right::Cancel(*account), About(account), Order(*id)),
             Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),
             Self::Set { id, account, .. } => ("set", 5, Right::Freeze(*account), About(account), Order(*id)),
@@ -136,11 +143,10 @@ impl CallBody {
 
     /// Returns the first account that the call names and that `matches`.
     pub(crate) fn find_account(&self, matches: impl Fn(&AccountId) -> bool) -> Option<AccountId> {
+        let among = |Transfer(_, from, to, _): &Transfer| [*from, *to].into_iter().find(|one| matches(one));
         match (self.row().right, self) {
-            (Right::Debit(transfers, _), _) => transfers
-                .iter()
-                .find_map(|Transfer(_, from, to, _)| [from, to].into_iter().find(|one| matches(one)))
-                .copied(),
+            (Right::Debit(transfers, _), _) => transfers.iter().find_map(among),
+            (Right::Legs(legs), _) => legs.iter().flat_map(|leg| &leg.transfers).find_map(among),
             (Right::Cancel(account) | Right::Open(account) | Right::Freeze(account) | Right::Read(account), _)
             | (_, &Self::Supply { to: account, .. }) => Some(account).filter(matches),
             _ => None,
@@ -149,7 +155,7 @@ impl CallBody {
 
     /// Returns true if the call has amounts, which a person may have typed.
     pub(crate) fn has_amounts(&self) -> bool {
-        matches!(self.row().right, Right::Debit(..) | Right::Supply)
+        matches!(self.row().right, Right::Debit(..) | Right::Legs(_) | Right::Supply)
     }
 
     /// Returns true if the call has an extended unit (U8) or name (N2), also in a filter or a cursor.
@@ -188,6 +194,7 @@ impl Route<'_> {
     pub(crate) fn requests_len(self) -> Option<usize> {
         match self {
             Self::Transfers(transfers) => Some(transfers.len()),
+            Self::Legs(legs) => Some(legs.len()),
             Self::Order(_) => Some(1),
             Self::Lookup | Self::Question => None,
         }
@@ -195,11 +202,13 @@ impl Route<'_> {
 
     /// Returns the ids of the requests that the Ledger decides, in their order.
     pub(crate) fn ids(self) -> impl Iterator<Item = TransferId> {
-        let (transfers, single): (&[Transfer], _) = match self {
-            Self::Transfers(transfers) => (transfers, None),
-            Self::Order(id) => (&[], Some(id)),
-            Self::Lookup | Self::Question => (&[], None),
+        let (transfers, legs, single): (&[Transfer], &[CallLeg], _) = match self {
+            Self::Transfers(transfers) => (transfers, &[], None),
+            Self::Legs(legs) => (&[], legs, None),
+            Self::Order(id) => (&[], &[], Some(id)),
+            Self::Lookup | Self::Question => (&[], &[], None),
         };
-        transfers.iter().map(|transfer| transfer.0).chain(single)
+        let firsts = legs.iter().filter_map(|leg| leg.transfers.first());
+        transfers.iter().chain(firsts).map(|transfer| transfer.0).chain(single)
     }
 }

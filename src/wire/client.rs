@@ -20,6 +20,7 @@ pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
 pub use super::gaps::Gaps;
 pub use super::genesis::{GENESIS_PAGE_MAX, GenesisPage};
+pub use super::leg::CallLeg;
 pub use super::lists::{
     AccountsPage, AccountsQuery, CursorError, LIST_PAGE_MAX, ListedAccount, ListedPayment, PaymentCursor, PaymentsPage,
     PaymentsQuery,
@@ -30,7 +31,9 @@ pub use super::recall::{Condition, Known, RECALLED_MAX};
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::statement::{Referred, STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 pub use super::status::{Levels, State, Status};
-pub(crate) use super::version::{BALANCES, DECIDES_ALONE, KNOWS_FURTHER_UNITS, READS_EXTENDED, RECALLS, STANDS_IN};
+pub(crate) use super::version::{
+    BALANCES, DECIDES_ALONE, KNOWS_FURTHER_UNITS, ORDERS, READS_EXTENDED, RECALLS, STANDS_IN,
+};
 pub use super::version::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
     TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
@@ -169,8 +172,8 @@ pub enum CallBody {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         details: Vec<(u32, Details)>,
     },
-    /// Pays as much as the debit account has, up to the amount of the transfer. Answered by [`ReplyBody::Outcomes`] with one
-    /// outcome, whose index is 0, without waiting for a settlement. Version 6.
+    /// The earlier form of [`CallBody::Order`] with one leg up to a price. It waits for no settlement. Version 6.
+    #[doc(hidden)]
     PayUpTo {
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
@@ -391,7 +394,9 @@ pub enum CallBody {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Makes a payment that this site decides, also while it is cut off. Answered like [`CallBody::PayUpTo`]. Version 7.
+    /// The earlier form of [`CallBody::Order`] with one leg that this site decides alone. It waits for no settlement.
+    /// Version 7.
+    #[doc(hidden)]
     PayAlone {
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
@@ -406,10 +411,10 @@ pub enum CallBody {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         up_to: bool,
     },
-    /// Makes one payment whose amounts the home chooses. Answered by [`ReplyBody::Outcomes`] with one outcome, whose index
-    /// is 0. Version 7.
+    /// The earlier form of [`CallBody::Order`] with one leg. Version 7.
+    #[doc(hidden)]
     PayBalancing {
-        /// Event to wait for. The outcome has the amounts only if this is [`Wait::Local`].
+        /// Event to wait for. A node of version 7 reports the amounts only if this is [`Wait::Local`].
         wait: Wait,
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
@@ -429,6 +434,24 @@ pub enum CallBody {
         /// True if this site decides, as for [`CallBody::PayAlone`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         alone: bool,
+    },
+    /// Makes payments, holds, charges, releases and refunds, with any options. Answered by [`ReplyBody::Outcomes`] with one
+    /// outcome for each leg. [`CallBody::Pay`] is its compact form for legs with one payer and a fixed amount. Version 8.
+    Order {
+        /// Event to wait for.
+        wait: Wait,
+        /// Waiting time in milliseconds, as for transfers.
+        within_ms: u64,
+        /// Deadline, as for [`CallBody::Pay`].
+        until_ms: u64,
+        /// The legs, which are decided in this order. They have at most [`DESCRIBED_MAX`] transfers in all.
+        legs: Vec<CallLeg>,
+        /// True if all legs are made, or none.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        together: bool,
+        /// True if approvals have the balance of their payers, as far as the client may read these.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        balance: bool,
     },
 }
 

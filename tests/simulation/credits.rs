@@ -54,35 +54,25 @@ impl Handler<Answers> for Reply {
     }
 }
 
-/// Does what the connection of a client does: tries the order, and again after each collection.
-async fn submit(access: &Access, mut order: UpTo) -> Option<Entries> {
-    for tries in 1.. {
-        let (sender, answers) = oneshot::channel();
-        let reply_to = Reply(Some(sender)).start().recipient();
-        let submit = SubmitOrder { tag: 0, order: Order::UpTo(order.clone().into()), reply_to };
-        access.service.ports.orders.send(SubmitChecked { submit, units_known: 0 }).await.ok()?;
-        let answers = answers.await.ok()?;
-        let answer = answers.iter().next()?.1;
-        match answer {
-            Answer::Approved(_) if order.others.is_empty() => {
-                let request = order.payment.request;
-                return Some(Some(vec![(request.from, request.to, answers.paid().unwrap_or(request.amount))]));
-            }
-            Answer::Approved(_) => {
-                return Some(Some(
-                    answers.split()?.parts.iter().map(|part| (part.from, part.to, part.amount)).collect(),
-                ));
-            }
-            Answer::Refused(_) => return Some(None),
-            Answer::Pending if !order.is_last_try => {}
-            Answer::Conflict | Answer::Expired => panic!("{order:?}: {answer:?}"),
-            _ => break,
+/// Submits an order, and waits for its answer.
+async fn submit(access: &Access, order: UpTo) -> Option<Entries> {
+    let (sender, answers) = oneshot::channel();
+    let reply_to = Reply(Some(sender)).start().recipient();
+    let submit = SubmitOrder { tag: 0, order: Order::UpTo(order.clone().into()), reply_to };
+    access.service.ports.orders.send(SubmitChecked { submit, units_known: 0 }).await.ok()?;
+    let answers = timeout(4 * TIMEOUT, answers).await.ok()?.ok()?;
+    let (request, (_, answer)) = (order.payment.request, answers.iter().next()?);
+    match answer {
+        Answer::Approved(_) if order.others.is_empty() => {
+            Some(Some(vec![(request.from, request.to, answers.paid().unwrap_or(request.amount))]))
         }
-        let collected = timeout(TIMEOUT, access.node.collect()).await.ok().and_then(Result::ok);
-        order.is_last_try = collected.is_none() || tries == 4;
-        order.payment.past.not_heard = collected.map(|collected| collected.not_heard);
+        Answer::Approved(_) => {
+            Some(Some(answers.split()?.parts.iter().map(|part| (part.from, part.to, part.amount)).collect()))
+        }
+        Answer::Refused(_) => Some(None),
+        Answer::Conflict | Answer::Expired => panic!("{order:?}: {answer:?}"),
+        _ => None,
     }
-    None
 }
 
 struct Company {

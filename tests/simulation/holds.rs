@@ -1,7 +1,7 @@
 //! Holds, groups of payments, and frozen accounts at three homes. Their blocks arrive late and in pieces, their clocks
 //! jump, and they restart at any moment.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use paxos_banking::effect::Effect;
@@ -147,8 +147,7 @@ impl World {
                 details = details.out_of(id);
             }
         }
-        let not_heard = (self.below(2) == 0).then(BTreeSet::new);
-        Described { request, until: Deadline::NEVER, details, past: Past { not_heard, ..Past::default() } }
+        Described { request, until: Deadline::NEVER, details, past: Past::default() }
     }
 
     fn submit(&mut self, me: NodeId) {

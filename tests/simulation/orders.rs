@@ -53,31 +53,17 @@ fn collect_answers(count: usize) -> (actix::Recipient<Answers>, oneshot::Receive
 }
 
 /// Submits one order, or several as a group. Returns `None` if the node does not answer in time.
-pub async fn submit(access: &Access, mut orders: Vec<Described>) -> Option<Vec<Answer>> {
+pub async fn submit(access: &Access, orders: Vec<Described>) -> Option<Vec<Answer>> {
     if let [only] = &orders[..]
         && only.details == Details::default()
     {
         let answer = timeout(TIMEOUT, access.node.transfer(only.request)).await;
         return Some(vec![answer.ok()?.ok()?]);
     }
-    timeout(TIMEOUT, async {
-        loop {
-            let (reply_to, answers) = collect_answers(orders.len());
-            let call = SubmitOrder { tag: 0, order: Order::Payments(orders.clone()), reply_to };
-            access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0 }).await.ok()?;
-            let answers = answers.await.ok()?;
-            let lacks_money = orders.len() > 1 && answers.iter().all(|answer| *answer == Answer::Pending);
-            if !lacks_money || orders[0].past.not_heard.is_some() {
-                return Some(answers);
-            }
-            // A home never keeps a group pending. The connection starts a settlement instead, and then submits the
-            // group again.
-            let collected = access.node.collect().await.ok()?;
-            orders.iter_mut().for_each(|order| order.past.not_heard = Some(collected.not_heard.clone()));
-        }
-    })
-    .await
-    .ok()?
+    let (reply_to, answers) = collect_answers(orders.len());
+    let call = SubmitOrder { tag: 0, order: Order::Payments(orders), reply_to };
+    access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0 }).await.ok()?;
+    timeout(TIMEOUT, answers).await.ok()?.ok()
 }
 
 /// Freezes an account, or opens it again.

@@ -62,7 +62,7 @@ pub fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past
         let refunded = Amount::new(refunds().map(|entry| entry.operation.parts().2.units()).sum());
         Some(Paid { by, amount, refunded, by_this: refunds().any(|entry| entry.operation.id == request.id) })
     });
-    Past { reached: Height(blocks.len() as u64), used, paid, not_heard: None }
+    Past { reached: Height(blocks.len() as u64), used, paid }
 }
 
 /// Number of payments of each kind.

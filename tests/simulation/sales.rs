@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use paxos_banking::actors::message::AdminCommand;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{AccountState, Answer, DebtMark, Described, Details, Manner, Order, UpTo, Wait};
+use paxos_banking::ledger::{AccountState, Answer, Deadline, DebtMark, Described, Details, Manner, Order, UpTo, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{sleep, timeout};
 
@@ -127,12 +127,14 @@ impl Till {
         self.submit(payment.request.from, Order::Payments(vec![payment])).await
     }
 
-    /// Sends a sale that its site decides alone, and tries again as a connection of that node does. With
-    /// `is_last_try`, the site takes its line for dead.
-    async fn sell(&mut self, payment: Described, is_last_try: bool) -> Option<Answer> {
+    /// Sends a sale that its site decides alone. `is_hurried` gives it a deadline so near that a slow settlement looks like
+    /// a line that is down.
+    async fn sell(&mut self, mut payment: Described, is_hurried: bool) -> Option<Answer> {
         let (from, manner) = (payment.request.from, Manner { pays_part: false, is_alone: true });
-        let node = self.home_of(from)?.node;
-        let mut sale = UpTo { is_last_try, ..UpTo::new(payment, manner) };
+        let access = self.home_of(from)?;
+        let within_ms = if is_hurried { 4 } else { 4 + self.random.below(800) };
+        payment.until = Deadline(access.service.ports.steady.now().0 + within_ms);
+        let (node, mut sale) = (access.node, UpTo::new(payment, manner));
         sale.allowance.may_borrow = true;
         if sale.payment.details.reference.is_some() {
             let record = self.context.record.borrow();
@@ -141,18 +143,7 @@ impl Till {
                 (1..=indexed).map_while(|height| record.chain.block(Height(height)).cloned()).collect();
             sale.payment.past = past(&blocks, &sale.payment.request, &sale.payment.details);
         }
-        for tries in 1.. {
-            match timeout(PATIENCE, node.ask(Order::UpTo(Box::new(sale.clone())))).await.ok()?.ok()? {
-                Answer::Pending if !sale.is_last_try => {}
-                answer => return Some(answer),
-            }
-            // A slow settlement looks like a line that is down.
-            let within = Duration::from_millis(self.random.below(400));
-            let collected = timeout(within, node.collect()).await.ok().and_then(Result::ok);
-            sale.is_last_try = collected.is_none() || tries == 4;
-            sale.payment.past.not_heard = collected.map(|collected| collected.not_heard);
-        }
-        None
+        timeout(PATIENCE, node.ask(Order::UpTo(Box::new(sale)))).await.ok()?.ok()
     }
 
     /// Sends a sale again. One with an order number may get a new id.

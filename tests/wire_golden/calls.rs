@@ -11,7 +11,7 @@ use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
     AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallFrame,
-    Condition, Failure, FailureCode, Gaps, GenesisPage, HoldPage, Known, Levels, ListedAccount, ListedPayment,
+    CallLeg, Condition, Failure, FailureCode, Gaps, GenesisPage, HoldPage, Known, Levels, ListedAccount, ListedPayment,
     LogEntry, MemberStatus, Outcome, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyBody,
     ReplyFrame, SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer, Welcome,
     newest_in,
@@ -55,6 +55,8 @@ fn asks() -> Vec<Example> {
     ];
     let mut query = StatementQuery::new(account("bob@B"));
     (query.from_ms, query.to_ms, query.count, query.seen) = (0, 1_735_689_600_000, 100, Height(1));
+    let mut leg = CallLeg::new(vec![transfers[0]]);
+    leg.alone = true;
     every_variant!(call, CallBody {
         Greet: "call.hello" => CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token: None },
         Hello: "call.hello_2" => CallBody::Hello { version: CLIENT_PROTOCOL_VERSION },
@@ -88,6 +90,9 @@ fn asks() -> Vec<Example> {
             price: Price::FillTo,
             up_to: false,
             alone: false,
+        },
+        Order: "call.order" => CallBody::Order {
+            wait: Wait::Local, within_ms: 5_000, until_ms: 17_000, legs: vec![leg], together: false, balance: true,
         },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => CallBody::Open {

@@ -82,6 +82,7 @@ impl ClientConnection {
                 let payments_wait = match ask {
                     CallBody::Transfers { wait, .. }
                     | CallBody::Pay { wait, .. }
+                    | CallBody::Order { wait, .. }
                     | CallBody::PayBalancing { wait, .. } => Some(wait),
                     CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
                     _ => None,
@@ -158,8 +159,6 @@ impl ClientConnection {
             audit: self.audit.take(),
             counted: None,
             until,
-            group: None,
-            gathering: None,
             units_known: self.service.ports.ordinary.units().further().len(),
             _room: room,
         };

@@ -86,6 +86,9 @@ impl Service {
 
     /// Lets the home use a level for the first use of `what`, which is an order. That needs no other node (L12).
     pub(super) async fn allow_level(&self, level: u8, what: &str) -> Result<(), Failure> {
+        if self.ports.ordinary.level() >= level {
+            return Ok(());
+        }
         let Some(level) = self.level_for_first_use(level, what).await? else { return Ok(()) };
         let is_first = self.ports.use_level.send(UseLevel(level)).await.map_err(|_| stopped())?;
         let status = self.board_status().await?;
@@ -94,6 +97,19 @@ impl Service {
             drop(self.collect(ORDER_WAITS_FOR_LEVEL).await);
         }
         Ok(())
+    }
+
+    /// Like [`Service::allow_level`], for an order that also works without the level. Leaves the level as it is unless
+    /// it can rise at once.
+    pub(super) async fn allow_level_if_possible(&self, level: u8, what: &str) -> Result<(), Failure> {
+        if self.ports.ordinary.level() >= level || self.ports.rises_to < level {
+            return Ok(());
+        }
+        let (nodes, status) = (self.nodes(&self.read_members().await?), self.status().await?);
+        match self.check_nodes_read(level, &nodes, levels(&status)?, &BTreeSet::new()) {
+            Ok(()) => self.allow_level(level, what).await,
+            Err(_) => Ok(()),
+        }
     }
 
     /// Raises the chain to the level that a change of the bank's nodes needs. The nodes in `without` need not read it.

@@ -37,7 +37,20 @@ impl LedgerActor {
             return;
         }
         let turn = self.turns.take();
-        let mut requests: Vec<_> = turn.iter().flat_map(Undecided::requests).collect();
+        self.decide_transfers(&turn, ctx);
+        if self.turns.end() {
+            next_turn(ctx, |actor: &mut Self, ctx| {
+                actor.turns.begin();
+                actor.decide(ctx);
+            });
+        }
+    }
+
+    fn decide_transfers(&mut self, undecided: &[Undecided], ctx: &mut Context<Self>) {
+        if undecided.is_empty() {
+            return;
+        }
+        let mut requests: Vec<_> = undecided.iter().flat_map(Undecided::requests).collect();
         // A request that is rejected below may be a retry of one that is pending. Its deadline still applies to that
         // one, which `bring_deadline` ensures.
         if self.is_stalled() {
@@ -54,12 +67,6 @@ impl LedgerActor {
             let effects = self.core.submit_until(requests);
             self.record_untimely();
             self.run(effects, ctx);
-        }
-        if self.turns.end() {
-            next_turn(ctx, |actor: &mut Self, ctx| {
-                actor.turns.begin();
-                actor.decide(ctx);
-            });
         }
     }
 
@@ -119,7 +126,7 @@ fn log_requests(order: &Order) -> Vec<TransferId> {
     for (index, id) in ids.iter().enumerate() {
         let request: &dyn Debug = match order {
             Order::Transfers(requests, _) => &requests[index],
-            Order::Payments(payments) => &payments[index],
+            Order::Legs { legs, .. } => &legs[index],
             single => single,
         };
         debug_span!("request", %id).in_scope(|| debug!(?request, "asked"));
@@ -134,6 +141,7 @@ impl Handler<SubmitOrder> for LedgerActor {
         if order.is_empty() {
             return;
         }
+        let order = order.into_current();
         let ids = log_requests(&order);
         let batch = self.batches.open(UnansweredBatch { tag, ids, open: order.len(), reply_to: reply_to.clone() });
         match order {
@@ -142,7 +150,12 @@ impl Handler<SubmitOrder> for LedgerActor {
                 self.turns.push(batch, (requests, until), reply_to);
                 self.decide_with_others(ctx);
             }
-            order => self.decide_order(batch, &order, ctx),
+            order => {
+                // The earlier transfers of the client come first, even if it is not their turn.
+                let earlier = self.turns.take_all_of(&reply_to, |_| matches!(order, Order::Legs { .. }));
+                self.decide_transfers(&Vec::from(earlier), ctx);
+                self.decide_order(batch, &order, ctx);
+            }
         }
     }
 }
@@ -161,7 +174,7 @@ impl Handler<StopWaiting> for LedgerActor {
     fn handle(&mut self, StopWaiting { tags, reply_to }: StopWaiting, ctx: &mut Context<Self>) {
         let batches = self.batches.of(&reply_to, &tags);
         // Requests that wait for their turn are decided first, because the client needs their outcome.
-        let undecided = self.turns.take_all_of(&reply_to, &batches);
+        let undecided = self.turns.take_all_of(&reply_to, |batch| batches.contains(&batch));
         self.keep_time();
         let mut effects = self.core.submit_until(undecided.iter().flat_map(Undecided::requests));
         self.record_untimely();

@@ -34,6 +34,11 @@ impl Handler<ToLedger> for LedgerActor {
                 self.run(effects, ctx);
             }
             ToLedger::Distance(distance) => self.far.distances.learn(distance),
+            ToLedger::LinkChanged(link) => {
+                self.keep_time();
+                let effects = self.core.set_link(link.peer, link.up);
+                self.run(effects, ctx);
+            }
         }
     }
 }

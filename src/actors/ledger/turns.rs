@@ -6,7 +6,7 @@
 //! Clients with small calls go first. While there are any, large calls do not run far ahead of the store, because a
 //! small one would have to wait for all their writes.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
@@ -191,17 +191,17 @@ impl Turns {
         self.is_held_back && !self.is_far_ahead_of_store()
     }
 
-    /// Removes and returns the undecided requests of these batches, out of turn.
+    /// Removes and returns the undecided requests of a client's batches that are `wanted`, out of turn.
     pub(super) fn take_all_of(
         &mut self,
         reply_to: &Recipient<Answers>,
-        batches: &BTreeSet<u64>,
+        is_wanted: impl Fn(u64) -> bool,
     ) -> VecDeque<Undecided> {
         let Some(client) = self.clients.iter_mut().find(|client| client.reply_to == *reply_to) else {
             return VecDeque::new();
         };
         let all = std::mem::take(&mut client.batches).into_iter();
-        let (taken, left): (VecDeque<_>, _) = all.partition(|undecided| batches.contains(&undecided.batch));
+        let (taken, left): (VecDeque<_>, _) = all.partition(|undecided| is_wanted(undecided.batch));
         client.batches = left;
         self.undecided -= taken.iter().map(|undecided| undecided.range.len()).sum::<usize>();
         taken
@@ -355,7 +355,7 @@ mod tests {
         assert_eq!((turns.undecided, turns.small_clients, turns.clients.len()), (rest, 0, 1));
         turns.push(4, (requests(3_000..3_010), Deadline::NEVER), recorder.recipient());
         let mut take = |of: &Recipient<Answers>, batches: &[u64]| {
-            turns.take_all_of(of, &batches.iter().copied().collect()).iter().flat_map(Undecided::requests).count()
+            turns.take_all_of(of, |batch| batches.contains(&batch)).iter().flat_map(Undecided::requests).count()
         };
         assert_eq!(take(&recorder.recipient_named("B"), &[1, 4]), 0, "they are of another");
         assert_eq!((take(&recorder.recipient(), &[1, 2]), take(&recorder.recipient(), &[1])), (rest, 0));

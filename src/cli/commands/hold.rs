@@ -1,29 +1,31 @@
 //! `paxbank hold`, `release` and `holds`: reserve money for a payee, release it, and list the holds of an account.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
 
 use super::listing::Listing;
-use super::sending::{Sending, Typed, TypedAmount, nothing_sent, parse_amount};
-use super::transfer::{parse_text, paying_share};
+use super::sending::{Typed, TypedAmount, parse_amount};
+use super::transfer::parse_text;
 use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::json;
-use crate::client::render::{account_text, action_text_of, details_text};
-use crate::client::{Client, Draft, FromNode, Hold, Payment};
-use crate::ledger::{Action, Details, Wait};
+use crate::client::render::account_text;
+use crate::client::{Client, FromNode, Hold, OneLeg};
+use crate::ledger::{Details, Manner, Wait};
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
-use crate::types::{AccountId, Amount, NodeId, TransferId, Unit, nodes_text};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, Unit, nodes_text};
 use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
   paxbank hold guest@A inn@B 100 --until 2026-12-31
   paxbank hold guest@A inn@B 150 --instead-of ID       raises it; with --until, extends it
+  paxbank hold promo-ann@A,ann@A api@B 100 --at B --alone      each holds what it has; B decides
   paxbank transfer guest@A inn@B 80 --from-hold ID     charges 80 of it; the rest is free at once
   paxbank release ID guest@A                           charges nothing
   paxbank holds guest@A";
@@ -56,8 +58,8 @@ const PAGE: usize = 1_000;
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct HoldMoney {
-    /// The account whose money is held.
-    from: AccountId,
+    /// The account whose money is held. Several, with commas, each hold what they have, in their order.
+    from: AccountList,
     /// The account for which it is held.
     to: AccountId,
     /// The amount to hold.
@@ -71,18 +73,24 @@ pub(in crate::cli) struct HoldMoney {
     /// The site that holds the money, out of what it can spend of the account [default: the account's home].
     #[arg(long, value_name = "NODE")]
     at: Option<NodeId>,
+    /// The site of --at decides, and does not wait for a line that is down.
+    #[arg(long, requires = "at")]
+    alone: bool,
+    /// Hold as much as the account has, up to the amount.
+    #[arg(long)]
+    up_to: bool,
     /// The id of the hold, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
     /// The id of a hold for the same payee that this one replaces.
-    #[arg(long, value_name = "ULID", conflicts_with = "at")]
+    #[arg(long, value_name = "ULID")]
     instead_of: Option<TransferId>,
     /// The purpose of the hold, up to 140 bytes.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
     note: String,
-    /// The event to wait for. A node that loses its disk loses the holds that are not settled.
-    #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
+    /// The event to wait for; local with --alone. A node that loses its disk loses the holds that are not settled.
+    #[arg(long, value_enum, default_value_t = WaitArg::Settled, default_value_if("alone", "true", "local"))]
     wait: WaitArg,
     #[command(flatten)]
     deadline: DeadlineArgs,
@@ -99,42 +107,18 @@ impl HoldMoney {
             return Err(Failure::usage("--until is in the past; give a later day"));
         }
         let mut signals = Signals::new()?;
-        let amount = self.amount.read(&client, self.from, self.deadline.deadline, signals.next()).await?;
+        let amount = self.amount.read(&client, self.from.first(), self.deadline.deadline, signals.next()).await?;
         if amount == Amount::ZERO {
             return Err(Failure::usage("a hold keeps more than 0; to end one: paxbank release"));
         }
-        let details = Details::new("", &self.note, None).map_err(|error| Failure::usage(error.to_string()))?;
-        if let Some(old) = self.instead_of {
-            return self.replace(&client, old, (amount, Details { until_ms, ..details }), &mut signals).await;
-        }
-        let until_ms = match until_ms {
-            Some(until_ms) => until_ms,
-            None => client.end_of_hold(self.id, self.from, self.deadline.deadline).await,
-        };
-        let (id, site, details) = (self.id, self.at, details.held_until(until_ms));
-        let hold = (Draft { id, site, details, ..Draft::new(self.from, self.to, amount) }, self.wait.into());
-        transfer::ask(&client, hold, self.deadline.deadline, signals.next(), Typed::CommandLine).await
-    }
-
-    /// Makes the hold in place of the hold `old`.
-    async fn replace(
-        &self,
-        client: &Client,
-        old: TransferId,
-        (amount, details): (Amount, Details),
-        signals: &mut Signals,
-    ) -> Result<Finished, Failure> {
-        let Self { from, to, .. } = *self;
-        let (within, wait, typed) = (self.deadline.deadline, self.wait.into(), Typed::CommandLine);
-        let details = &client.details_instead_of(old, (from, to), details, within).await.map_err(nothing_sent)?;
-        let action = |from| Action::Hold { from, to, amount };
-        let what = |from| format!("{}{} instead of {old}", action_text_of(&action(from)), details_text(Some(details)));
-        let send = |id, within| async move {
-            client.hold_instead(old, &Payment::new(id, from, to, amount).with(details.clone()), wait, within).await
-        };
-        let sending = Sending { client, what: &what(from), action: action(from), id: self.id, within, typed };
-        let (id, result) = sending.run(send, signals.next()).await?;
-        transfer::finished(&what(paying_share(&result).unwrap_or(from)), (id, from, None), wait, result, typed)
+        let Self { id, at: site, instead_of, .. } = self;
+        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
+        let details = until_ms.map(|until_ms| Details::default().held_until(until_ms)).unwrap_or_default();
+        let hold = OneLeg::new(self.from, self.to.into(), amount);
+        let mut hold = OneLeg { id, site, manner, details, is_hold: true, instead_of, ..hold };
+        hold.add_texts(Details::new("", &self.note, None));
+        transfer::ask(&client, (hold, self.wait.into()), self.deadline.deadline, signals.next(), Typed::CommandLine)
+            .await
     }
 }
 
@@ -144,8 +128,8 @@ impl HoldMoney {
 pub(in crate::cli) struct Release {
     /// The id of the hold.
     id: TransferId,
-    /// The account whose money is held, or the one for which it is held.
-    account: AccountId,
+    /// The account whose money is held, or the one for which it is held. For a hold over a list, that list.
+    account: AccountList,
     /// The id of the release, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long = "id", value_name = "ULID")]
     release: Option<TransferId>,
@@ -157,27 +141,44 @@ pub(in crate::cli) struct Release {
 
 impl Release {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let Self { id, account, release, .. } = self;
-        let (client, within) = (self.nodes.client()?, self.deadline.deadline);
+        let Self { id, account: accounts, release, .. } = self;
+        let (client, within, account) = (self.nodes.client()?, self.deadline.deadline, accounts.first());
         let mut signals = Signals::new()?;
-        let open = client.open_hold(id, &[account], within).await?;
-        let parties = match (open, release) {
-            (Some(hold), None) => Some((hold.from, hold.to)),
-            // The first try may have released another site's hold with this id.
-            (Some(hold), Some(_)) => Some((if hold.from == account { account } else { hold.from.purse() }, hold.to)),
-            // The home of the account does not know unsettled holds of other sites, and a retry finds no open hold.
-            (None, _) => client.parties_of_hold(id, account, within).await?,
-        };
+        let mut parties = None;
+        for account in accounts.iter() {
+            parties = parties_of(&client, (id, account), release.is_some(), within).await?;
+            if parties.is_some() {
+                break;
+            }
+        }
         let not_held = || {
             let message = format!("{account} has no hold {id}. It may have ended: {}", paxbank("holds").arg(account));
             Failure { code: "not_held", status: 1, message }
         };
         let (from, to) = parties.ok_or_else(not_held)?;
-        let draft = Draft { id: release, details: Details::default().out_of(id), ..Draft::new(from, to, Amount::ZERO) };
-        let ended = transfer::ask(&client, (draft, Wait::Local), within, signals.next(), Typed::CommandLine).await?;
+        let from = if accounts.others().is_empty() { from.into() } else { accounts };
+        let details = Details::default().out_of(id);
+        let leg = OneLeg { id: release, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
+        let ended = transfer::ask(&client, (leg, Wait::Local), within, signals.next(), Typed::CommandLine).await?;
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
     }
+}
+
+/// Returns the payer and the payee of a hold, of which `account` is one.
+async fn parties_of(
+    client: &Client,
+    (id, account): (TransferId, AccountId),
+    may_be_retry: bool,
+    within: Duration,
+) -> Result<Option<(AccountId, AccountId)>, Failure> {
+    Ok(match client.open_hold(id, &[account], within).await? {
+        // The first try may have released another site's hold with this id.
+        Some(hold) if may_be_retry && hold.from != account => Some((hold.from.purse(), hold.to)),
+        Some(hold) => Some((hold.from, hold.to)),
+        // The home of the account does not know unsettled holds of other sites, and a retry finds no open hold.
+        None => client.parties_of_hold(id, account, within).await?,
+    })
 }
 
 /// Lists the holds on an account, and those for it.

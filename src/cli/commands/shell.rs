@@ -15,7 +15,7 @@ use crate::cli::demo;
 use crate::cli::session::{Executor, KnownNames, Session, SessionArgs, interrupted};
 use crate::cli::shell::{Command, Grammar, Names};
 use crate::cli::{Failure, Finished, Output};
-use crate::client::{Client, Draft, Payer, ReadLevel};
+use crate::client::{Client, OneLeg, Payer, ReadLevel};
 use crate::ledger::Wait;
 use crate::node::demo::Orders;
 
@@ -95,8 +95,8 @@ impl Executor for BankExecutor {
         match command {
             Command::Transfer { transfer: asked, settled } => {
                 let wait = if settled { Wait::Settled } else { Wait::Local };
-                let draft = Draft::new(asked.from, asked.to, asked.amount);
-                transfer::ask(&self.client, (draft, wait), self.within, stop.notified(), self.typed).await
+                let leg = OneLeg::new(asked.from.into(), asked.to.into(), asked.amount);
+                transfer::ask(&self.client, (leg, wait), self.within, stop.notified(), self.typed).await
             }
             Command::Open(account) => {
                 let opening = (None, account, Wait::Settled);

@@ -8,7 +8,7 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
 use crate::client::render::{details_text, outcome_text, refunded_text, request_text_of, rest_text};
-use crate::client::{Choice, Client, ClientError, Draft, DraftError, Outcome, Payment, Receipt, Unknown, Why};
+use crate::client::{Client, ClientError, Delivery, OneLeg, OrderError, Outcome, Payment, Receipt, Unknown, Why};
 use crate::ledger::{Action, Cause, Details, Manner, Price, Reason, Wait};
 use crate::types::shell::{option, paxbank};
 use crate::types::text::printable;
@@ -74,14 +74,15 @@ pub(in crate::cli) struct MakeTransfer {
     amount: Option<TypedAmount>,
     /// Pay what the payee lacks of this total at all sites, in place of an amount.
     #[arg(long, value_name = "TOTAL", value_parser = parse_amount, allow_negative_numbers = true)]
-    #[arg(conflicts_with_all = ["amount", "refund_of", "from_hold", "alone"])]
+    #[arg(conflicts_with = "amount")]
     fill_to: Option<TypedAmount>,
     /// Pay all that the account can spend at all sites, in place of an amount. Empties a frozen account, if this client
     /// may freeze it; refunds of its payments can then go to the payee.
-    #[arg(long, conflicts_with_all = ["amount", "fill_to", "up_to", "refund_of", "from_hold"])]
+    #[arg(long, conflicts_with_all = ["amount", "fill_to", "up_to"])]
     all: bool,
-    /// Pay as much as the account has, up to the amount, and print what is left to pay.
-    #[arg(long, conflicts_with_all = ["refund_of", "from_hold"])]
+    /// Pay as much as the account has, up to the amount, and print what is left to pay. A refund passes over closed
+    /// accounts.
+    #[arg(long)]
     up_to: bool,
     /// The site that pays, out of what it can spend of the account [default: the account's home].
     #[arg(long, value_name = "NODE")]
@@ -90,7 +91,7 @@ pub(in crate::cli) struct MakeTransfer {
     #[arg(long, value_name = "NODE")]
     to_at: Option<NodeId>,
     /// The site of --at decides, whatever the reference, and does not wait for a line that is down.
-    #[arg(long, requires = "at", conflicts_with = "from_hold")]
+    #[arg(long, requires = "at")]
     alone: bool,
     /// The id of the payment, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
@@ -106,8 +107,8 @@ pub(in crate::cli) struct MakeTransfer {
     /// The id of the payment to refund, in full or in part.
     #[arg(long = "for", value_name = "ULID")]
     refund_of: Option<TransferId>,
-    /// The id of the hold to pay from, which ends with the payment.
-    #[arg(long, value_name = "ULID", conflicts_with_all = ["refund_of", "at"])]
+    /// The id of the hold to pay from, which ends with the payment. Name the payers as the hold did.
+    #[arg(long, value_name = "ULID", conflicts_with = "refund_of")]
     from_hold: Option<TransferId>,
     /// The event to wait for. If an approval is not settled in time, the exit status is 4.
     #[arg(long, value_enum, default_value_t)]
@@ -133,67 +134,64 @@ pub(super) fn parse_text(text: &str) -> Result<String, &'static str> {
 impl MakeTransfer {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
-        let Self { wait, id, at: site, to_at, .. } = self;
-        let (from, to) = (self.from.first(), self.to.first());
-        let details = Details::new(&self.reference, &self.note, self.refund_of);
-        let details = details.map_err(|error| Failure::usage(error.to_string()))?;
-        let to = to_at.map_or(Ok(to), |site| to.at(site)).map_err(|error| Failure::usage(error.to_string()))?;
+        let Self { id, at: site, to_at: payee_site, refund_of, from_hold, .. } = self;
+        let price = match (&self.amount, &self.fill_to) {
+            (Some(_), _) => Price::Fixed,
+            (None, Some(_)) => Price::FillTo,
+            (None, None) => Price::All,
+        };
+        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
+        let details = Details { refund_of, from_hold, ..Details::default() };
+        let leg = OneLeg::new(self.from, self.to, Amount::new(u64::MAX));
+        let mut leg = OneLeg { id, site, payee_site, price, manner, details, ..leg };
+        leg.add_texts(Details::new(&self.reference, &self.note, None));
+        // Wrong use is reported also if no node can be reached.
+        leg.check(|_| 0.into()).map_err(unsent)?;
         let mut signals = Signals::new()?;
         // Also without an amount, because the result is printed in the unit of the account.
-        let unit = unit_of(&client, Some(from), self.deadline.deadline, signals.next()).await?;
-        let (price, amount) = match (&self.amount, &self.fill_to) {
-            (Some(amount), _) => (Price::Fixed, amount.in_unit(unit)?),
-            (None, Some(total)) => (Price::FillTo, total.in_unit(unit)?),
-            (None, None) => (Price::All, Amount::new(u64::MAX)),
-        };
-        let details = Details { from_hold: self.from_hold, ..details };
-        let draft = Draft { id, site, details, is_alone: self.alone, ..Draft::new(from, to, amount) };
-        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
-        let choice = Choice { from: self.from, at: site, to: self.to, to_at, price, manner };
-        pay(&client, (draft, wait.into(), choice), self.deadline.deadline, signals.next(), Typed::CommandLine).await
+        let unit = unit_of(&client, Some(leg.from.first()), self.deadline.deadline, signals.next()).await?;
+        if let Some(typed) = self.amount.or(self.fill_to) {
+            leg.amount = typed.in_unit(unit)?;
+        }
+        ask(&client, (leg, self.wait.into()), self.deadline.deadline, signals.next(), Typed::CommandLine).await
     }
 }
 
-/// Sends a transfer or a hold to the site that decides it, and stops waiting after `stop`.
-pub(super) async fn ask<T>(
-    client: &Client,
-    (draft, wait): (Draft, Wait),
-    within: Duration,
-    stop: impl Future<Output = T>,
-    typed: Typed,
-) -> Result<Finished, Failure> {
-    let choice = Choice::between(draft.from.into(), draft.to.into());
-    pay(client, (draft, wait, choice), within, stop, typed).await
+/// Converts the error of an order that was not sent.
+pub(super) fn unsent(error: OrderError) -> Failure {
+    match error {
+        OrderError::Client(error) => nothing_sent(error),
+        error => Failure::usage(error.to_string()),
+    }
 }
 
-/// Like [`ask`], with choices that are left to the home.
-async fn pay<T>(
+/// Sends an order with one leg to the site that decides it, and stops waiting after `stop`.
+pub(super) async fn ask<T>(
     client: &Client,
-    (draft, wait, choice): (Draft, Wait, Choice),
+    (asked, wait): (OneLeg, Wait),
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
-    let given = draft.id;
-    let prepared = client.prepare(draft, within).await.map_err(|error| match error {
-        DraftError::Site(error) => Failure::usage(error.to_string()),
-        DraftError::Client(error) => nothing_sent(error),
-    })?;
-    let order = client.prepare_choice(&choice, prepared, within).await;
-    let order = &order.map_err(|error| Failure::usage(error.to_string()))?;
+    let (given, order) = (asked.id, &client.check_leg(&asked, within).await.map_err(unsent)?);
     let Payment { to, amount, ref details, .. } = order.payment;
     // Any site may make a payment with a reference, so the messages name the account.
     let (action, is_order) = (order.action(), order.is_order_at_site());
     let from = action.account();
     // The first of several payers may have paid nothing, so an id is looked up without it.
-    let only_payer = choice.from.others().is_empty().then_some(from);
-    let describe = |action| request_text_of(order, &action) + &details_text(Some(details));
+    let only_payer = asked.from.others().is_empty().then_some(from);
+    let replaced = order.instead_of.map(|old| format!(" instead of {old}")).unwrap_or_default();
+    let describe = |action| request_text_of(order, &action) + &details_text(Some(details)) + &replaced;
     let what = describe(action);
     let sending = Sending { client, what: &what, action, id: given, within, typed };
-    let send = |id, within| async move { client.send_as(&order.with_id(id), wait, within).await };
+    let send = |id, within| async move { client.send_one(&order.with_id(id), Delivery::new(wait, within)).await };
     let (id, result) = sending.run_for(only_payer, send, stop).await?;
     let other_site = paying_share(&result).filter(|_| is_order);
-    let what = other_site.map_or(what, |from| describe(Action::Transfer { from, to, amount }));
+    let what = match (other_site, paying_share(&result)) {
+        (Some(from), _) => describe(Action::Transfer { from, to, amount }),
+        (None, Some(from)) if order.instead_of.is_some() => describe(Action::Hold { from, to, amount }),
+        _ => what,
+    };
     // A retry that names the site which stood in is not paid elsewhere while that site is silent (S10).
     let stand_in = result.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| is_order && payer.is_share());
     let advice = match &result {
@@ -203,7 +201,7 @@ async fn pay<T>(
             advice_on_cancelling(id, from, is_order)
         }
         // Users cannot open a share: only its site can.
-        Ok(Receipt { outcome: Outcome::Refused(Reason::UnknownAccount { account, .. }), .. })
+        Ok(Receipt { outcome: Outcome::Refused(Reason::UnknownAccount { account, .. }), cause: None, .. })
             if !account.is_share() =>
         {
             advice_on_missing(client, *account, within, typed).await.unwrap_or_default()
@@ -219,7 +217,8 @@ async fn pay<T>(
         }
         (result, _) => {
             // A payment from a hold is found again without naming its site.
-            let share = stand_in.or(Some(from).filter(|from| from.is_share() && details.from_hold.is_none()));
+            let share = stand_in
+                .or(Some(from).filter(|from| from.is_share() && details.from_hold.or(order.instead_of).is_none()));
             let site = share.map(|share| share.home()).filter(|_| !order.manner.is_alone);
             finished_for(only_payer, &what, (id, from, site), wait, result, typed)?
         }
@@ -236,7 +235,7 @@ fn advice_on_cancelling(id: TransferId, from: AccountId, is_order: bool) -> Stri
 }
 
 /// Returns the share that an approved request has used, if a site other than the account's home approved it.
-pub(super) fn paying_share(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
+fn paying_share(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
     let approved = result.as_ref().ok().filter(|receipt| matches!(receipt.outcome, Outcome::Approved(_)));
     approved?.payer.filter(|payer| payer.is_share())
 }

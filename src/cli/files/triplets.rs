@@ -84,7 +84,7 @@ pub struct Line {
     /// can be ignored if the details are not needed.
     pub details: Result<Details, DetailsError>,
     /// The lists of accounts, if the reader allows them and the line has one. `triplet` has the first of each.
-    pub(crate) lists: Option<Box<crate::client::Choice>>,
+    pub(crate) lists: Option<Box<[crate::types::AccountList; 2]>>,
 }
 
 /// Reads the transfers of a file one after the other, with bounded memory for files of any length.

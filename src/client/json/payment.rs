@@ -88,7 +88,7 @@ pub(crate) struct OutcomeJson {
     /// `rest` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rest_text: Option<Digits>,
-    /// The amount of each of several payers, and the money at sites that could not be reached.
+    /// The amount of each of several payers, their balance, and the money at sites that could not be reached.
     #[serde(flatten)]
     pub(crate) split: SplitJson,
     /// True if the home has chosen `amount`.
@@ -192,8 +192,8 @@ impl OutcomeJson {
                 },
                 reach: ReachJson::of(receipt),
                 is_chosen: receipt.paid.is_some(),
-                amount: receipt.paid,
-                amount_text: receipt.paid.map(Digits),
+                amount: receipt.amount.or(receipt.paid),
+                amount_text: receipt.amount.or(receipt.paid).map(Digits),
                 rest: receipt.rest,
                 rest_text: receipt.rest.map(Digits),
                 ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
@@ -265,10 +265,10 @@ impl OutcomeJson {
         Self { from, parties: PartiesJson::new(from, self.to), ..self }
     }
 
-    /// Removes the facts of a request that do not describe a balancing payment: the first account of a list, and an
+    /// Removes the facts of a request that do not describe its whole leg: the first account of a list, and an
     /// amount that is no price.
     #[cfg(feature = "cli")]
-    pub(crate) fn of_balancing(mut self, order: &crate::client::BalancingPayment) -> Self {
+    pub(crate) fn of_leg(mut self, order: &crate::client::CheckedLeg) -> Self {
         if !order.others.is_empty() {
             *if order.is_refund() { &mut self.to } else { &mut self.from } = None;
             let from = self.from;

@@ -106,7 +106,10 @@ impl ReasonJson {
     /// more specific. `unit` is that of the payer.
     pub(crate) fn because(reason: &Reason, cause: Option<&Cause>, unit: Unit) -> Self {
         match cause {
-            Some(cause) if cause.replaces_reason() => Self::new(cause.code(), Some(cause_text(cause, reason, unit))),
+            Some(cause) if cause.replaces_reason() => {
+                let account = if let Reason::UnknownAccount { account, .. } = reason { Some(*account) } else { None };
+                Self { account, ..Self::new(cause.code(), Some(cause_text(cause, reason, unit))) }
+            }
             Some(cause @ Cause::CutOff(total)) => Self {
                 code: cause.code().into(),
                 message: Some(cause_text(cause, reason, unit)),

@@ -1,4 +1,4 @@
-//! The parts of a payment with several payers, and the money that was out of a payment's reach.
+//! The parts of a payment with several payers, the balance for its receipt, and the money that was out of a payment's reach.
 
 use serde::Serialize;
 
@@ -7,7 +7,7 @@ use crate::client::{PaymentPart, Receipt};
 use crate::ledger::home::sum;
 use crate::types::{AccountId, Amount, NodeId};
 
-/// The result of a payment whose amounts the payer's home has chosen.
+/// The amounts that the deciding site reports.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Split))]
 pub(crate) struct SplitJson {
@@ -24,6 +24,17 @@ pub(crate) struct SplitJson {
     /// The sites that have this money.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) out_of_reach_at: Vec<NodeId>,
+    /// Only for a single approved payment, if the caller may read its payers: their money at all sites as the deciding
+    /// site knows it now, with held money, and less debts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    balance: Option<Amount>,
+    /// `balance` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    balance_text: Option<Digits>,
+    /// True if the deciding site has no link with another site of the payers, which may have paid since.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    balance_incomplete: bool,
 }
 
 /// An entry of a payment with several payers.
@@ -41,7 +52,7 @@ pub(crate) struct PartJson {
 }
 
 impl SplitJson {
-    pub(super) fn of(Receipt { parts, out_of_reach: by_site, .. }: &Receipt) -> Self {
+    pub(super) fn of(Receipt { parts, out_of_reach: by_site, balance, .. }: &Receipt) -> Self {
         let part = |&PaymentPart { from, to, amount }: &PaymentPart| PartJson {
             from,
             to,
@@ -54,6 +65,9 @@ impl SplitJson {
             out_of_reach,
             out_of_reach_text: out_of_reach.map(Digits),
             out_of_reach_at: by_site.keys().copied().collect(),
+            balance: balance.map(|balance| balance.amount),
+            balance_text: balance.map(|balance| Digits(balance.amount)),
+            balance_incomplete: balance.is_some_and(|balance| balance.is_incomplete),
         }
     }
 }

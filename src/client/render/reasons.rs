@@ -34,7 +34,12 @@ pub(crate) fn cause_text(cause: &Cause, reason: &Reason, unit: Unit) -> String {
         Cause::MoreThanHeld => "it is more than the hold keeps".to_owned(),
         Cause::Frozen => "the payer's account is frozen".to_owned(),
         Cause::NotFrozen => "this site has not frozen the account".to_owned(),
-        Cause::Closed => "one of the two accounts is closed".to_owned(),
+        Cause::Closed => match reason {
+            Reason::UnknownAccount { account, .. } => {
+                format!("{account} is closed; reopen it, or refund the other accounts with up_to (--up-to)")
+            }
+            _ => "one of the two accounts is closed".to_owned(),
+        },
         Cause::NotEmpty => "the account has money, or money is held out of it or for it, or it owes or is owed an advance; pay it out, charge or release the holds, and pay the debts first".to_owned(),
         Cause::Together => "another one that was to be made together with it is refused".to_owned(),
         Cause::NameOfShare => {

@@ -37,7 +37,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         let rejected: BTreeMap<usize, bool> = self.waiting.iter().filter_map(too_far_ahead).collect();
         let Some((&first_index, &is_first)) = rejected.first_key_value() else { return };
         clocks.record_rejection(self.home);
-        if T::TOGETHER {
+        if self.is_group() {
             // The rest of a group must not be sent without this order.
             let error = self.clock_error(first_index, is_first);
             return std::mem::take(&mut self.waiting)

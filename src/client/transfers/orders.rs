@@ -1,11 +1,11 @@
 //! The kinds of requests that a home decides, and their calls.
 
-use crate::client::BalancingPayment;
-use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{AccountState, Details, Manner, Wait};
+use crate::client::leg::CheckedLeg;
+use crate::ledger::{AccountState, Manner, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
-    BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, DECIDES_ALONE, DESCRIBED_MAX, READS_EXTENDED, TRANSFERS_MAX, Transfer,
+    BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
+    TRANSFERS_MAX, Transfer,
 };
 
 /// Settings for all requests of a call.
@@ -15,6 +15,10 @@ pub(in crate::client) struct Terms {
     pub(super) within_ms: u64,
     /// The deadline by the clock of the home, if the home should enforce it.
     pub(super) until_ms: Option<u64>,
+    /// The version of the protocol that the home speaks.
+    pub(super) version: u32,
+    /// True if the home has approved the requests, and they are repeated to wait for their block.
+    pub(super) are_approved: bool,
 }
 
 /// A request that a home decides.
@@ -24,9 +28,6 @@ pub(in crate::client) trait ClientOrder: Copy {
 
     /// Version of the protocol that introduced the call.
     const VERSION: u32 = CLIENT_PROTOCOL_VERSION;
-
-    /// True if all requests must be in the same call.
-    const TOGETHER: bool = false;
 
     /// Advice for a home that does not support the call.
     const TOO_OLD: &'static str = "run a later version of paxbank there";
@@ -52,6 +53,16 @@ pub(in crate::client) trait ClientOrder: Copy {
         (Self::VERSION, Self::TOO_OLD)
     }
 
+    /// Returns true if all requests must be in the same call.
+    fn is_together(&self) -> bool {
+        false
+    }
+
+    /// Returns how many of the next requests fit into one call to a home with this version.
+    fn call_len(_orders: impl Iterator<Item = Self>, _version: u32) -> usize {
+        Self::PER_CALL_MAX
+    }
+
     /// Returns the call for these requests. There must be at least one.
     fn ask(orders: &[Self], terms: Terms) -> CallBody;
 }
@@ -71,7 +82,7 @@ impl ClientOrder for Transfer {
         self.1.is_extended() || self.2.is_extended()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
+    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms, .. }: Terms) -> CallBody {
         let transfers = orders.to_vec();
         match until_ms {
             Some(until_ms) => CallBody::Pay { wait, within_ms, until_ms, transfers, details: Vec::new() },
@@ -80,91 +91,36 @@ impl ClientOrder for Transfer {
     }
 }
 
-/// A transfer with details.
+/// A leg, with the terms of its order.
 #[derive(Clone, Copy)]
-pub(in crate::client) struct DescribedTransfer<'a>(pub(in crate::client) Transfer, pub(in crate::client) &'a Details);
-
-impl ClientOrder for DescribedTransfer<'_> {
-    const PER_CALL_MAX: usize = DESCRIBED_MAX;
-    const VERSION: u32 = 4;
-    const TOO_OLD: &'static str =
-        "it does not support references, notes and refunds; run a later version of paxbank there";
-
-    fn version_of_call(&self) -> (u32, &'static str) {
-        match self.1.has_terms() {
-            true => (5, "it does not support holds; run a later version of paxbank there"),
-            false => (Self::VERSION, Self::TOO_OLD),
-        }
-    }
-
-    fn id(&self) -> TransferId {
-        self.0.id()
-    }
-
-    fn home(&self) -> NodeId {
-        self.0.home()
-    }
-
-    fn is_extended(&self) -> bool {
-        self.0.is_extended()
-    }
-
-    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
-        let transfers = orders.iter().map(|Self(transfer, _)| *transfer).collect();
-        let details = (0..).zip(orders).filter(|(_, Self(_, details))| !details.is_empty());
-        let details = details.map(|(index, Self(_, details))| (index, Details::clone(details))).collect();
-        CallBody::Pay { wait, within_ms, until_ms: until_ms.unwrap_or(u64::MAX), transfers, details }
-    }
+pub(in crate::client) struct LegRequest<'a> {
+    pub(in crate::client) leg: &'a CheckedLeg,
+    /// The home to which the whole order is sent, if it is a group.
+    pub(in crate::client) group_home: Option<NodeId>,
+    pub(in crate::client) tells_balance: bool,
 }
 
-/// A payment of a group that is made as a whole, or not at all, and the home to which the whole group is sent.
-#[derive(Clone, Copy)]
-pub(in crate::client) struct Together<'a>(pub(in crate::client) DescribedTransfer<'a>, pub(in crate::client) NodeId);
+impl ClientOrder for LegRequest<'_> {
+    const PER_CALL_MAX: usize = TRANSFERS_MAX;
 
-impl ClientOrder for Together<'_> {
-    const PER_CALL_MAX: usize = TOGETHER_MAX;
-    const VERSION: u32 = 5;
-    const TOO_OLD: &'static str = "it cannot make payments together; run a later version of paxbank there";
-    const TOGETHER: bool = true;
-
-    fn id(&self) -> TransferId {
-        self.0.id()
-    }
-
-    fn home(&self) -> NodeId {
-        self.1
-    }
-
-    fn is_extended(&self) -> bool {
-        self.0.is_extended()
-    }
-
-    fn ask(orders: &[Self], terms: Terms) -> CallBody {
-        let described: Vec<_> = orders.iter().map(|Self(described, _)| *described).collect();
-        let mut ask = DescribedTransfer::ask(&described, terms);
-        // A single payment is not a group. It may be left over from a group whose other payments have been answered.
-        if let CallBody::Pay { details, transfers, .. } = &mut ask
-            && transfers.len() > 1
-        {
-            let together = u32::try_from(transfers.len()).unwrap_or(u32::MAX);
-            match details.first_mut().filter(|(index, _)| *index == 0) {
-                Some((_, first)) => first.together = together,
-                None => details.insert(0, (0, Details { together, ..Details::default() })),
+    fn version_of_call(&self) -> (u32, &'static str) {
+        let (leg, details) = (self.leg, &self.leg.payment.details);
+        match leg.manner {
+            _ if leg.is_ordinary() => match (self.is_together(), details) {
+                (true, _) => (5, "it cannot make payments together; run a later version of paxbank there"),
+                (_, details) if details.has_terms() => {
+                    (5, "it does not support holds; run a later version of paxbank there")
+                }
+                (_, details) if details.is_empty() => (Self::VERSION, Self::TOO_OLD),
+                _ => (4, "it does not support references, notes and refunds; run a later version of paxbank there"),
+            },
+            manner if self.is_together() || details.has_terms() || manner.pays_part && leg.is_refund() => {
+                (ORDERS, "it does not support these options together; run a later version of paxbank there")
             }
-        }
-        ask
-    }
-}
-
-impl ClientOrder for &BalancingPayment {
-    const PER_CALL_MAX: usize = 1;
-    const VERSION: u32 = 6;
-    const TOO_OLD: &'static str = "it cannot pay up to a price; run a later version of paxbank there";
-
-    fn version_of_call(&self) -> (u32, &'static str) {
-        match (self.is_simple(), self.manner) {
-            (true, Manner { pays_part: true, is_alone: false }) => (Self::VERSION, Self::TOO_OLD),
-            (true, Manner { is_alone: true, .. }) => {
+            Manner::UP_TO if leg.is_simple() => {
+                (6, "it cannot pay up to a price; run a later version of paxbank there")
+            }
+            Manner { is_alone: true, .. } if leg.is_simple() => {
                 (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there")
             }
             _ => (BALANCES, "it cannot choose the payers or the price; run a later version of paxbank there"),
@@ -172,27 +128,68 @@ impl ClientOrder for &BalancingPayment {
     }
 
     fn id(&self) -> TransferId {
-        self.payment.id
+        self.leg.id()
     }
 
     fn home(&self) -> NodeId {
-        self.payment.from.home()
+        self.group_home.unwrap_or(self.leg.payment.from.home())
     }
 
     fn is_extended(&self) -> bool {
-        self.transfers().any(|transfer| transfer.is_extended())
+        self.leg.transfers().any(|transfer| transfer.is_extended())
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
-        let (order, until_ms) = (orders[0], until_ms.unwrap_or(u64::MAX));
-        let (transfers, details): (Vec<_>, _) = (order.transfers().collect(), order.payment.details.clone());
-        let (price, Manner { pays_part: up_to, is_alone: alone }) = (order.price, order.manner);
-        match (order.is_simple(), transfers[0]) {
-            (true, transfer) if alone => CallBody::PayAlone { within_ms, until_ms, transfer, details, up_to },
-            (true, transfer) if up_to => CallBody::PayUpTo { within_ms, until_ms, transfer, details },
-            _ => CallBody::PayBalancing { wait, within_ms, until_ms, transfers, details, price, up_to, alone },
-        }
+    fn is_together(&self) -> bool {
+        self.group_home.is_some()
     }
+
+    fn call_len(orders: impl Iterator<Item = Self>, version: u32) -> usize {
+        let (mut transfers, mut are_plain) = (0, true);
+        let fits = |Self { leg, .. }: &Self| {
+            transfers += 1 + leg.others.len();
+            are_plain &= leg.is_ordinary() && leg.payment.details.is_empty();
+            transfers <= if are_plain { TRANSFERS_MAX } else { DESCRIBED_MAX }
+                && (version >= ORDERS || leg.is_ordinary())
+        };
+        // An older home takes any other leg in a call of its own.
+        orders.take_while(fits).count().max(1)
+    }
+
+    fn ask(orders: &[Self], terms: Terms) -> CallBody {
+        let Terms { wait, within_ms, version, .. } = terms;
+        let (until_ms, legs) = (terms.until_ms.unwrap_or(u64::MAX), || orders.iter().map(|order| order.leg));
+        // A single leg is not a group. It may be left over from a group whose other legs have been answered.
+        let together = orders[0].is_together() && orders.len() > 1;
+        let balance = orders[0].tells_balance && version >= ORDERS;
+        if balance || !legs().all(CheckedLeg::is_ordinary) {
+            let legs = legs().map(CheckedLeg::for_call).collect();
+            return match version {
+                ORDERS.. => CallBody::Order { wait, within_ms, until_ms, legs, together, balance },
+                _ => call_of_older_home(orders[0].leg.for_call(), terms),
+            };
+        }
+        let transfers: Vec<_> = legs().flat_map(CheckedLeg::transfers).collect();
+        let details =
+            (0..).zip(legs()).filter(|(index, leg)| together && *index == 0 || !leg.payment.details.is_empty());
+        let mut details: Vec<_> = details.map(|(index, leg)| (index, leg.payment.details.clone())).collect();
+        match details.first_mut() {
+            Some((_, first)) if together => first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX),
+            Some(_) => {}
+            None => return Transfer::ask(&transfers, terms),
+        }
+        CallBody::Pay { wait, within_ms, until_ms, transfers, details }
+    }
+}
+
+/// Returns the call for a leg to a home that lacks [`CallBody::Order`]. Such a home reports amounts only with an answer that
+/// does not wait for a block.
+fn call_of_older_home(leg: CallLeg, Terms { wait, within_ms, until_ms, version, are_approved }: Terms) -> CallBody {
+    let (CallLeg { transfers, details, price, up_to, alone, .. }, until_ms) = (leg, until_ms.unwrap_or(u64::MAX));
+    if version < BALANCES {
+        return CallBody::PayUpTo { within_ms, until_ms, transfer: transfers[0], details };
+    }
+    let wait = if are_approved { wait } else { Wait::Local };
+    CallBody::PayBalancing { wait, within_ms, until_ms, transfers, details, price, up_to, alone }
 }
 
 /// A change of an account's state: frozen, closed, or open.

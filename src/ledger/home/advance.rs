@@ -5,10 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::decide::IncomingRequest;
-use super::{Home, Step, UpTo, sum};
-use crate::ledger::{Answer, DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH, Request};
-use crate::types::{AccountId, Amount, SumError};
+use super::bill::{Bill, Division};
+use super::{Described, Home, Step, sum};
+use crate::ledger::{DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH};
+use crate::types::{AccountId, Amount, SumError, TransferId};
+
+/// The money that one payer of a payment borrows.
+pub(super) struct Advance {
+    payment: TransferId,
+    float: AccountId,
+    payer: AccountId,
+    amount: Amount,
+}
 
 /// The floats of this node, and what it has moved out of floats and into them since its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -53,52 +61,48 @@ impl Home {
         self.floats.configured = floats;
     }
 
-    /// Advances what the payer lacks here, and approves the payment. Returns false if the payment gets no advance.
-    pub(super) fn advance(
-        &mut self,
-        step: &mut Step,
-        incoming: &IncomingRequest<'_>,
-        details: Option<&Details>,
-        up_to: &UpTo,
-    ) -> bool {
-        let IncomingRequest { ticket, request, accounts, .. } = *incoming;
-        let Request { id, from, to, .. } = *request;
-        let is_sale = !up_to.may_pay_less()
-            && up_to.others.is_empty()
-            && details.is_none_or(|details| details.refund_of.is_none())
-            && accounts.to.is_some()
-            && self.bank.purse_of(from) != self.bank.purse_of(to);
-        let loan = if up_to.allowance.may_borrow && is_sale { self.find_advance(request) } else { None };
-        let Some((float, missing)) = loan else { return false };
-        // The share may have to be opened, and the group follows.
-        if self.book.len() + 2 + usize::from(accounts.from.is_none()) > self.limits.log_entries_max {
-            step.settle = true;
-            step.actions.reply(ticket, Answer::Busy);
-            return true;
+    /// Divides the price of a sale by what its payers have at all sites, as far as each can borrow its missing part.
+    /// Returns `None` if the order gets no advance, needs none, or lacks money even then.
+    pub(super) fn find_advances(&self, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
+        let [bill @ Bill { leg, parts, .. }] = bills else { return None };
+        let Described { request, details, .. } = &leg.payment;
+        let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
+        let setting = self.float_of(request.from).filter(|_| is_sale && leg.allowance.may_borrow)?;
+        let (float, limit) = (setting.account(), self.check_float(setting).ok()?);
+        let purses = || parts.iter().map(|part| self.bank.purse_of(part.request.from));
+        if purses().any(|purse| purse == float || purse == self.bank.purse_of(request.to)) {
+            return None;
         }
-        if accounts.from.is_none() && !self.open_share(step, id, from) {
-            return false;
-        }
-        let mark = Details { together: 2, debt: Some(DebtMark::Advance), ..Details::default() };
-        self.append_own_transfer(step, id, (float, from, missing), Some(&mark));
-        self.approve(step, (request, details), self.find_accounts(from, to), &[(ticket, request.wait)]);
-        true
+        let here = |payer| self.spendable(payer).unwrap_or_default();
+        let mut in_float = self.spendable(float)?;
+        let division = self.divide(std::slice::from_ref(bill), |payer| {
+            let credit = self.credit_of(payer, float, limit).min(in_float);
+            // Each payer but the last one uses all its credit.
+            in_float = in_float.checked_sub(credit).unwrap_or_default();
+            sum([here(payer), credit])
+        });
+        let borrowed = parts.iter().zip(&division.amounts[0]).filter_map(|(part, amount)| {
+            let (payer, amount) = (part.request.from, amount.checked_sub(here(part.request.from))?);
+            (amount > Amount::ZERO).then_some(Advance { payment: request.id, float, payer, amount })
+        });
+        let advances: Vec<_> = borrowed.collect();
+        (division.short.is_none() && !advances.is_empty()).then_some((division, advances))
     }
 
-    /// Returns the float that covers a payment, and the missing amount. The payer is known to be open.
-    fn find_advance(&self, &Request { from, amount, .. }: &Request) -> Option<(AccountId, Amount)> {
-        let purse = self.bank.purse_of(from);
-        let setting = self.float_of(purse)?;
-        let (float, limit) = (setting.account(), self.check_float(setting).ok()?);
-        let missing = amount.checked_sub(self.spendable(from).unwrap_or_default())?;
+    /// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
+    fn credit_of(&self, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
+        let purse = self.bank.purse_of(payer);
         // An heir is the home of several parts.
         let owed = sum(self.usable_parts(purse).map(|(part, _)| self.own_debts().between(part, float)));
-        let is_allowed = self.bank.balance(purse).is_some()
-            && purse != float
-            && self.purse_spendable(purse, &BTreeSet::new()) >= amount
-            && sum([owed, missing]) <= limit
-            && self.spendable(float)? >= missing;
-        is_allowed.then_some((float, missing))
+        let here = self.spendable(payer).unwrap_or_default();
+        let elsewhere = self.purse_spendable(purse, &BTreeSet::new()).checked_sub(here);
+        self.bank.balance(purse).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
+    }
+
+    /// Appends an advance. `together` is the size of the group that begins with it, or 0.
+    pub(super) fn append_advance(&mut self, step: &mut Step, advance: &Advance, together: u32) {
+        let mark = Details { together, debt: Some(DebtMark::Advance), ..Details::default() };
+        self.append_own_transfer(step, advance.payment, (advance.float, advance.payer, advance.amount), Some(&mark));
     }
 
     /// Returns the float for the unit of an account.

@@ -5,8 +5,8 @@ use super::*;
 use crate::ledger::effect::{Effect, Record};
 use crate::ledger::home::{Described, HomeAction, HomeLimits, HomeStart, Lack, Manner, Past};
 use crate::ledger::{
-    AccountState, Action, Bank, Block, Candidate, Change, Checkpoint, Deadline, Genesis, LogOffer, Logs, Memory,
-    Operation, SettledAt, Value, Wait,
+    AccountState, Action, Answer, Bank, Block, Candidate, Change, Checkpoint, Deadline, Genesis, Leg, LogOffer, Logs,
+    Memory, Operation, Request, SettledAt, Value, Wait,
 };
 use crate::types::{Height, Seq};
 
@@ -24,7 +24,7 @@ fn genesis() -> Genesis {
     Genesis::new(["A", "B", "C"].map(node), opening).unwrap()
 }
 
-/// Site A, which advances up to 20 out of a float of 30.
+/// Site A, which is cut off, and advances up to 20 out of a float of 30.
 struct Site {
     home: Home,
     last_id: u128,
@@ -37,6 +37,7 @@ impl Site {
         bank.advance(bank.check(&raise).unwrap());
         let (mut home, _) = Home::new(node("A"), 2, limits, HomeStart { bank, ..start() }).unwrap();
         home.set_ready();
+        drop(["B", "C"].map(|peer| home.set_link(node(peer), false)));
         home.set_floats(vec![Float::new(account("float@A"), Amount::new(20))]);
         Self { home, last_id: 0 }
     }
@@ -51,16 +52,18 @@ impl Site {
         Request { id, from: account(from), to: account(to), amount, wait: Wait::Local }
     }
 
-    /// Returns the last try of a sale at a site that is cut off.
-    fn sale(&mut self, from: &str, amount: u64) -> UpTo {
+    fn sale(&mut self, from: &str, amount: u64) -> Leg {
         let payment = described(self.request(from, "shop@A", amount), Details::default());
         let manner = Manner { pays_part: false, is_alone: true };
         let allowance = crate::ledger::Allowance { may_borrow: true, ..Default::default() };
-        UpTo { is_last_try: true, allowance, ..UpTo::new(payment, manner) }
+        Leg { manner, allowance, ..payment.into() }
     }
 
-    fn approves(&mut self, sale: &UpTo) -> bool {
-        matches!(answer(&self.home.pay_up_to(ticket(0), sale)).unwrap(), Answer::Approved(_))
+    fn approves(&mut self, sale: &Leg) -> bool {
+        matches!(
+            answer(&self.home.submit_legs([ticket(0)], std::slice::from_ref(sale), false)).unwrap(),
+            Answer::Approved(_)
+        )
     }
 
     fn sells(&mut self, from: &str, amount: u64) -> bool {
@@ -136,13 +139,13 @@ fn pulled(effects: &[Effect<HomeAction>]) -> Vec<u64> {
 fn a5_share_advance_and_sale_are_one_write_and_a_retry_adds_nothing() {
     let mut site = Site::new();
     let sale = site.sale(ANN, 12);
-    let effects = site.home.pay_up_to(ticket(0), &sale);
+    let effects = site.home.submit_legs([ticket(0)], std::slice::from_ref(&sale), false);
     let Effect::Persist(Record::Log { operations, .. }) = &effects[0] else { panic!("{effects:?}") };
     let transfer = |from, to| Action::Transfer { from: account(from), to: account(to), amount: Amount::new(12) };
     let actions: Vec<_> = operations.iter().map(|operation| operation.action).collect();
     assert_eq!(actions, [Action::Open { account: account(ANN) }, transfer("float@A", ANN), transfer(ANN, "shop@A")]);
     assert_eq!(site.home.book.extras().details(Seq(2)).map(|details| details.together), Some(2));
-    assert_eq!(answer(&site.home.pay_up_to(ticket(0), &sale)), answer(&effects));
+    assert_eq!(answer(&site.home.submit_legs([ticket(0)], &[sale], false)), answer(&effects));
     assert_eq!(site.state(), [0, 12, 18]);
     site.settle(&[]);
     assert_eq!(site.home.bank().marks().debts().total_to(account("float@A")), (Amount::new(12), 1));
@@ -162,10 +165,10 @@ fn a5_only_the_missing_amount_is_advanced_within_limit_float_and_money_elsewhere
 }
 
 #[test]
-fn a5_nothing_but_a_plain_sale_of_an_open_customer_gets_an_advance() {
-    let changes: [fn(&mut Site, &mut UpTo); 8] = [
+fn a5_nothing_but_a_sale_of_an_open_customer_gets_an_advance() {
+    let changes: [fn(&mut Site, &mut Leg); 8] = [
         |_, sale| sale.allowance.may_borrow = false,
-        |_, sale| sale.manner.pays_part = true,
+        |_, sale| sale.payment.details.until_ms = Some(u64::MAX),
         |_, sale| sale.payment.request.to = account("ann@B"),
         |_, sale| sale.payment.request.to = account("nobody@B"),
         |_, sale| sale.payment.request.from = account("nobody..B@A"),
@@ -184,10 +187,44 @@ fn a5_nothing_but_a_plain_sale_of_an_open_customer_gets_an_advance() {
 }
 
 #[test]
+fn a5_a_payment_up_to_a_price_shrinks_to_the_limit_and_to_what_the_card_has() {
+    for (card, price, borrowed) in [(ANN, 45, 20), ("poor..B@A", 45, 8), (ANN, 7, 7)] {
+        let mut site = Site::new();
+        let mut sale = site.sale(card, price);
+        sale.manner.pays_part = true;
+        assert!(site.approves(&sale), "{card}");
+        let has = |name| site.home.spendable(account(name)).unwrap().units();
+        assert_eq!(
+            [site.home.owed_by(account(card)).units(), has("shop@A"), has("float@A")],
+            [borrowed, borrowed, 30 - borrowed]
+        );
+    }
+}
+
+#[test]
+fn a5_each_payer_of_a_list_borrows_its_part_within_the_limit_and_the_float() {
+    let owed_after = |price| {
+        let mut site = Site::new();
+        let mut sale = site.sale("poor..B@A", price);
+        let other = |from| described(Request { from: account(from), ..sale.payment.request }, Details::default());
+        sale.others = [ANN, "bob..B@A"].map(other).into();
+        let is_approved = site.approves(&sale);
+        let groups: Vec<_> =
+            site.home.book.extras().all_details().map(|(_, one)| one.together).filter(|n| *n > 0).collect();
+        assert_eq!(groups.len(), usize::from(is_approved), "advances and parts are one group");
+        ["poor..B@A", ANN, "bob..B@A"].map(|payer| site.home.owed_by(account(payer)).units())
+    };
+    assert_eq!([10, 30, 31].map(owed_after), [[8, 2, 0], [8, 20, 2], [0, 0, 0]]);
+}
+
+#[test]
 fn a5_a_log_without_room_for_the_group_decides_nothing() {
     let mut site = Site::at_level(LEVEL_FIFTH, HomeLimits { log_entries_max: 2, ..HomeLimits::default() });
     let sale = site.sale(ANN, 5);
-    assert_eq!((answer(&site.home.pay_up_to(ticket(0), &sale)), site.home.log().len()), (Some(Answer::Busy), 0));
+    assert_eq!(
+        (answer(&site.home.submit_legs([ticket(0)], &[sale], false)), site.home.log().len()),
+        (Some(Answer::Busy), 0)
+    );
 }
 
 #[test]

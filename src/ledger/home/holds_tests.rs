@@ -24,7 +24,7 @@ fn home_with(amount: u64) -> Home {
 /// Returns a payment out of that account, after a collection that reached all homes.
 fn pay(id: u128, amount: u64, details: Details) -> Described {
     let (from, to, amount) = (account("x@A"), account("x@B"), Amount::new(amount));
-    let past = Past { not_heard: Some(BTreeSet::new()), ..Past::default() };
+    let past = Past::default();
     let request = Request { id: id.into(), from, to, amount, wait: Wait::Local };
     Described { request, until: Deadline::NEVER, details, past }
 }

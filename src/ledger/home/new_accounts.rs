@@ -32,9 +32,9 @@ impl Home {
         self.in_chain(accounts.from).map(|_| payer)
     }
 
-    /// Returns true if a request pays out of a share that no block has yet. Other sites give nothing to such a share.
-    pub(super) fn opens_share(&self, request: &Request, accounts: TransferAccounts) -> bool {
-        self.in_chain(accounts.from).is_none() && request.from.is_share()
+    /// Returns true for a share that no block has yet. Other sites give nothing to such a share.
+    pub(super) fn opens_share(&self, payer: AccountId) -> bool {
+        payer.is_share() && self.bank.balances().place(payer).is_none()
     }
 
     /// Returns the parts of the purse that `account` belongs to, including new ones, with their positions.
@@ -46,16 +46,13 @@ impl Home {
         self.bank.parts_of(account).chain(names.filter_map(|part| Some((part, self.book.new_place(part)?))))
     }
 
-    /// Opens this site's share of an account if a payment names it as payee (A4). Returns the accounts of the payment.
-    pub(super) fn open_payee(&mut self, step: &mut Step, request: &Request) -> TransferAccounts {
-        let accounts = self.find_accounts(request.from, request.to);
-        let has_payer = accounts.from.is_some() || self.bank.share_of(request.from).is_some();
-        if accounts.to.is_some() || !has_payer || !self.open_share(step, request.id, request.to) {
-            return accounts;
+    /// Opens this site's share of an account if a payment names it as payee (A4).
+    pub(super) fn open_payee(&mut self, step: &mut Step, &Request { id, from, to, .. }: &Request) {
+        let has_payer = || self.own_usable_place(from).is_some() || self.bank.share_of(from).is_some();
+        if to.is_share() && self.usable_place(to).is_none() && has_payer() && self.open_share(step, id, to) {
+            // Until a block has the share, balances at other nodes lack its money (S12).
+            step.settle = true;
         }
-        // Until a block has the share, balances at other nodes lack its money (S12).
-        step.settle = true;
-        self.find_accounts(request.from, request.to)
     }
 }
 

@@ -1,11 +1,67 @@
-//! Refunds of payments that the index does not have yet (A4).
+//! The amounts of refunds (R15): those to several payers (L16), and those of payments that the index does not have yet
+//! (A4).
 
 use super::purse::{is_of_home, sum};
+use super::references::Reserved;
+use super::rules::Objection;
 use super::{Described, Home, Paid};
-use crate::ledger::{Action, Entry, Operation};
+use crate::ledger::split::refund_part_id;
+use crate::ledger::{AccountState, Action, Answer, Cause, Details, Entry, Leg, Operation, Request};
 use crate::types::{AccountId, Amount, Height, TransferId};
 
 impl Home {
+    /// Checks that a refund does not exceed its payment, together with all approved ones, those of its own order, and
+    /// the pending ones.
+    pub(super) fn check_refund(&self, refund: &Described, own_refunds: &Reserved) -> Result<(), Objection> {
+        let refused = |cause| Objection::Refused(self.grounds_for(&refund.request, cause));
+        let left = self.left_after(refund, own_refunds)?.ok_or_else(|| refused(Cause::UnknownPayment))?;
+        let left = left.checked_sub(refund.request.amount).ok_or_else(|| refused(Cause::RefundTooLarge))?;
+        // Pending refunds may still be refused.
+        if self.pending.reserved().refunded_like(refund) > left { Err(Objection::NotNow(Answer::Busy)) } else { Ok(()) }
+    }
+
+    /// Returns the entries of a refund to several payers: for each, from the last on, as much as it has not got back yet.
+    /// All come out of one account, so each has an id of its own.
+    pub(super) fn divide_refund(&self, leg: &Leg, own_refunds: &Reserved) -> Result<Vec<Described>, Objection> {
+        let whole = leg.payment.request;
+        let (mut entries, mut left, mut cause, mut closed) = (Vec::new(), whole.amount, Cause::UnknownPayment, None);
+        for refund in leg.parts().rev() {
+            let Some(refundable) = self.left_after(refund, own_refunds)? else { continue };
+            cause = Cause::RefundTooLarge;
+            let amount = refundable.min(left);
+            left = left.checked_sub(amount).unwrap_or_default();
+            if amount == Amount::ZERO {
+                continue;
+            }
+            // The part of a closed account goes to nobody else.
+            if leg.manner.pays_part && self.state_of(refund.request.to) == AccountState::Closed {
+                closed = Some(refund.request);
+                continue;
+            }
+            let request = Request { id: refund_part_id(whole.id, entries.len()), amount, ..refund.request };
+            // An account uses a reference once.
+            let reference = refund.details.reference.clone().filter(|_| entries.is_empty());
+            entries.push(Described {
+                request,
+                details: Details { reference, ..refund.details.clone() },
+                ..refund.clone()
+            });
+        }
+        match closed {
+            _ if left > Amount::ZERO => Err(Objection::Refused(self.grounds_for(&whole, cause))),
+            Some(closed) if entries.is_empty() => {
+                Err(Objection::Refused(self.naming_closed_payee(&closed, self.grounds_for(&whole, Cause::Closed))))
+            }
+            _ => Ok(entries),
+        }
+    }
+
+    /// Like [`Home::left_to_refund`], after the earlier refunds of the same order.
+    fn left_after(&self, refund: &Described, own_refunds: &Reserved) -> Result<Option<Amount>, Objection> {
+        let left = self.left_to_refund(refund).map_err(Objection::NotNow)?;
+        Ok(left.map(|left| left.checked_sub(own_refunds.refunded_like(refund)).unwrap_or_default()))
+    }
+
     /// Returns the payments that a refund names: those in the index, and those that this home has approved since.
     pub(super) fn find_refundable(&self, Described { request, details, past, .. }: &Described) -> Option<Paid> {
         let (id, payer) = (details.refund_of?, self.bank.purse_of(details.refunded_payer(request.to)));

@@ -28,7 +28,7 @@ fn home() -> Home {
 fn pay(id: u128, amount: u64, details: Details) -> Described {
     let (from, to, amount) = (account("x@A"), account("x@B"), Amount::new(amount));
     let request = Request { id: id.into(), from, to, amount, wait: Wait::Local };
-    let past = Past { not_heard: Some(BTreeSet::new()), ..Past::default() };
+    let past = Past::default();
     Described { request, until: Deadline::NEVER, details, past }
 }
 

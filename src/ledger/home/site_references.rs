@@ -7,10 +7,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::pending::PendingRequest;
+use super::pending::PendingOrder;
 use super::references::{KEPT, Past, Used};
-use super::{Home, Step};
-use crate::ledger::{Action, Answer, Bank, Block, Details};
+use super::{Described, Home, Step};
+use crate::ledger::{Action, Answer, Bank, Block};
 use crate::types::{AccountId, Height, NodeId};
 
 /// The account of a purse, and a canonical reference.
@@ -61,10 +61,11 @@ impl SiteReferences {
 }
 
 impl Home {
-    /// Remembers the references that other sites have used in a block. Answers the pending requests that have one of
+    /// Remembers the references that other sites have used in a block. Answers the pending orders that have one of
     /// them.
     pub(super) fn learn_references(&mut self, step: &mut Step, block: &Block) {
         let (me, height) = (self.me, block.height());
+        let mut awaited = BTreeMap::new();
         for run in block.runs().iter().filter(|run| run.origin != me) {
             let referred = block.extras_of(run.origin).all_details().filter(|(_, details)| details.reference.is_some());
             let mut home_has_paid = false;
@@ -81,31 +82,33 @@ impl Home {
                 } else if let Some(reference) = details.reference_key() {
                     self.references.of_sites.add((purse, reference), used);
                 }
-                self.answer_pending_order(step, details, used);
+                if self.pending.reserved().has_reference(from, details) {
+                    awaited.extend(details.reference_key().map(|reference| ((purse, reference), used)));
+                }
             }
             if home_has_paid {
                 self.references.of_sites.last_use.insert(run.origin, height);
             }
         }
+        if !awaited.is_empty() {
+            self.answer_paid_elsewhere(step, &awaited);
+        }
     }
 
-    /// Answers the request that waits for money with the reference of a payment that another site has made.
-    fn answer_pending_order(&mut self, step: &mut Step, details: &Details, used: Used) {
-        if !self.pending.reserved().has_reference(used.from, details) {
-            return;
-        }
-        let (purse, reference) = (self.bank.purse_of(used.from), details.reference_key());
-        let is_same_order = |PendingRequest { request, details, .. }: &PendingRequest| {
-            let details = details.as_deref().filter(|details| !details.is_hold(request.amount));
-            self.bank.purse_of(request.from) == purse && details.and_then(Details::reference_key) == reference
+    /// Ends the pending orders with a reference that another site has paid. Their clients get the answer to a retry.
+    fn answer_paid_elsewhere(&mut self, step: &mut Step, paid: &BTreeMap<PurseReference, Used>) {
+        let find = |bank: &Bank, part: &Described| {
+            paid.get(&(bank.purse_of(part.request.from), part.reference_key()?)).copied()
         };
-        let number =
-            self.pending.numbers().into_iter().find(|number| self.pending.get(*number).is_some_and(is_same_order));
-        let Some(pending) = number.and_then(|number| self.pending.remove(number)) else { return };
-        for ticket in pending.tickets() {
-            match used.is_for(&pending.request) {
-                true => self.reply_used(step, ticket, used),
-                false => step.actions.reply(ticket, Answer::Conflict),
+        for number in self.pending.numbers_with(|part| find(&self.bank, part).is_some()) {
+            let Some(PendingOrder { order, waiters, .. }) = self.pending.remove(number) else { continue };
+            let mut legs = order.legs.into_owned();
+            for part in legs.iter_mut().flat_map(|leg| leg.parts_mut()) {
+                // No earlier block had the reference, or the order would not have been pending.
+                (part.past.used, part.past.reached) = (find(&self.bank, part), self.bank.height());
+            }
+            if !self.answer_as_before(step, &legs, &waiters) {
+                step.actions.reply_all(&waiters, &Answer::NotReady);
             }
         }
     }

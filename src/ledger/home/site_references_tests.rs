@@ -2,6 +2,7 @@ use super::super::Described;
 use super::super::sites::{Sites, outcomes, payment};
 use super::super::tests::{answer, node, ticket};
 use super::*;
+use crate::ledger::Details;
 use crate::ledger::{Approval, Deadline};
 use crate::types::Seq;
 

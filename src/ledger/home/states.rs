@@ -90,7 +90,7 @@ impl Home {
             if self.is_frozen_part(account) {
                 let id = self.generated_id(TransferId::from_parts(self.clock.wall_ms(), 0), self.last_seq().next());
                 let operation = Operation { id, action: Action::Set { account, state: AccountState::Frozen } };
-                self.append_and_reply(step, (&operation, None), self.find_accounts(account, account), &[]);
+                self.append_entry(step, (&operation, None), self.find_accounts(account, account));
                 step.settle = true;
             }
         }

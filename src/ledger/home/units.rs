@@ -10,11 +10,8 @@ impl Home {
     /// Their amounts and the rights of their clients were checked in the bank's own unit. A retry is checked in the new
     /// one.
     pub(super) fn return_pending_of(&mut self, step: &mut Step, further: FurtherUnit) {
-        let of_unit = self.pending.requests().filter(|(_, request)| further.covers(request.from));
-        let numbers: Vec<_> = of_unit.map(|(number, _)| number).collect();
-        for pending in numbers.into_iter().filter_map(|number| self.pending.remove(number)) {
-            pending.tickets().for_each(|ticket| step.actions.reply(ticket, Answer::Busy));
-        }
+        let of_unit = self.pending.numbers_with(|part| further.covers(part.request.from));
+        step.actions.reply_all(&self.pending.remove_all(of_unit), &Answer::Busy);
     }
 }
 

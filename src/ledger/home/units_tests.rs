@@ -1,4 +1,3 @@
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::super::tests::{answer, node, start, ticket};
@@ -103,7 +102,7 @@ fn pay(home: &mut Home, id: u128, from: &str, to: &str) -> Effects {
 }
 
 fn described(request: Request, details: Details) -> Described {
-    let past = Past { not_heard: Some(BTreeSet::new()), ..Past::default() };
+    let past = Past::default();
     Described { request, until: Deadline::NEVER, details, past }
 }
 
@@ -141,9 +140,10 @@ fn u2_a_home_refuses_transfers_and_holds_between_units() {
 #[test]
 fn u2_a_payment_up_to_a_price_keeps_to_its_unit() {
     let mut home = home_with_points();
+    ["B", "C"].into_iter().for_each(|peer| drop(home.set_link(node(peer), false)));
     let mut pay_up_to = |id, to| {
         let payment = described(request(id, "pts-shop@A", to, 5_000), Details::default());
-        home.pay_up_to(ticket(0), &UpTo { is_last_try: true, ..UpTo::new(payment, crate::ledger::Manner::UP_TO) })
+        home.pay_up_to(ticket(0), &UpTo::new(payment, crate::ledger::Manner::UP_TO.alone()))
     };
     assert_eq!(causes(&pay_up_to(1, "shop@A")), [Cause::OtherUnit]);
     assert_eq!(causes(&pay_up_to(2, "pts-bob@B")), []);

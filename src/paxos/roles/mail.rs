@@ -87,6 +87,7 @@ pub enum ToLedger {
     Admitted,
     Ready,
     Distance(Distance),
+    LinkChanged(LinkChanged),
 }
 
 /// A message for the ReconcileActor.

@@ -52,6 +52,7 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::LinkChanged(link) => {
             post(Proposer(ToProposer::LinkChanged(link)));
             post(Reconcile(ToReconcile::LinkChanged(link)));
+            post(Ledger(ToLedger::LinkChanged(link)));
             post(Root(ToRoot::LinkChanged(link)));
         }
         M::HelloHeard(hello) => {

@@ -295,7 +295,7 @@ impl Worker {
 fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery) -> io::Result<Past> {
     let used = details.reference.as_deref().map(|reference| index.find_use(*from, reference)).transpose()?.flatten();
     let paid = details.refund_of.map(|payment| index.find_payment(*from, (*to, payment), *id)).transpose()?.flatten();
-    Ok(Past { reached: index.height, used, paid, not_heard: None })
+    Ok(Past { reached: index.height, used, paid })
 }
 
 impl Question {

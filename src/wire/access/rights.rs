@@ -14,7 +14,7 @@ use crate::types::{AccountId, Amount, ClientName};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::ordinary::OrdinaryAccounts;
 use crate::wire::calls::Right;
-use crate::wire::client::{CallBody, Transfer};
+use crate::wire::client::{CallBody, CallLeg, Transfer};
 
 /// The content of an access file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -160,7 +160,8 @@ impl Grants {
     /// The missing right.
     pub(crate) fn allow_in(&self, ordinary: &OrdinaryAccounts, ask: &CallBody) -> Result<(), Denial> {
         let unless = |is_allowed: bool, denial| if is_allowed { Ok(()) } else { Err(denial) };
-        match ask.row().right {
+        let order = ask.as_order();
+        match order.as_ref().unwrap_or(ask).row().right {
             Right::Known => Ok(()),
             Right::Debit(transfers, details) => {
                 let is_out_of_hold = |index: usize| {
@@ -169,17 +170,9 @@ impl Grants {
                 };
                 let allow = |(index, transfer)| self.allow_transfer(ordinary, transfer, is_out_of_hold(index));
                 transfers.iter().enumerate().try_for_each(allow)?;
-                match ask {
-                    // The amount reveals the balance of the payee. Only the home can compare it with the limit.
-                    CallBody::PayBalancing { price: Price::FillTo, .. } => {
-                        transfers.iter().try_for_each(|Transfer(_, _, to, _)| {
-                            unless(self.may_read_in(ordinary, *to), Denial::Read(*to))
-                        })
-                    }
-                    CallBody::PayBalancing { price: Price::All, .. } => Ok(()),
-                    _ => self.allow_amounts(ordinary, transfers),
-                }
+                self.allow_amounts(ordinary, transfers)
             }
+            Right::Legs(legs) => legs.iter().try_for_each(|leg| self.allow_leg(ordinary, leg)),
             // The answer reveals what the account can spend.
             Right::Cancel(account) => unless(any_covers(&self.debit, account, ordinary), Denial::Cancel(account)),
             Right::Open(account) => unless(any_covers(&self.may_open(), account, ordinary), Denial::Open(account)),
@@ -189,6 +182,23 @@ impl Grants {
             Right::Settle => unless(self.settle, Denial::Settle),
             Right::Members => unless(self.members, Denial::Members),
             Right::Supply => unless(self.supply, Denial::Supply),
+        }
+    }
+
+    fn allow_leg(&self, ordinary: &OrdinaryAccounts, leg: &CallLeg) -> Result<(), Denial> {
+        let CallLeg { transfers, details, price, .. } = leg;
+        transfers
+            .iter()
+            .try_for_each(|transfer| self.allow_transfer(ordinary, transfer, details.from_hold.is_some()))?;
+        // Only the home can compare an amount that it chooses with the limit.
+        match price {
+            Price::Fixed => self.allow_amounts(ordinary, transfers),
+            // The amount reveals the balance of the payee.
+            Price::FillTo => {
+                let mut payees = transfers.iter().map(|Transfer(_, _, to, _)| *to);
+                payees.find(|to| !self.may_read_in(ordinary, *to)).map_or(Ok(()), |to| Err(Denial::Read(to)))
+            }
+            Price::All => Ok(()),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Lines whose amounts the home chooses: those with a list of payers, and all lines with `--up-to`, `--fill-to` or `--all`.
+//! The options of lines: lists of payers, and the flags that apply to each line.
 
 use clap::Args;
 
@@ -7,23 +7,29 @@ use crate::cli::commands::long_reference::fit_reference;
 use crate::cli::commands::sending::{TypedAmount, parse_amount};
 use crate::cli::files::table::TableOptions;
 use crate::cli::files::triplets::{Line, Triplet};
-use crate::client::{BalancingPayment, Choice, Payment};
+use crate::client::{CheckedLeg, OneLeg, Payment};
 use crate::ledger::{Details, Manner, Price};
-use crate::types::{AccountId, Amount, Unit};
+use crate::types::{AccountId, Amount, NodeId, Unit};
 
 /// The flags that apply to each line.
 #[derive(Args, Clone, Debug, Default)]
 pub(super) struct LineFlags {
     /// Pay as much of each amount as its payers have.
-    #[arg(long, conflicts_with_all = ["together", "history"])]
+    #[arg(long, conflicts_with = "history")]
     up_to: bool,
     /// Pay what each payee lacks of this total. Lines have no amounts then. Without TOTAL, the amounts are the totals.
-    #[arg(long, value_name = "TOTAL", value_parser = parse_amount, conflicts_with_all = ["together", "history"])]
+    #[arg(long, value_name = "TOTAL", value_parser = parse_amount, conflicts_with = "history")]
     #[expect(clippy::option_option, reason = "clap's form of a flag with an optional value")]
     fill_to: Option<Option<TypedAmount>>,
     /// Pay all that each payer can spend. Lines have no amounts.
-    #[arg(long, conflicts_with_all = ["together", "history", "up_to", "fill_to"])]
+    #[arg(long, conflicts_with_all = ["history", "up_to", "fill_to"])]
     all: bool,
+    /// The site that pays each line without a site of its own, as for paxbank transfer [default: the payer's home].
+    #[arg(long, value_name = "NODE", conflicts_with = "history")]
+    at: Option<NodeId>,
+    /// That site decides each line, whatever the reference, and does not wait for a line that is down.
+    #[arg(long, conflicts_with = "history")]
+    alone: bool,
     /// Give each line without a reference this text, a blank, and the payee as its reference; beyond 64 bytes, a hash
     /// replaces its end. The file then pays once, however often it is run with this text.
     #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -31,7 +37,7 @@ pub(super) struct LineFlags {
 }
 
 impl LineFlags {
-    /// Returns the options with which the file is read. Lists of accounts are allowed if lines are sent one by one.
+    /// Returns the options with which the file is read.
     pub(super) fn table_options(&self, options: TableOptions, allows_lists: bool) -> TableOptions {
         TableOptions { allows_lists, lacks_amounts: self.all || matches!(self.fill_to, Some(Some(_))), ..options }
     }
@@ -55,7 +61,7 @@ impl LineFlags {
     }
 
     fn manner(&self) -> Manner {
-        Manner { pays_part: self.up_to, ..Manner::default() }
+        Manner { pays_part: self.up_to, is_alone: self.alone }
     }
 
     /// Adds the amount and the reference of the flags to a line. Returns its further payers, or why it cannot be paid.
@@ -78,13 +84,26 @@ impl LineFlags {
         {
             *note = Some(total_note(Unit::of(*from), *amount).into());
         }
-        if line.lists.is_none() && self.has_exact_amounts() {
+        if line.lists.is_none() && self.at.is_none() && self.are_ordinary() {
             return Ok(Vec::new());
         }
-        let lists = line.lists.take().map_or_else(|| Choice::between((*from).into(), (*to).into()), |lists| *lists);
-        let payment = Payment::new(0.into(), *from, *to, *amount).with(line.details.clone().unwrap_or_default());
-        let order = Choice { price: self.price(), manner: self.manner(), ..lists }.apply(payment);
-        order.map(|order| order.others).map_err(|error| error.to_string())
+        let [payers, payees] = line.lists.take().map_or_else(|| [(*from).into(), (*to).into()], |lists| *lists);
+        let site = self.at.filter(|_| !from.is_share()).or(self.alone.then(|| from.home()));
+        let details = line.details.clone().unwrap_or_default();
+        let leg = OneLeg {
+            site,
+            price: self.price(),
+            manner: self.manner(),
+            details,
+            ..OneLeg::new(payers, payees, *amount)
+        };
+        let leg = leg.check(|_| 0.into()).map_err(|error| error.to_string())?;
+        *from = leg.payment.from;
+        Ok(leg.others)
+    }
+
+    fn are_ordinary(&self) -> bool {
+        self.price().is_fixed() && self.manner() == Manner::default()
     }
 
     /// Returns the payment of a checked line, without its id. `None` for an ordinary line.
@@ -93,10 +112,10 @@ impl LineFlags {
         Triplet { from, to, amount }: Triplet,
         details: &Details,
         others: Vec<AccountId>,
-    ) -> Option<Box<BalancingPayment>> {
-        let is_balancing = !others.is_empty() || !self.has_exact_amounts();
+    ) -> Option<Box<CheckedLeg>> {
+        let is_balancing = !others.is_empty() || !self.are_ordinary();
         let payment = || Payment::new(0.into(), from, to, amount).with(details.clone());
         is_balancing
-            .then(|| BalancingPayment { payment: payment(), others, price: self.price(), manner: self.manner() }.into())
+            .then(|| CheckedLeg { others, price: self.price(), manner: self.manner(), ..payment().into() }.into())
     }
 }

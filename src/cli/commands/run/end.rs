@@ -2,11 +2,12 @@
 
 use serde_json::Value;
 
+use super::lines::TransferLine;
 use crate::cli::commands::transfer::sentence;
 use crate::cli::files::triplets::Triplet;
 use crate::client::json::{self, OutcomeCode, ReasonJson};
 use crate::client::render::{request_text_of, transfer_text};
-use crate::client::{BalancingPayment, ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
+use crate::client::{CheckedLeg, ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
 use crate::ledger::{Approval, Cause, Grounds};
 use crate::types::{AccountId, NodeId, Unit};
 use crate::wire::client::FailureCode;
@@ -21,7 +22,7 @@ pub(super) enum End {
     /// the id of that payment, and its refunds.
     PaidBefore(Box<Receipt>),
     Refused(Grounds),
-    /// The decision about a line whose amounts the home has chosen.
+    /// The decision about a line whose amounts or whose site the bank has chosen.
     Chosen(Box<Receipt>),
     /// The home may have received the line, and may approve or refuse it now or later.
     Unknown(UndecidedReason),
@@ -96,10 +97,17 @@ impl End {
         Self::NotSent(UndecidedReason { code: "clock", why, is_home_down: false })
     }
 
-    /// Converts the answer of the client library about a balancing payment.
-    pub(super) fn of_balancing(result: Result<Receipt, ClientError>) -> Self {
+    /// Converts the answer of the client library about a line.
+    pub(super) fn of_line(line: &TransferLine, result: Result<Receipt, ClientError>) -> Self {
+        let is_chosen = |receipt: &Receipt| {
+            let is_paid_elsewhere =
+                receipt.cause.is_none() && receipt.payer.is_some_and(|one| one != line.triplet.from);
+            line.balancing.is_some() || is_paid_elsewhere
+        };
         match result {
-            Ok(receipt) if !matches!(receipt.outcome, Outcome::Unknown(_)) => Self::Chosen(receipt.into()),
+            Ok(receipt) if !matches!(receipt.outcome, Outcome::Unknown(_)) && is_chosen(&receipt) => {
+                Self::Chosen(receipt.into())
+            }
             result => Self::of(result),
         }
     }
@@ -145,6 +153,10 @@ impl End {
         }
     }
 
+    pub(super) fn is_refused(&self) -> bool {
+        matches!(self, Self::Refused(_)) || matches!(self, Self::Chosen(receipt) if !receipt.is_approved())
+    }
+
     pub(super) fn is_decided(&self) -> bool {
         match self {
             Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) | Self::Chosen(_) => true,
@@ -154,7 +166,7 @@ impl End {
     }
 
     /// Formats the result for people.
-    pub(super) fn text(&self, transfer: Transfer, order: Option<&BalancingPayment>) -> String {
+    pub(super) fn text(&self, transfer: Transfer, order: Option<&CheckedLeg>) -> String {
         let Transfer(id, from, to, amount) = transfer;
         let text = match self {
             Self::UnderWay => format!("unknown: {}; id {id}", Why::Interrupted),
@@ -169,7 +181,7 @@ impl End {
     }
 
     /// Formats the result for programs.
-    pub(super) fn json(&self, transfer: Transfer, order: Option<&BalancingPayment>) -> Value {
+    pub(super) fn json(&self, transfer: Transfer, order: Option<&CheckedLeg>) -> Value {
         let outcome = self.outcome(transfer, order);
         let mut json = json::value(&outcome);
         // Scripts write lines into new files, which count in the unit.
@@ -180,7 +192,7 @@ impl End {
         json
     }
 
-    fn outcome(&self, Transfer(id, from, to, amount): Transfer, order: Option<&BalancingPayment>) -> json::OutcomeJson {
+    fn outcome(&self, Transfer(id, from, to, amount): Transfer, order: Option<&CheckedLeg>) -> json::OutcomeJson {
         let open =
             |kind, code, why: String| json::OutcomeJson::without_entry(id, kind, ReasonJson::new(code, Some(why)));
         let of = |receipt: &Receipt| json::OutcomeJson::of(id, receipt, from);
@@ -198,13 +210,18 @@ impl End {
             }
         };
         let amount = outcome.amount.unwrap_or(amount);
-        order.into_iter().fold(outcome.moving(from, to, amount), json::OutcomeJson::of_balancing)
+        let from = if let Self::Chosen(receipt) = self { receipt.payer.unwrap_or(from) } else { from };
+        order.into_iter().fold(outcome.moving(from, to, amount), json::OutcomeJson::of_leg)
     }
 }
 
 /// Formats the request of a line for people.
-pub(super) fn request_text(Triplet { from, to, amount }: Triplet, order: Option<&BalancingPayment>) -> String {
+pub(super) fn request_text(Triplet { from, to, amount }: Triplet, order: Option<&CheckedLeg>) -> String {
     order.map_or_else(|| transfer_text(from, to, amount), |order| request_text_of(order, &order.action()))
+}
+
+pub(super) fn has_expired(reply: &Result<Receipt, ClientError>) -> bool {
+    matches!(reply, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
 }
 
 /// Returns true if the home answers, but needs a settlement to decide.

@@ -17,12 +17,12 @@ use super::rounded::DoubtfulPayment;
 use crate::cli::files::table::{ColumnUses, RoundNumber, TableOptions};
 use crate::cli::files::triplets::{Reader, Triplet, TripletError, TripletFault};
 use crate::cli::{Failure, remark};
-use crate::client::{BalancingPayment, Client, Transfer};
+use crate::client::{CheckedLeg, Client, Payment, Transfer};
 use crate::ledger::block::NODES_EVER_MAX;
 use crate::ledger::level::program_for;
 use crate::ledger::{Details, DetailsError, LEVEL_WITH_EXTRAS};
 use crate::types::text::printable;
-use crate::types::{AccountId, NodeId, nodes_text};
+use crate::types::{AccountId, NodeId, TransferId, nodes_text};
 use crate::wire::client::Referred;
 
 /// Maximum size of the lines that are kept in memory, in bytes. Small files never reach a disk.
@@ -66,10 +66,17 @@ pub(super) struct TransferLine {
     pub(super) details: Details,
     pub(super) key: LineKey,
     /// The payment without its id, if the home chooses the amounts. `triplet` has its first accounts.
-    pub(super) balancing: Option<Box<BalancingPayment>>,
+    pub(super) balancing: Option<Box<CheckedLeg>>,
 }
 
 impl TransferLine {
+    /// Returns the leg of the line under this id.
+    pub(super) fn leg(&self, id: TransferId) -> CheckedLeg {
+        let Triplet { from, to, amount } = self.triplet;
+        let ordinary = || Payment::new(id, from, to, amount).with(self.details.clone()).into();
+        self.balancing.as_ref().map_or_else(ordinary, |leg| leg.with_id(id))
+    }
+
     /// Returns the transfer for each account of the line's list, or the line's only one.
     pub(super) fn triplets(&self) -> impl Iterator<Item = Triplet> {
         let others = self.balancing.iter().flat_map(|order| order.transfers().skip(1));

@@ -65,6 +65,7 @@ const EXAMPLES: &str = "Examples:
   paxbank run invoices.csv --dry-run            shows how the file is read, and sends nothing
   paxbank run order.csv --together              an order that two cards pay: both, or none
   paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
+  paxbank run sales.csv --at B --alone          B decides each line, at once if it is cut off
   paxbank run promotions.csv --all              empties each payer; the columns are from and to
   paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
 
@@ -144,7 +145,7 @@ impl RunFile {
         if has_lost_approvals {
             return self.replay(&client, (input, &shown), output).await;
         }
-        let options = self.flags.table_options(self.table, !self.together && self.history.is_none());
+        let options = self.flags.table_options(self.table, self.history.is_none());
         let mut checked = Checked::read(input, &shown, options, self.flags.clone())?;
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
@@ -184,11 +185,12 @@ impl RunFile {
         let mut results = Results::new(run, output, progress(total, "transfers"), book, kept);
         let forgotten = ForgottenPayments::new(&client, ids, within, before);
         if let Some(lines) = together {
-            let are_paid = together::send(&client, &lines, &forgotten, within, &mut results).await?;
+            let are_paid =
+                together::send(&client, &lines, &forgotten, (within, self.run_id.is_none()), &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
             return Ok(Finished { status: finished.status.max((!are_paid).into()), ..finished });
         }
-        let homes = Homes { client, within, forgotten };
+        let homes = Homes { client, within, forgotten, is_new_run: self.run_id.is_none() };
         if let Err(error) = Sender::new(&homes, ids, lines, self.window.get()).send(signals, &mut results).await {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }

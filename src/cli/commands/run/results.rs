@@ -11,7 +11,7 @@ use super::end::{End, HeldBackReason};
 use super::kept_id::KeptId;
 use super::sender::ResultSink;
 use crate::cli::{Finished, Output, Printed, Report, conclude, print};
-use crate::client::{BalancingPayment, Transfer};
+use crate::client::{CheckedLeg, Transfer};
 use crate::ledger::Cause;
 use crate::types::TransferId;
 
@@ -123,7 +123,7 @@ impl Results {
 }
 
 impl ResultSink for Results {
-    fn record(&mut self, (transfer, order): (Transfer, Option<&BalancingPayment>), end: &End, times: (u64, u64)) {
+    fn record(&mut self, (transfer, order): (Transfer, Option<&CheckedLeg>), end: &End, times: (u64, u64)) {
         if let Some(history) = &mut self.history {
             history.write(transfer, end, times);
         }

@@ -17,7 +17,7 @@ use super::slice::{Homes, Slice};
 use super::unsent::Unsent;
 use crate::cli::files::triplets::Triplet;
 use crate::cli::signals::Signals;
-use crate::client::{BalancingPayment, Transfer};
+use crate::client::{CheckedLeg, Transfer};
 use crate::types::NodeId;
 
 /// Maximum number of lines in progress, even if the user asks for more: more make no home faster.
@@ -27,7 +27,7 @@ const SLICE_MAX: usize = 1_024;
 
 /// Receives the result of each line, in the order of the file, with the times of call and return in nanoseconds.
 pub(super) trait ResultSink {
-    fn record(&mut self, line: (Transfer, Option<&BalancingPayment>), end: &End, times: (u64, u64));
+    fn record(&mut self, line: (Transfer, Option<&CheckedLeg>), end: &End, times: (u64, u64));
 }
 
 pub(super) struct Sender<'a> {

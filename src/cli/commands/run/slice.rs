@@ -6,18 +6,13 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::{StreamExt as _, stream};
-
-use super::end::{End, HeldBackReason};
+use super::end::{End, HeldBackReason, has_expired};
 use super::forgotten::{ForgottenPayments, Next};
 use super::lines::TransferLine;
 use crate::cli::files::triplets::Triplet;
-use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Transfer, Unknown, Why};
+use crate::client::{Client, ClientError, Delivery, Receipt, Transfer};
 use crate::ledger::{Cause, Wait};
 use crate::types::{NodeId, TransferId};
-
-/// Maximum number of balancing lines of a slice that are in progress. Those that wait share their settlements.
-const BALANCING_MAX: usize = 64;
 
 /// Consecutive lines of a file, and their current results.
 pub(super) struct Slice {
@@ -33,6 +28,8 @@ pub(super) struct Homes {
     pub(super) client: Client,
     pub(super) within: Duration,
     pub(super) forgotten: ForgottenPayments,
+    /// True if no earlier process has sent ids of this run.
+    pub(super) is_new_run: bool,
 }
 
 impl Slice {
@@ -60,11 +57,6 @@ impl Slice {
     pub(super) fn transfer(&self, index: usize) -> Transfer {
         transfer(&self.lines[index], self.ends.borrow()[index].0)
     }
-
-    fn payment(&self, index: usize) -> Payment {
-        let Transfer(id, from, to, amount) = self.transfer(index);
-        Payment::new(id, from, to, amount).with(self.lines[index].details.clone())
-    }
 }
 
 fn transfer(line: &TransferLine, id: TransferId) -> Transfer {
@@ -80,22 +72,21 @@ impl Homes {
         self.find_ids(slice, &mut open);
         // `sent` has the lines that their homes may have received in an earlier call with the same id.
         let (mut sent, mut conflicts, mut repeated) = (BTreeSet::new(), Vec::new(), Vec::new());
+        let mut has_new_ids = self.is_new_run;
         while !open.is_empty() {
             open.iter().for_each(|index| slice.end(*index, End::UnderWay));
-            let replies = self.send(slice, &open).await;
+            let replies = self.send(slice, &open, std::mem::take(&mut has_new_ids)).await;
             // `expired` and `late` are lines that need a new id, or are undecided. `deciding` are the homes that made
             // progress in this round.
             let (mut expired, mut late, mut deciding) = (Vec::new(), Vec::new(), BTreeSet::new());
             for (index, result) in open.drain(..).zip(replies) {
-                let outcome = result.as_ref().map(|receipt| &receipt.outcome);
-                if let Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) = outcome {
+                if has_expired(&result) {
                     deciding.insert(slice.home(index));
                     sent.remove(&index);
                     expired.push(index);
                     continue;
                 }
-                let is_balancing = slice.lines[index].balancing.is_some();
-                let mut end = if is_balancing { End::of_balancing(result) } else { End::of(result) };
+                let mut end = End::of_line(&slice.lines[index], result);
                 if sent.contains(&index) {
                     end = end.after_another_call();
                 }
@@ -131,20 +122,17 @@ impl Homes {
         self.check_totals(slice, repeated).await;
     }
 
-    /// Sends these lines once: the ordinary ones together, and each balancing one in a call of its own.
-    async fn send(&self, slice: &Slice, open: &[usize]) -> Vec<Result<Receipt, ClientError>> {
-        let is_ordinary = |index: usize| slice.lines[index].balancing.is_none();
-        let payments: Vec<_> =
-            open.iter().filter(|index| is_ordinary(**index)).map(|index| slice.payment(*index)).collect();
-        let mut ordinary = self.client.pay_without_deadline(&payments, Wait::Local, self.within).await.into_iter();
-        let orders = open.iter().filter_map(|index| {
-            let line = &slice.lines[*index];
-            let order = line.balancing.as_ref()?.with_id(slice.transfer(*index).0);
-            let is_made = matches!(self.forgotten.next(line), Ok(Next::Paid(..)));
-            Some(async move { self.client.pay_balancing_without_deadline(&order, is_made, self.within).await })
-        });
-        let mut balancing = stream::iter(orders).buffered(BALANCING_MAX).collect::<Vec<_>>().await.into_iter();
-        open.iter().filter_map(|index| if is_ordinary(*index) { ordinary.next() } else { balancing.next() }).collect()
+    /// Sends these lines once, as a batch.
+    async fn send(&self, slice: &Slice, open: &[usize], has_new_ids: bool) -> Vec<Result<Receipt, ClientError>> {
+        let legs: Vec<_> = open.iter().map(|index| slice.lines[*index].leg(slice.transfer(*index).0)).collect();
+        let delivery = Delivery::new(Wait::Local, self.within).without_deadline(has_new_ids);
+        let mut results = self.client.send_legs(&legs, delivery).await;
+        for ((index, leg), result) in open.iter().zip(&legs).zip(&mut results) {
+            if has_expired(result) && matches!(self.forgotten.next(&slice.lines[*index]), Ok(Next::Paid(..))) {
+                *result = self.client.find_made(leg, self.within).await;
+            }
+        }
+        results
     }
 
     /// Finds the next ids of lines whose ids have expired. Only lines that must be sent again stay in `expired`.

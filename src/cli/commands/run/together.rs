@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use super::end::End;
+use super::end::{End, has_expired};
 use super::forgotten::{ForgottenPayments, Next};
 use super::lines::{TransferLine, TransferLines};
 use super::results::Results;
 use super::sender::ResultSink as _;
 use crate::cli::Failure;
 use crate::cli::files::triplets::Triplet;
-use crate::client::{Client, ClientError, Outcome, Payment, Receipt, Transfer, Unknown, Why};
+use crate::client::{Client, ClientError, Delivery, OrderError, Transfer};
 use crate::ledger::Wait;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::types::TransferId;
@@ -28,12 +28,13 @@ pub(super) async fn all(
             format!("--together: a file has up to {TOGETHER_MAX} lines that are paid together; nothing was sent");
         return Err(Failure::usage(message));
     }
-    let payers: Vec<_> = lines.iter().map(|line| line.triplet.from).collect();
-    if let Some([first, other]) = client.find_two_homes(&payers, within).await {
-        let message =
-            format!("--together: all payers have one home, and {first} and {other} have not; nothing was sent");
-        return Err(Failure::usage(message));
-    }
+    let legs: Vec<_> = lines.iter().map(|line| line.leg(0.into())).collect();
+    client.check_group(&legs, within).await.map_err(|error| match error {
+        OrderError::Homes(first, other) => Failure::usage(format!(
+            "--together: all payers have one home, and {first} and {other} have not; nothing was sent"
+        )),
+        error => Failure::usage(format!("--together: {error}; nothing was sent")),
+    })?;
     Ok(lines)
 }
 
@@ -45,24 +46,22 @@ pub(super) async fn send(
     client: &Client,
     lines: &[TransferLine],
     forgotten: &ForgottenPayments,
-    within: Duration,
+    (within, mut has_new_ids): (Duration, bool),
     results: &mut Results,
 ) -> Result<bool, Failure> {
     let mut ids: Vec<TransferId> = lines.iter().map(|line| forgotten.first_id(line)).collect();
     let (ids, ends) = loop {
-        let payment = |(line, id): (&TransferLine, &TransferId)| {
-            let Triplet { from, to, amount } = line.triplet;
-            Payment::new(*id, from, to, amount).with(line.details.clone())
-        };
-        let payments: Vec<_> = lines.iter().zip(&ids).map(payment).collect();
-        let replies = client.pay_together(&payments, Wait::Local, within).await?;
+        let legs: Vec<_> = lines.iter().zip(&ids).map(|(line, id)| line.leg(*id)).collect();
+        let mut delivery = Delivery::new(Wait::Local, within).together(true);
+        delivery.has_new_ids = std::mem::take(&mut has_new_ids);
+        let replies = client.send_legs(&legs, delivery).await;
         if !replies.iter().any(has_expired) {
             if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
                 check_references(client, lines, within).await?;
             }
-            break (ids, replies.into_iter().map(End::of).collect::<Vec<_>>());
+            break (ids, lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect::<Vec<_>>());
         }
-        let learned = forgotten.learn(payments.iter().map(|payment| (payment.from, payment.id))).await;
+        let learned = forgotten.learn(legs.iter().map(|leg| (leg.payment.from, leg.id()))).await;
         let next = match learned {
             Ok(ahead) if !ahead.is_empty() => {
                 break (ids, lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
@@ -80,9 +79,11 @@ pub(super) async fn send(
             break (ids, ends);
         }
     };
-    let are_refused = ends.iter().any(|end| matches!(end, End::Refused(_)));
-    for ((TransferLine { triplet: Triplet { from, to, amount }, .. }, id), end) in lines.iter().zip(ids).zip(&ends) {
-        results.record((Transfer(id, *from, *to, *amount), None), end, (0, 0));
+    let are_refused = ends.iter().any(End::is_refused);
+    for ((TransferLine { triplet: Triplet { from, to, amount }, balancing, .. }, id), end) in
+        lines.iter().zip(ids).zip(&ends)
+    {
+        results.record((Transfer(id, *from, *to, *amount), balancing.as_deref()), end, (0, 0));
     }
     Ok(!are_refused)
 }
@@ -116,8 +117,4 @@ async fn check_references(client: &Client, lines: &[TransferLine], within: Durat
         }
     }
     Ok(())
-}
-
-fn has_expired(reply: &Result<Receipt, ClientError>) -> bool {
-    matches!(reply, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
 }

@@ -6,12 +6,11 @@ use crate::cli::files::table::{
     Amounts, ColumnUses, Header, Identifiers, Layout, Separator, TableOptions, cells, is_empty, note_without_mark,
     without_margins, without_mark,
 };
-use crate::client::Choice;
 use crate::ledger::{Details, DetailsError};
 use crate::types::{AccountList, Amount, ListError, Unit};
 
 /// A transfer, its details, and its lists of accounts if it has any.
-type Row = (Triplet, Result<Details, DetailsError>, Option<Box<Choice>>);
+type Row = (Triplet, Result<Details, DetailsError>, Option<Box<[AccountList; 2]>>);
 
 /// The facts about a file that its earlier rows have shown.
 #[derive(Debug)]
@@ -121,7 +120,7 @@ impl Table {
         line: u64,
         [from, to, amount]: [&str; 3],
         currency: &str,
-    ) -> Result<(Triplet, Option<Box<Choice>>), TripletFault> {
+    ) -> Result<(Triplet, Option<Box<[AccountList; 2]>>), TripletFault> {
         let has_lists = self.options.allows_lists && (from.contains(',') || to.contains(','));
         let names =
             [from, to].map(|list| if has_lists { list.split(',').next().unwrap_or_default().trim() } else { list });
@@ -134,7 +133,7 @@ impl Table {
             let list: Result<AccountList, _> = text.trim_start_matches('\'').parse();
             list.map_err(|error: ListError| TripletFault::Form(error.to_string()))
         };
-        Ok((triplet, if has_lists { Some(Choice::between(list(from)?, list(to)?).into()) } else { None }))
+        Ok((triplet, if has_lists { Some([list(from)?, list(to)?].into()) } else { None }))
     }
 
     fn read_below_header(&mut self, line: u64, row: &str) -> Result<Option<Row>, TripletFault> {
@@ -169,13 +168,14 @@ impl Table {
         let details = Details::new(without_mark(reference), note_without_mark(note), refund_of);
         match (site, &details) {
             ("", _) | (_, Err(_)) => Ok(Some((triplet, details, lists))),
-            (_, Ok(Details { reference: Some(_), .. })) => Err(form(
-                "in a file, the account's home pays a reference; leave out the reference, or the site".to_owned(),
-            )),
             (site, Ok(parsed)) => {
                 let site = site.parse()?;
-                let from = parsed.payer_at(triplet.from, triplet.to, site).map_err(|error| form(error.to_string()))?;
-                lists.iter_mut().for_each(|lists| lists.at = Some(site));
+                let part = |payer| parsed.payer_at(payer, triplet.to, site).map_err(|error| form(error.to_string()));
+                if let Some([payers, _]) = lists.as_deref_mut() {
+                    let parts: Vec<_> = payers.iter().map(part).collect::<Result<_, _>>()?;
+                    *payers = AccountList::new(parts).map_err(|error| form(error.to_string()))?;
+                }
+                let from = part(triplet.from)?;
                 Ok(Some((Triplet { from, ..triplet }, details, lists)))
             }
         }

@@ -1,9 +1,9 @@
-//! Turns a payment as a person asks for it, with an account and perhaps a site, into one that can be sent.
+//! The description of a payment that [`Order`](crate::client::Order) has replaced.
 
 use std::time::Duration;
 
-use super::{Client, ClientError, Payment};
-use crate::ledger::{Details, SiteError};
+use crate::client::{Client, ClientError, OneLeg, Payment};
+use crate::ledger::{Details, Manner, SiteError};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 
 /// A payment or a hold whose paying part is not chosen yet. [`Client::prepare`] makes a [`Payment`] of it.
@@ -63,6 +63,7 @@ impl Client {
     ///
     /// # Errors
     /// [`DraftError`].
+    #[doc(hidden)]
     pub async fn prepare(&self, draft: Draft, within: Duration) -> Result<Payment, DraftError> {
         let Draft { id, from, to, mut site, amount, details, is_in_batch, is_alone } = draft;
         let needs_one_site = site.is_none() && (is_in_batch || details.reference.is_some());
@@ -70,13 +71,9 @@ impl Client {
             // Boxed, because a batch holds thousands of these futures, and few need this one.
             site = Box::pin(self.site_of_hold((hold, id), (from, to), within)).await?;
         }
-        let is_refund_alone = is_alone && details.refund_of.is_some() && from.purse() != to.purse();
-        let payer = match site {
-            None => from,
-            // Each part refunds only what it was paid itself, so no two sites refund the same money (A1).
-            Some(site) if is_refund_alone => from.at(site).map_err(SiteError::from)?,
-            Some(site) => details.payer_at(from, to, site)?,
-        };
+        let manner = Manner { is_alone, ..Manner::default() };
+        let leg = OneLeg { site, manner, details: details.clone(), ..OneLeg::new(from.into(), to.into(), amount) };
+        let payer = leg.part_of(from, to)?;
         Ok(Payment::new(id.unwrap_or_else(|| self.new_id_for(payer)), payer, to, amount).with(details))
     }
 }

@@ -3,7 +3,7 @@ use super::super::sites::{Sites, account, outcomes, payment};
 use super::super::tests::{answer, ticket};
 use super::*;
 use crate::ledger::effect::Effect;
-use crate::ledger::{Deadline, Reason};
+use crate::ledger::{Answer, Deadline};
 
 const END_MS: u64 = 1_000_000;
 
@@ -12,11 +12,10 @@ fn hold(sites: &mut Sites) {
     assert_eq!(sites.pay("A", &payment(1, "card@A", 20, Details::default().held_until(END_MS))), "approved");
 }
 
-/// Releases the hold 1 and makes a new one, as a group, after a collection that reached all homes.
+/// Releases the hold 1 and makes a new one, as a group.
 fn replace(home: &mut Home, id: u128, amount: u64) -> Vec<Effect<HomeAction>> {
     let release = payment(id + 100, "card@A", 0, Details { together: 2, ..Details::default().out_of(1.into()) });
-    let mut group = [release, payment(id, "card@A", amount, Details::default().held_until(2 * END_MS))];
-    group.iter_mut().for_each(|one| one.past.not_heard = Some(BTreeSet::new()));
+    let group = [release, payment(id, "card@A", amount, Details::default().held_until(2 * END_MS))];
     home.submit_described((0..).map(ticket).zip(&group))
 }
 
@@ -44,7 +43,8 @@ fn l10_a_new_hold_uses_the_money_of_the_old_one_and_is_made_once() {
 fn l10_the_old_hold_stays_if_the_money_is_not_enough_and_the_refusal_counts_it() {
     Sites::run(&[("card@A", 30), ("card..A@B", 5)], |sites| {
         hold(sites);
-        assert_eq!(outcomes(&replace(sites.at("A"), 2, 36)), ["together", "insufficient_funds"]);
+        assert_eq!(outcomes(&replace(sites.at("A"), 2, 36)), [""; 0]);
+        assert_eq!(outcomes(&sites.at("A").collection_done(1, Some(&[].into()))), ["together", "insufficient_funds"]);
         let again = payment(2, "card@A", 36, Details::default().held_until(2 * END_MS));
         let refusal = answer(&sites.running("A").submit_described([(ticket(0), &again)]));
         let Some(Answer::Refused(Reason::InsufficientFunds { spendable, .. })) = refusal else { panic!("{refusal:?}") };

@@ -1,0 +1,186 @@
+//! Prepares an order for the Ledger. The home must be allowed the format level for it, and the index reports earlier
+//! payments with the same reference, and earlier refunds. Some orders also wait for a settlement.
+
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+
+use super::orders::bad_call;
+use super::questions::await_reply;
+use super::{Service, stopped};
+use crate::actors::index::{ReadPast, Statements};
+use crate::ledger::{
+    AccountState, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_EXTRAS,
+    LEVEL_WITH_UNIT, Leg, Order, Past,
+};
+use crate::store::index::{PastQuery, Question};
+use crate::types::Height;
+use crate::wire::client::{Failure, ORDERS, STANDS_IN};
+use crate::wire::wall_clock_ms;
+
+/// Time limit for an answer of the index.
+const INDEX_WITHIN: Duration = Duration::from_secs(10);
+
+/// Time limit for a settlement that an order without a deadline waits for.
+pub(super) const SETTLED_WITHIN: Duration = Duration::from_secs(5);
+
+/// The names that need format level 5, for the message of a bank that lacks it.
+const EXTENDED_NAMES: &str = "names with a colon or of more than 32 bytes (at other sites, with their node, 30)";
+
+const SEVERAL_PAYERS: &str = "payments with several payers";
+
+/// An order after its look-ups.
+pub(super) enum Prepared {
+    Ready(Order),
+    AwaitsSettlement(Order, AwaitedSettlement),
+}
+
+/// A settlement that must end before the Ledger gets an order.
+#[derive(Clone, Copy)]
+pub(super) struct AwaitedSettlement {
+    pub(super) within: Duration,
+    /// The time from which the Ledger decides the order although the settlement has failed.
+    pub(super) optional_from: Deadline,
+}
+
+impl Service {
+    /// Returns false if every format level has room for an order, and the index has nothing about it.
+    pub(super) fn needs_preparation(&self, order: &Order) -> bool {
+        let is_plain = match order {
+            Order::Legs { legs, together } => !together && legs.iter().all(|leg| leg.level() == LEVEL_FIRST),
+            order => !matches!(order, Order::Set { .. }),
+        };
+        !is_plain || !self.has_room_for_names(order)
+    }
+
+    /// Raises the format level of the chain if the order needs that, and gets what the Ledger must know to decide it.
+    pub(super) async fn prepare(
+        &self,
+        index: &Statements,
+        mut order: Order,
+        version: u32,
+    ) -> Result<Prepared, Failure> {
+        order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
+        if !self.has_room_for_names(&order) {
+            self.allow_level(LEVEL_FIFTH, EXTENDED_NAMES).await?;
+        }
+        let settlement = match &mut order {
+            Order::Legs { legs, together } => {
+                self.allow_levels_for(legs, *together, version).await?;
+                self.look_up(index, legs).await?;
+                self.settlement_for_refunds(legs).await?
+            }
+            Order::Set { state, .. } => {
+                self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
+                // Payments from other homes must arrive before the account is closed.
+                let settlement = AwaitedSettlement { within: SETTLED_WITHIN, optional_from: Deadline::NEVER };
+                (*state == AccountState::Closed).then_some(settlement)
+            }
+            _ => None,
+        };
+        Ok(match settlement {
+            Some(settlement) => Prepared::AwaitsSettlement(order, settlement),
+            None => Prepared::Ready(order),
+        })
+    }
+
+    /// Waits for the settlement that an order needs, and looks up the payments that it has brought.
+    pub(super) async fn settle_for(
+        &self,
+        index: &Statements,
+        mut order: Order,
+        settlement: AwaitedSettlement,
+    ) -> Result<Order, Failure> {
+        match (self.collect(settlement.within).await, &mut order) {
+            (Ok(collected), Order::Legs { legs, .. }) => self.look_up_at(index, legs, Some(collected.height)).await?,
+            (Err(failure), _) if self.ports.steady.now() < settlement.optional_from => return Err(failure),
+            _ => {}
+        }
+        Ok(order)
+    }
+
+    /// Returns true if the names in an order need no higher format level (N2).
+    fn has_room_for_names(&self, order: &Order) -> bool {
+        // Clients cancel and reopen at all sites, also for accounts that use nothing new. The level stays for that.
+        let needs_no_block = order.is_withdrawal() && self.ports.rises_to >= LEVEL_FIFTH;
+        self.ports.ordinary.level() >= LEVEL_FIFTH || needs_no_block || !order.is_extended()
+    }
+
+    /// Raises the format level to what the entries of these legs need.
+    async fn allow_levels_for(&self, legs: &[Leg], together: bool, client_version: u32) -> Result<(), Failure> {
+        // Below that level, only the payers that pay have entries (L15).
+        if client_version >= ORDERS && legs.iter().any(|leg| leg.payers().nth(1).is_some()) {
+            self.allow_level_if_possible(LEVEL_FIFTH, SEVERAL_PAYERS).await?;
+        }
+        // Older clients have always been able to use references at other sites, which counted only there.
+        if client_version >= STANDS_IN && !together {
+            self.allow_standing_in(legs).await?;
+        }
+        let Some(leg) = legs.iter().max_by_key(|leg| leg.level()) else { return Ok(()) };
+        let level = if together { leg.level().max(LEVEL_WITH_UNIT) } else { leg.level() };
+        let what = match level {
+            LEVEL_FIRST | LEVEL_WITH_EXTRAS => "references, notes and refunds",
+            LEVEL_WITH_UNIT if leg.others.is_empty() => "holds, and payments that are made together",
+            LEVEL_WITH_UNIT => SEVERAL_PAYERS,
+            _ if leg.is_record => "references without a payment",
+            _ => "payments that fill an account, or empty one",
+        };
+        self.allow_level(level, what).await
+    }
+
+    /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
+    async fn allow_standing_in(&self, legs: &[Leg]) -> Result<(), Failure> {
+        let parts = legs.iter().flat_map(Leg::parts).filter(|_| self.ports.ordinary.level() < LEVEL_FOURTH);
+        for Described { request, .. } in parts.filter(|one| one.details.is_invoice() && one.request.from.is_share()) {
+            // Otherwise the payer is an ordinary account with the name of a share (S1).
+            if self.account(request.from.purse()).await?.settled.is_some() {
+                return self.allow_level(LEVEL_FOURTH, "references at other sites than the account's home").await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds what the index knows of earlier payments.
+    async fn look_up(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
+        let parts = || legs.iter().flat_map(Leg::parts);
+        let at_site = parts().find(|part| part.details.reference.is_some() && part.request.from.is_share());
+        let at_site = at_site.map(|part| part.request.from);
+        let durable = match at_site {
+            // The home of the account may have used the reference in the last block that the Ledger knows (S10).
+            Some(share) => Some(self.status().await?.height.max(self.account(share).await?.height)),
+            // The payment to refund may be in the last block.
+            None if parts().any(|part| part.details.refund_of.is_some()) => Some(self.status().await?.height),
+            None => None,
+        };
+        self.look_up_at(index, legs, durable).await
+    }
+
+    /// Fills in `past` for the requests that have a reference or are refunds. With `durable`, the answer of the index
+    /// includes the blocks up to that height.
+    async fn look_up_at(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
+        let needs_index = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
+        let asked: Vec<_> =
+            legs.iter_mut().flat_map(Leg::parts_mut).filter(|part| needs_index(&part.details)).collect();
+        if asked.is_empty() {
+            return Ok(());
+        }
+        let index = index
+            .as_ref()
+            .map_err(|why| bad_call(format!("references and refunds need the index of the payer's home: {why}")))?;
+        let query = |transfer: &&mut Described| {
+            let Described { request, details, .. } = &**transfer;
+            PastQuery { id: request.id, from: request.from, to: request.to, details: details.clone() }
+        };
+        let queries = asked.iter().map(query).collect();
+        let (reply_to, past) = oneshot::channel();
+        index.send(ReadPast { question: Question::Past(queries, reply_to), durable }).await.map_err(|_| stopped())?;
+        let past: Vec<Past> = await_reply(past, INDEX_WITHIN).await??;
+        for (transfer, past) in asked.into_iter().zip(past) {
+            // The payment to refund may be one of a frozen account that the payee has replaced (L18).
+            transfer.details.replaces =
+                past.paid.map(|paid| paid.by).filter(|by| *by != transfer.request.to).map(Box::new);
+            transfer.past = past;
+        }
+        Ok(())
+    }
+}

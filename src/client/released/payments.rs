@@ -1,0 +1,121 @@
+//! The calls that [`Client::send`] has replaced. Each builds the legs of an order, and has no rules of its own.
+
+use std::time::Duration;
+
+use super::BalancingPayment;
+use crate::client::leg::CheckedLeg;
+use crate::client::sending::Delivery;
+use crate::client::{Client, ClientError, NodeError, OrderError, Outcome, Payment, Receipt, Transfer};
+use crate::ledger::{Request, Wait};
+use crate::types::TransferId;
+
+#[doc(hidden)]
+impl Client {
+    /// Like [`Client::transfers`], for one transfer.
+    pub async fn transfer(&self, request: Request, deadline: Duration) -> Result<Outcome, ClientError> {
+        let Request { id, from, to, amount, wait } = request;
+        let mut outcomes = self.transfers(&[Transfer(id, from, to, amount)], wait, deadline).await;
+        outcomes.pop().unwrap_or_else(|| Ok(crate::client::payments::interrupted(id).outcome))
+    }
+
+    /// Makes transfers without details. Their homes may still decide them after the deadline.
+    pub async fn transfers(
+        &self,
+        transfers: &[Transfer],
+        wait: Wait,
+        deadline: Duration,
+    ) -> Vec<Result<Outcome, ClientError>> {
+        let receipts = self.orders(transfers, wait, (deadline, false)).await;
+        receipts.into_iter().map(|receipt| Ok(receipt?.outcome)).collect()
+    }
+
+    /// Sends one leg.
+    pub async fn pay(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.send_leg(&payment.clone().into(), Delivery::new(wait, deadline)).await
+    }
+
+    /// Sends a batch.
+    pub async fn pay_all(
+        &self,
+        payments: &[Payment],
+        wait: Wait,
+        deadline: Duration,
+    ) -> Vec<Result<Receipt, ClientError>> {
+        self.send_legs(&legs_of(payments), Delivery::new(wait, deadline)).await
+    }
+
+    /// Sends a group to the site that it names, also if it has a reference.
+    pub async fn pay_together(
+        &self,
+        payments: &[Payment],
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Vec<Result<Receipt, ClientError>>, ClientError> {
+        let legs = legs_of(payments);
+        if let Err(OrderError::Homes(_, other)) = self.check_group(&legs, deadline).await {
+            let why = "payments that are made together must come from accounts with the same home".to_owned();
+            return Err(ClientError::of(NodeError::Garbled { node: other.home(), why }.into()));
+        }
+        Ok(self.deliver(&legs, Delivery { together: true, ..Delivery::new(wait, deadline) }).await)
+    }
+
+    /// Sends one leg up to a price.
+    pub async fn pay_up_to(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.pay_balancing(&BalancingPayment::from(payment.clone()).up_to(), wait, deadline).await
+    }
+
+    /// Sends one leg that the site of its payer decides alone.
+    pub async fn pay_alone(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.pay_balancing(&BalancingPayment::from(payment.clone()).alone(), wait, deadline).await
+    }
+
+    /// Sends one leg up to a price, which the site of its payer decides alone.
+    pub async fn pay_up_to_alone(
+        &self,
+        payment: &Payment,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        self.pay_balancing(&BalancingPayment::from(payment.clone()).up_to().alone(), wait, deadline).await
+    }
+
+    /// Sends one leg with any options. A payment of 0 with a reference records that reference.
+    pub async fn pay_balancing(
+        &self,
+        BalancingPayment(leg): &BalancingPayment,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let leg = CheckedLeg { is_record: leg.for_call().has_form_of_record() && !leg.manner.is_alone, ..leg.clone() };
+        self.send_leg(&leg, Delivery::new(wait, deadline)).await
+    }
+
+    /// Sends the charge or the release of a hold.
+    pub async fn charge(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.pay(payment, wait, deadline).await
+    }
+
+    /// Sends a hold.
+    pub async fn hold(&self, hold: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.pay(hold, wait, deadline).await
+    }
+
+    /// Sends a hold that replaces the hold `old`. Without an end time, it gets the end time and the note of that one.
+    pub async fn hold_instead(
+        &self,
+        old: TransferId,
+        hold: &Payment,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let (mut leg, delivery) = (CheckedLeg::from(hold.clone()), Delivery::new(wait, deadline));
+        if hold.details.until_ms.is_none() {
+            leg.payment.details = self.details_instead_of(old, &leg, delivery.left()).await?;
+        }
+        self.send_leg(&CheckedLeg { instead_of: Some(old), ..leg }, delivery).await
+    }
+}
+
+fn legs_of(payments: &[Payment]) -> Vec<CheckedLeg> {
+    payments.iter().cloned().map(CheckedLeg::from).collect()
+}

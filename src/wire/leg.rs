@@ -1,0 +1,83 @@
+//! A leg in the call [`CallBody::Order`], and the earlier calls that have one leg.
+
+use serde::{Deserialize, Serialize};
+
+use super::client::{CallBody, Transfer};
+use crate::ledger::{Details, Price, Wait};
+use crate::types::Amount;
+
+/// One payment, hold, charge, release or refund in a call. It gets one outcome.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CallLeg {
+    /// A transfer out of each payer, in their order, with the whole amount. A refund has one to each payer.
+    pub transfers: Vec<Transfer>,
+    /// Reference, note, and the payment or the hold that the leg concerns.
+    #[serde(default, skip_serializing_if = "Details::is_empty")]
+    pub details: Details,
+    /// The meaning of the amount.
+    #[serde(default, skip_serializing_if = "Price::is_fixed")]
+    pub price: Price,
+    /// True if the payers pay as much of the price as they have.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub up_to: bool,
+    /// True if this site decides, also while it is cut off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub alone: bool,
+    /// True if the leg pays 0, and only records its reference.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub record: bool,
+}
+
+impl CallLeg {
+    /// Returns a leg with these transfers, and no option.
+    pub fn new(transfers: Vec<Transfer>) -> Self {
+        Self { transfers, ..Self::default() }
+    }
+
+    /// Returns true if the leg could be the record of a reference: one payer pays 0, and it has only texts.
+    pub(crate) fn has_form_of_record(&self) -> bool {
+        let is_plain = self.price.is_fixed() && !self.up_to;
+        let has_only_texts = self.details.reference.is_some() && self.details.refund_of.is_none();
+        matches!(self.transfers[..], [Transfer(.., Amount::ZERO)])
+            && is_plain
+            && has_only_texts
+            && !self.details.has_terms()
+    }
+}
+
+impl CallBody {
+    /// Returns the [`CallBody::Order`] that an earlier call with one leg stands for, or `None` for any other call.
+    pub(crate) fn as_order(&self) -> Option<Self> {
+        let single = |transfer: &Transfer, details: &Details, up_to, alone| CallLeg {
+            details: details.clone(),
+            up_to,
+            alone,
+            ..CallLeg::new(vec![*transfer])
+        };
+        let (wait, &within_ms, &until_ms, leg) = match self {
+            Self::PayUpTo { within_ms, until_ms, transfer, details } => {
+                (Wait::Local, within_ms, until_ms, single(transfer, details, true, false))
+            }
+            Self::PayAlone { within_ms, until_ms, transfer, details, up_to } => {
+                (Wait::Local, within_ms, until_ms, single(transfer, details, *up_to, true))
+            }
+            &Self::PayBalancing {
+                wait,
+                ref within_ms,
+                ref until_ms,
+                ref transfers,
+                ref details,
+                price,
+                up_to,
+                alone,
+            } => {
+                let (transfers, details) = (transfers.clone(), details.clone());
+                let leg = CallLeg { transfers, details, price, up_to, alone, record: false };
+                (wait, within_ms, until_ms, CallLeg { record: leg.has_form_of_record() && !alone, ..leg })
+            }
+            _ => return None,
+        };
+        Some(Self::Order { wait, within_ms, until_ms, legs: vec![leg], together: false, balance: false })
+    }
+}
