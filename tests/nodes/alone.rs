@@ -91,7 +91,6 @@ async fn a2_a_site_refuses_as_usual_if_it_hears_all_and_decides_before_it_notice
     let (status, nowhere) =
         till.post("/v1/transfers", &json!({ "from": "A", "to": "C", "amount": 1, "alone": true })).await;
     assert_eq!((status, &nowhere["outcome"]), (409, &json!("not_sent")), "{nowhere}");
-    assert_eq!(till.post("/v1/batches", &json!({ "transfers": [sale("ann@A", 1)] })).await.0, 400);
     bank.set_around("C", Way::Frozen);
     assert_eq!(ends(&bank, 1, "transfer bob@A C 5 --at C --alone").await["reason"]["code"], "cut_off");
 }

@@ -52,6 +52,7 @@ mod monitored;
 mod names;
 mod one_down;
 mod operators;
+mod orders;
 mod own_ids;
 mod pages;
 mod paid_twice;

@@ -5,6 +5,8 @@ use std::path::Path;
 
 use super::{blocks_of, run_examples, shell};
 use crate::demo::Demo;
+use crate::http::{Http, bank};
+use crate::shares::run_json;
 
 pub(super) const PAGE: &str = include_str!("../../../docs/credits.md");
 
@@ -55,4 +57,33 @@ async fn the_recipe_credits_of_an_api_works_as_the_manual_shows_it() {
         let finished = String::from_utf8_lossy(&output.stdout).matches(" 0 refused").count();
         assert_eq!((output.status.success(), finished), (false, 2), "the service fails, after the others: {output:?}");
     }
+}
+
+#[tokio::test]
+async fn a_streaming_call_is_held_and_charged_once_also_while_the_home_is_down() {
+    let (mut bank, directory) = (bank(1_000, &["B"]).await, tempfile::tempdir().unwrap());
+    for (account, credits) in [("promo-ann@A", 10), ("ann@A", 200)] {
+        assert_eq!(run_json(&bank, &format!("open {account}")).await.0, 0);
+        assert_eq!(run_json(&bank, &format!("transfer A {account} {credits} --wait settled")).await.0, 0);
+    }
+    bank.settled().await;
+    let (region, (_, script)) = (Http::of(&bank, "B").await, blocks_of(PAGE, "A streaming call").next().unwrap());
+    let call = async |number: u8, balance: u64| {
+        let id = format!("919108f7-52d1-4320-9bac-f847db4148a{number}");
+        let output = shell(script, directory.path(), &[("BANK", &region.at), ("CALL", &id)]).await;
+        let expected = format!("{{\"outcome\":\"approved\",\"amount\":12,\"balance\":{balance}}}\n");
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected, "{output:?}");
+    };
+    call(1, 198).await;
+    bank.settled().await;
+    bank.kill("A").await;
+    for (number, balance) in [(1, 198), (2, 186), (2, 186), (3, 174)] {
+        call(number, balance).await;
+    }
+    bank.run("A").await;
+    bank.all_ready().await;
+    call(3, 174).await;
+    bank.settled().await;
+    let ann = run_json(&bank, "balance ann@A").await.1;
+    assert_eq!((ann["total"].as_u64(), ann["held"].as_u64().unwrap_or(0)), (Some(174), 0), "{ann}");
 }
