@@ -425,7 +425,7 @@ fn outcomes() -> Vec<Example> {
     let (mut split, mut replacing) = (Outcome::new(0, Answer::Approved(approval(None))), Details::default());
     split.set_paid(Amount::new(40));
     let parts = vec![PaymentPart::new(account("A"), account("B"), Amount::new(40))];
-    split.set_split(Split { parts, out_of_reach: [(account("C").home(), Amount::new(5))].into() });
+    split.set_split(Split { parts, out_of_reach: [(account("C").home(), Amount::new(5))].into(), ..Split::default() });
     replacing.replaces = Some(account("x@A").into());
     examples.extend([Example::value("outcome.split", split), Example::value("details.replaces", replacing)]);
     examples

@@ -44,7 +44,10 @@ fn l10_the_old_hold_stays_if_the_money_is_not_enough_and_the_refusal_counts_it()
     Sites::run(&[("card@A", 30), ("card..A@B", 5)], |sites| {
         hold(sites);
         assert_eq!(outcomes(&replace(sites.at("A"), 2, 36)), [""; 0]);
-        assert_eq!(outcomes(&sites.at("A").collection_done(1, Some(&[].into()))), ["together", "insufficient_funds"]);
+        assert_eq!(
+            outcomes(&sites.running("A").collection_done(1, Some(&[].into()))),
+            ["together", "insufficient_funds"]
+        );
         let again = payment(2, "card@A", 36, Details::default().held_until(2 * END_MS));
         let refusal = answer(&sites.running("A").submit_described([(ticket(0), &again)]));
         let Some(Answer::Refused(Reason::InsufficientFunds { spendable, .. })) = refusal else { panic!("{refusal:?}") };

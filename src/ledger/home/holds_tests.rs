@@ -88,7 +88,8 @@ fn a_low_format_level_allows_no_hold_no_group_and_no_frozen_account() {
     (hold.request.from, hold.request.to) = (account("A"), account("B"));
     assert_eq!(answer(&home.submit_described([(ticket(0), &hold)])), Some(Answer::NotReady));
     let plain = Described { details: Details::default(), ..hold };
-    assert_eq!(together(&mut home, std::slice::from_ref(&plain)), Some(Answer::NotReady));
+    let other = Described { request: Request { id: 9.into(), ..plain.request }, ..plain.clone() };
+    assert_eq!(together(&mut home, &[plain, other]), Some(Answer::NotReady));
     let set = home.set(ticket(0), (8.into(), account("A"), AccountState::Frozen), Wait::Local);
     assert_eq!((answer(&set), home.log().len()), (Some(Answer::NotReady), 0));
 }

@@ -44,7 +44,7 @@ impl LineFlags {
 
     /// Returns true if no flag is given.
     pub(super) fn is_empty(&self) -> bool {
-        self.price().is_fixed() && !self.up_to && self.reference.is_none()
+        self.are_ordinary() && self.at.is_none() && self.reference.is_none()
     }
 
     pub(super) fn price(&self) -> Price {

@@ -4,7 +4,7 @@ use super::report::RowEnd;
 use super::{Replay, Row};
 use crate::cli::commands::run::ids::key_in;
 use crate::cli::files::approvals::ApprovalKind;
-use crate::client::{BalancingPayment, ClientError, Outcome, Payment, Receipt, Unknown, Why};
+use crate::client::{CheckedLeg, ClientError, Delivery, Outcome, Payment, Receipt, Unknown, Why};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{AccountState, Cause, Details, Opening, PaymentPart, Price, Reason, Wait};
 use crate::types::{AccountId, Amount, TransferId};
@@ -31,7 +31,7 @@ impl Row {
     }
 
     /// Returns the row as one request, whose amounts the home chooses.
-    fn balancing(&self, id: TransferId, price: Price) -> BalancingPayment {
+    fn balancing(&self, id: TransferId, price: Price) -> CheckedLeg {
         let approval = &self.approval;
         let (mut from, mut to, mut others) = (approval.from(), approval.to(), Vec::new());
         match self.divided_among.as_ref().map(|payers| (payers.first(), payers.others().to_vec())) {
@@ -41,7 +41,7 @@ impl Row {
         }
         let amount = if price == Price::All { Amount::new(u64::MAX) } else { approval.amount() };
         let payment = Payment::new(id, from, to, amount).with(approval.details.clone());
-        BalancingPayment { others, price, ..payment.into() }
+        CheckedLeg { others, price, ..payment.into() }
     }
 
     /// Returns the result of the row, for which some refusals mean that all is as it should be.
@@ -114,15 +114,16 @@ impl Replay<'_> {
 
     /// Makes all of these payments or none, and returns an answer for each.
     async fn pay(&self, payments: &[Payment]) -> Vec<Answer> {
-        if payments.len() == 1 {
-            return self.client.pay_without_deadline(payments, Wait::Local, self.within).await;
-        }
-        let answers = self.client.pay_together(payments, Wait::Local, self.within).await;
-        answers.unwrap_or_else(|error| vec![Err(error); payments.len()])
+        let legs: Vec<_> = payments.iter().cloned().map(CheckedLeg::from).collect();
+        self.client.deliver(&legs, self.delivery().together(legs.len() > 1)).await
     }
 
     async fn balance(&self, row: &Row, id: TransferId, price: Price) -> Answer {
-        self.client.pay_balancing_without_deadline(&row.balancing(id, price), false, self.within).await
+        self.client.deliver(&[row.balancing(id, price)], self.delivery()).await.swap_remove(0)
+    }
+
+    fn delivery(&self) -> Delivery {
+        Delivery::new(Wait::Local, self.within).without_deadline(false)
     }
 
     /// Empties a frozen account, which pays in no other way. Then refunds what that has paid beyond the lost amount:
