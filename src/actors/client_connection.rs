@@ -38,14 +38,15 @@ use super::counts::{Counted, Counts};
 use super::index::{NO_INDEX, Statements};
 use super::message::{ReadClock, StopWaiting};
 use super::task::Task;
-use crate::ledger::Answers;
 use crate::ledger::answers::Facts;
+use crate::ledger::{Answers, Split};
 use crate::wire::access::Access;
-use crate::wire::client::{BALANCES, Failure, FailureCode, Outcome, ReplyBody, TRANSFERS_MAX};
+use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, Outcome, ReplyBody, TRANSFERS_MAX};
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
 use orders::QueuedOrder;
 use questions::QuestionQueues;
+use repeats::RefundSums;
 use socket::Outcomes;
 
 mod accounts;
@@ -65,6 +66,7 @@ pub(crate) mod questions;
 mod recall;
 mod referred;
 mod refunds;
+mod repeats;
 mod search;
 mod service;
 mod socket;
@@ -322,7 +324,7 @@ impl ClientConnection {
     }
 
     /// Turns answers of the Ledger into outcomes of their call, which the next `flush` sends.
-    fn add_outcomes(&mut self, slot: u32, answers: &Answers) {
+    fn add_outcomes(&mut self, slot: u32, answers: &Answers, refunds: &RefundSums) {
         let Some(call) = self.calls.get_mut(&slot) else { return };
         if call.decided.is_empty() {
             self.ready.push_back(slot);
@@ -341,11 +343,17 @@ impl ClientConnection {
         let before = call.decided.len();
         answers.with_causes().map(outcome).for_each(|outcome| call.decided.push(outcome));
         let mut outcomes = call.decided[before..].iter_mut();
-        for (number, Facts { paid, split }) in answers.facts() {
+        for (number, Facts { paid, split, .. }) in answers.facts() {
             let Some(outcome) = outcomes.find(|outcome| outcome.index() == slot_and_index(*number).1) else { break };
             paid.iter().for_each(|paid| outcome.set_paid(*paid));
             if let Some(split) = split.as_deref().filter(|_| self.pulse.newest_version() >= BALANCES) {
                 outcome.set_split(split.clone());
+            }
+        }
+        for outcome in call.decided[before..].iter_mut().filter(|_| !refunds.is_empty()) {
+            if let Some(refunded) = refunds.get(&request_number(slot, outcome.index())) {
+                let split = outcome.take_split().unwrap_or_default();
+                outcome.set_split(Split { refunded: Some(*refunded), ..split });
             }
         }
     }
@@ -420,10 +428,15 @@ impl Actor for ClientConnection {
 impl Handler<Answers> for ClientConnection {
     type Result = ();
 
-    fn handle(&mut self, answers: Answers, _: &mut Context<Self>) {
+    fn handle(&mut self, mut answers: Answers, ctx: &mut Context<Self>) {
         // All answers belong to one call, because the Ledger groups them by batch.
-        if let Some((slot, _)) = answers.iter().next().map(|(number, _)| slot_and_index(number)) {
-            self.add_outcomes(slot, &answers);
+        let slot = answers.iter().next().map(|(number, _)| slot_and_index(number).0);
+        if let Some(slot) = slot {
+            let repeated = answers.take_repeated();
+            if !repeated.is_empty() && self.pulse.newest_version() >= ORDERS {
+                return self.answer_with_refunds((slot, answers), repeated, ctx);
+            }
+            self.add_outcomes(slot, &answers, &RefundSums::new());
         }
         self.flush();
     }

@@ -82,7 +82,8 @@ impl Client {
                 Err(error) => return Err(error),
             };
         self.record_height(first.height);
-        let sites = first.parts.iter().map(|part| part.site).filter(|site| peers_up.contains(site)).collect();
+        let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_shares(node, &peers_up));
+        let sites = sites.filter(|site| peers_up.contains(site)).collect();
         let (ask, home) = (|within| ask(ReadLevel::Local, within), self.directory.serving_node(account.home()));
         let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
         answers.add(self.ask_sites(sites, deadline, &ask).await);
@@ -102,6 +103,17 @@ impl Client {
         }
         self.record_height(balance.height);
         Ok(FromNode { node: answers.first.node, told: balance })
+    }
+
+    /// Returns the sites to ask for shares that no block has yet (A3): the client's own site, whose last sale must
+    /// count, and all its given nodes if `node` misses a peer, without which no block may be made.
+    fn sites_with_new_shares(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+        let is_missed =
+            |site: &NodeId| *site != node && self.directory.serving_node(*site) == *site && !peers_up.contains(site);
+        match self.directory.homes().keys().any(is_missed) {
+            true => self.given_nodes(),
+            false => self.directory.first_given_node().into_iter().collect(),
+        }
     }
 
     /// Lists up to `count` open holds on an account and for it, wherever they were made. `after` is

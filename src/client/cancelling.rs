@@ -25,7 +25,7 @@ use crate::wire::wall_clock_ms;
 const SEARCH_MIN: Duration = Duration::from_secs(60);
 
 /// The time limit for finding the payment in a block if a site does not respond.
-const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
 
 /// The time limit for the other sites after the named one has refused. They must not delay its answer for long.
 const OTHER_SITES_WITHIN: Duration = Duration::from_secs(2);
@@ -69,16 +69,14 @@ impl Client {
     /// executed, even if a copy of the request arrives later. If a site does not respond, the outcome is unknown, and
     /// [`Receipt::not_heard`] names the site. [`Client::cancel_at`] needs only one site.
     ///
-    /// Other accounts may have used the same id. [`Client::find`] finds their payments.
+    /// Other accounts may have used the same id. [`Client::find`] finds their payments. Any payer of a list stands for
+    /// the whole payment: see [`Client::cancel_list`].
     ///
     /// # Errors
     /// As [`Client::open`], if no site responded. [`ClientError::WrongPlace`] if the home runs 0.1.0, which cannot
     /// cancel.
     pub async fn cancel(&self, id: TransferId, account: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
-        match account.is_share() {
-            true => self.cancel_at(id, account, deadline).await,
-            false => self.cancel_everywhere(id, account, deadline).await,
-        }
+        self.cancel_whole(id, &[account.into()], deadline).await
     }
 
     /// Cancels a payment at one site. `part` is the account's money at that site: see [`AccountId::at`]. The
@@ -90,6 +88,10 @@ impl Client {
     /// # Errors
     /// As [`Client::cancel`].
     pub async fn cancel_at(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.cancel_whole(id, &[Payer::Part(part)], deadline).await
+    }
+
+    async fn cancel_part(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let mut receipts = self.orders(&[Cancelling(id, part)], Wait::Local, (deadline, false)).await;
         let left = until.saturating_duration_since(Instant::now());
@@ -106,15 +108,15 @@ impl Client {
     }
 
     /// Cancels a payment at all sites that `payer` includes. The outcome is unknown for [`Payer::Any`].
-    pub(crate) async fn cancel_of(
+    pub(super) async fn cancel_of(
         &self,
         id: TransferId,
         payer: Payer,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         match payer {
-            Payer::Part(part) => self.cancel_at(id, part, deadline).await,
-            Payer::Account(account) => self.cancel(id, account, deadline).await,
+            Payer::Part(part) => self.cancel_part(id, part, deadline).await,
+            Payer::Account(account) => self.cancel_everywhere(id, account, deadline).await,
             Payer::Any => Ok(interrupted(id)),
         }
     }
@@ -213,7 +215,7 @@ impl Client {
         }
         let left = until.saturating_duration_since(Instant::now());
         let Ok(findings) = self.search_id(id, payer, left.max(SEARCH_MIN)).await else { return };
-        if let Some(approved) = approval_in(&findings, payer) {
+        if let Some(approved) = findings.approval_of(payer) {
             receipts.extend(approved.payer.map(|part| (part, approved)));
             return;
         }
@@ -272,7 +274,7 @@ impl Client {
 
     /// Finds the approval of a payment whose site does not respond. Any node may have the block.
     pub(super) async fn find_approval(&self, id: TransferId, payer: Payer) -> Option<Receipt> {
-        approval_in(&self.search_id(id, payer, LOOKUP_WITHIN).await.ok()?, payer)
+        self.search_id(id, payer, LOOKUP_WITHIN).await.ok()?.approval_of(payer)
     }
 
     /// Finds the approval of a payment with a reference that another part has made in place of `share` (S10).
@@ -280,7 +282,7 @@ impl Client {
         let account = Payer::Account(share.purse());
         let mut findings = self.search_id(id, account, OTHER_SITES_WITHIN).await.ok()?;
         findings.found.retain(|found| Payer::Part(share).is_replaced_in(found));
-        approval_in(&findings, account)
+        findings.approval_of(account)
     }
 
     /// Resolves the outcome of a request out of `account` if its home has forgotten the id. Returns any other receipt
@@ -302,7 +304,7 @@ impl Client {
         }
         let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
         let Ok(findings) = self.find_forgotten(id, account, deadline).await else { return Ok(receipt) };
-        if let Some(approved) = approval_in(&findings, payer) {
+        if let Some(approved) = findings.approval_of(payer) {
             let found = findings.of(account).map(Found::action);
             let is_same = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
             return if is_same { Ok(approved) } else { Err(ClientError::Conflict(id)) };
@@ -364,16 +366,6 @@ pub(super) fn is_same_request(one: &Action, other: &Action) -> bool {
 
 pub(super) fn has_expired(receipt: &Receipt) -> bool {
     matches!(&receipt.outcome, Outcome::Unknown(unknown) if unknown.why == Why::Expired)
-}
-
-fn approval_in(findings: &Findings, payer: Payer) -> Option<Receipt> {
-    let mut payments = findings.found.iter().filter(|found| payer.includes(found.from));
-    payments.find_map(|found| match found.verdict {
-        Verdict::Approved(approval) => {
-            Some(Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from))
-        }
-        Verdict::Refused(_) | Verdict::Pending => None,
-    })
 }
 
 #[cfg(test)]

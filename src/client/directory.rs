@@ -95,11 +95,15 @@ impl Directory {
         locked(&self.known).at_given.values().copied().collect()
     }
 
+    /// Returns the node at the first given address, if it was ever reached.
+    pub(super) fn first_given_node(&self) -> Option<NodeId> {
+        locked(&self.known).at_given.get(self.given.first()?).copied()
+    }
+
     /// Returns the node at the first given address. Connects with it if necessary.
     pub(super) async fn first_given(&self, until: Instant) -> Option<NodeId> {
         let address = self.given.first()?;
-        let known = locked(&self.known).at_given.get(address).copied();
-        match known.filter(|node| self.live(Some(*node)).is_some()) {
+        match self.first_given_node().filter(|node| self.live(Some(*node)).is_some()) {
             Some(node) => Some(node),
             None => self.open(address, None, until).await.ok().map(|connection| connection.node()),
         }

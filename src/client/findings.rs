@@ -10,9 +10,10 @@ use tokio::time::Instant;
 
 use super::error::{ClientError, NodeError};
 use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN};
-use super::{Client, Payer, moment_after};
-use crate::ledger::{Found, Trace, Verdict};
-use crate::types::{AccountId, NodeId, TransferId};
+use super::{Client, Outcome, Payer, Receipt, moment_after};
+use crate::ledger::home::sum;
+use crate::ledger::{Action, Found, Trace, Verdict};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, Referred, ReplyBody};
 
 /// All uses of an id, from the answers of all nodes.
@@ -53,17 +54,60 @@ impl Findings {
     pub fn of(&self, account: AccountId) -> Option<&Found> {
         self.found.iter().find(|found| found.from == account)
     }
+
+    /// Returns the receipt of the approved payment, with the whole amount and the refunds of all its payers. `None` if
+    /// no node that answered has approved the id.
+    pub fn receipt(&self) -> Option<Receipt> {
+        self.approval_of(Payer::Any)
+    }
+
+    /// Like [`Findings::receipt`], for a payment that names this payer.
+    pub(super) fn approval_of(&self, payer: Payer) -> Option<Receipt> {
+        self.found.iter().filter(|found| payer.includes(found.from)).find_map(|found| self.receipt_with(found))
+    }
+
+    /// Returns the receipt of the payment to which an entry belongs, if that is approved.
+    pub(super) fn receipt_with(&self, entry: &Found) -> Option<Receipt> {
+        let first = self.first_entry_with(entry);
+        let Verdict::Approved(approval) = first.verdict else { return None };
+        let whole = if entry.parts.is_empty() { entry.amount } else { sum(entry.parts.iter().map(|part| part.amount)) };
+        let refunded = sum(self.entries_with(entry).filter_map(|found| found.refunded));
+        Some(Receipt {
+            amount: matches!(first.action(), Action::Transfer { .. } | Action::Hold { .. }).then_some(whole),
+            refunded: (refunded > Amount::ZERO).then_some(refunded),
+            parts: entry.parts.clone(),
+            ..Receipt::from(Outcome::Approved(approval)).for_request(entry.id).by(entry.from)
+        })
+    }
+
+    /// Returns all entries of the payment to which an entry belongs (L15).
+    pub(super) fn entries_with<'a>(&'a self, entry: &'a Found) -> impl Iterator<Item = &'a Found> {
+        self.found.iter().filter(move |found| *found == entry || !entry.parts.is_empty() && found.parts == entry.parts)
+    }
+
+    /// Returns the first entry of the payment to which an entry belongs.
+    pub(super) fn first_entry_with<'a>(&'a self, entry: &'a Found) -> &'a Found {
+        let is_first = |found: &&Found| found.parts.first().is_some_and(|first| first.from == found.from);
+        self.entries_with(entry).find(is_first).unwrap_or(entry)
+    }
+
+    /// Removes the entries that only name a payer, which are no payments.
+    fn without_named_payers(mut self) -> Self {
+        self.found.retain(|found| !found.only_names_payer());
+        self
+    }
 }
 
 impl Findings<Referred> {
     /// Returns the first payment of an order that `payment` has paid again. That happens if two sites took the same
     /// reference for one account while they were cut off from each other. The later payment should be refunded,
-    /// unless the earlier one has been.
+    /// unless the earlier one has been. Each entry of a payment with several payers is a duplicate, whichever of them
+    /// the other site has debited.
     pub fn duplicate_of(&self, payment: &Referred) -> Option<&Referred> {
-        let order = |payment: &Referred| (payment.time_ms, payment.from);
-        let purse = payment.from.purse();
-        let earlier = self.found.iter().filter(|other| order(other) < order(payment) && other.from != payment.from);
-        earlier.filter(|other| other.from.purse() == purse && !other.is_refunded()).min_by_key(|other| order(other))
+        let order = |payment: &Referred| (payment.time_ms, payment.from.home());
+        let earlier =
+            self.found.iter().filter(|other| order(other) < order(payment) && other.is_paid_again_by(payment));
+        earlier.filter(|other| !other.is_refunded()).min_by_key(|other| order(other))
     }
 }
 
@@ -86,10 +130,11 @@ impl Client {
     /// # Errors
     /// As [`Client::trace`].
     pub async fn find(&self, id: TransferId, deadline: Duration) -> Result<Findings, ClientError> {
-        self.find_of(id, Payer::Any, deadline).await
+        self.find_of(id, &[Payer::Any], deadline).await
     }
 
-    /// Finds the payments out of `account` with this id, at every site, or its opening.
+    /// Finds the payments out of `account` with this id, at every site, or its opening. A payment with several payers
+    /// has an entry for each one that paid: [`Findings::receipt`] adds them up.
     ///
     /// An approval is final. A refusal is final only if [`Findings::not_heard`] is empty, because each site decides for
     /// itself. [`Client::find_at`] needs only one site.
@@ -102,8 +147,21 @@ impl Client {
         account: AccountId,
         deadline: Duration,
     ) -> Result<Findings, ClientError> {
-        let payer = if account.is_share() { Payer::Part(account) } else { Payer::Account(account) };
-        self.find_of(id, payer, deadline).await
+        self.find_of(id, &[account.into()], deadline).await
+    }
+
+    /// Like [`Client::find_from`], for a payment with several payers. From format level 5, any one of them finds it,
+    /// too.
+    ///
+    /// # Errors
+    /// As [`Client::trace`].
+    pub async fn find_from_list(
+        &self,
+        id: TransferId,
+        payers: &AccountList,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
+        self.find_of(id, &payers.iter().map(Payer::from).collect::<Vec<_>>(), deadline).await
     }
 
     /// Finds the payment with this id at one site. `part` is what that site can spend of the account: see
@@ -113,28 +171,35 @@ impl Client {
     /// # Errors
     /// As [`Client::trace`].
     pub async fn find_at(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Findings, ClientError> {
-        self.find_of(id, Payer::Part(part), deadline).await
+        self.find_of(id, &[Payer::Part(part)], deadline).await
     }
 
-    /// Finds the payments of this payer. `not_heard` has only nodes that could have approved one.
-    pub(crate) async fn find_of(
-        &self,
-        id: TransferId,
-        payer: Payer,
-        deadline: Duration,
-    ) -> Result<Findings, ClientError> {
-        let mut findings = self.search_id(id, payer, deadline).await?;
-        let is_approved = |found: &Found| payer.includes(found.from) && matches!(found.verdict, Verdict::Approved(_));
-        let has_approved = findings.found.iter().any(is_approved);
-        findings.found.retain(|found| payer.includes(found.from) || !has_approved && payer.is_replaced_in(found));
-        if let Some(deciders) = self.deciders(payer) {
-            findings.not_heard.retain(|node, _| deciders.contains(node));
-        }
-        Ok(findings)
+    async fn find_of(&self, id: TransferId, payers: &[Payer], deadline: Duration) -> Result<Findings, ClientError> {
+        Ok(self.narrow(&self.search_id(id, payers[0], deadline).await?, payers).without_named_payers())
+    }
+
+    /// Returns the payments that name one of these payers, with all their entries. `not_heard` has only nodes that
+    /// could have approved one.
+    pub(super) fn narrow(&self, all: &Findings, payers: &[Payer]) -> Findings {
+        let is_named = |found: &Found| payers.iter().any(|payer| payer.includes(found.from));
+        let is_approved = |found: &Found| matches!(found.verdict, Verdict::Approved(_));
+        let has_approved = all.found.iter().any(|found| is_named(found) && is_approved(found));
+        let is_wanted = |found: &Found| match has_approved {
+            // The refusal for one payer of a list does not count if others have paid.
+            true => is_named(found) && (is_approved(found) || payers.len() == 1),
+            false => is_named(found) || payers.iter().any(|payer| payer.is_replaced_in(found)),
+        };
+        let mut findings = all.clone();
+        findings.found.retain(|found| all.entries_with(found).any(is_wanted));
+        let deciders: Option<Vec<_>> = payers.iter().map(|payer| self.deciders(*payer)).collect();
+        findings
+            .not_heard
+            .retain(|node, _| deciders.as_ref().is_none_or(|all| all.iter().any(|one| one.contains(node))));
+        findings
     }
 
     /// Asks all nodes for all uses of an id. Stops soon after the outcome for this payer is certain.
-    pub(super) async fn search_id(
+    pub(crate) async fn search_id(
         &self,
         id: TransferId,
         payer: Payer,
@@ -161,8 +226,8 @@ impl Client {
                 {
                     is_certain |= approval.height.is_some() || self.directory.serving_node(trace.from.home()) == node;
                 }
-                // The index of a later block knows more refunds.
-                let weight = |found: &Found| (weight(found), found.refunded);
+                // Nodes of earlier releases report no parts, and the index of a later block knows more refunds.
+                let weight = |found: &Found| (weight(found), found.parts.len(), found.refunded);
                 if found.get(&trace.from).is_none_or(|other| weight(other) < weight(&trace)) {
                     found.insert(trace.from, trace);
                 }
@@ -203,7 +268,7 @@ fn weight(trace: &Trace) -> u8 {
 mod tests {
     use super::*;
     use crate::ledger::Details;
-    use crate::types::{Amount, Height};
+    use crate::types::Height;
 
     fn payment(from: &str, time_ms: u64, refunded: u64) -> Referred {
         Referred {
@@ -215,6 +280,7 @@ mod tests {
             time_ms,
             details: Details::default(),
             refunded: Some(Amount::new(refunded)),
+            named: Vec::new(),
         }
     }
 

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::deciding::{SiteRequest, SiteRequestKind};
-use super::{Client, ClientError, FromNode};
+use super::{Client, ClientError, FromNode, Payer};
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 use crate::wire::client::{CallBody, Hold, ReplyBody};
@@ -73,9 +73,10 @@ impl Client {
         account: AccountId,
         within: Duration,
     ) -> Result<Option<(AccountId, AccountId)>, ClientError> {
-        let findings = self.find(id, within).await?;
+        let findings = self.search_id(id, Payer::Any, within).await?;
         let mut holds = findings.found.iter().filter(|found| is_approved_hold(found));
-        let hold = holds.find(|found| [found.from, found.from.purse(), found.to].contains(&account));
+        let names_account = |found: &Found| [found.from, found.from.purse(), found.to].contains(&account);
+        let hold = holds.find(|hold| findings.entries_with(hold).any(names_account));
         match (hold, findings.not_heard.values().next()) {
             (Some(hold), _) => Ok(Some((if hold.from == account { account } else { hold.from.purse() }, hold.to))),
             (None, Some(error)) => Err(ClientError::of(error.clone())),

@@ -70,6 +70,7 @@ mod order;
 mod own_site;
 mod pages;
 mod payer;
+mod payer_lists;
 mod payments;
 mod reads;
 mod receipt;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::{Client, ClientError, moment_after};
 use crate::ledger::{Details, Found, Verdict};
-use crate::types::{AccountId, NoShare, NodeId};
+use crate::types::{AccountId, AccountList, NoShare, NodeId};
 
 /// The payments that a search or a cancellation is about. The same id may be used with several accounts, and by several
 /// sites of one account.
@@ -23,6 +23,12 @@ pub(crate) enum Payer {
     Part(AccountId),
 }
 
+impl From<AccountId> for Payer {
+    fn from(account: AccountId) -> Self {
+        if account.is_share() { Self::Part(account) } else { Self::Account(account) }
+    }
+}
+
 impl Payer {
     /// Returns the payer that a user names: an account, and possibly the site that was to pay.
     ///
@@ -31,13 +37,16 @@ impl Payer {
     pub(crate) fn new(account: AccountId, site: Option<NodeId>) -> Result<Self, NoShare> {
         match site {
             Some(site) => account.at(site).map(Self::Part),
-            None if account.is_share() => Ok(Self::Part(account)),
-            None => Ok(Self::Account(account)),
+            None => Ok(account.into()),
         }
     }
 
+    /// Like [`Payer::new`], for each account of a list.
+    pub(crate) fn of_list(accounts: &AccountList, site: Option<NodeId>) -> Result<Vec<Self>, NoShare> {
+        accounts.iter().map(|account| Self::new(account, site)).collect()
+    }
+
     /// Returns the account that the user named, if any.
-    #[cfg(feature = "http")]
     pub(crate) fn account(self) -> Option<AccountId> {
         match self {
             Self::Any => None,

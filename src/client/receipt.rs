@@ -27,7 +27,7 @@ pub struct Receipt {
     /// The money that the payers of a single payment have left. `None` in a batch or a group, and if the client may not
     /// read the payers.
     pub balance: Option<PayerBalance>,
-    /// The sum of all refunds of the approved payment. Only known for earlier payments, which are not made again.
+    /// The sum of the refunds of a payment that was approved before, as far as its site knows them.
     pub refunded: Option<Amount>,
     /// Like `amount`, only if the site has chosen it: see [`Order::up_to`](super::Order::up_to).
     pub paid: Option<Amount>,

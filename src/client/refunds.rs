@@ -29,9 +29,13 @@ impl Referred {
         self.amount.checked_sub(self.refunded.unwrap_or_default()).unwrap_or_default()
     }
 
-    /// Returns true if `other`, which has the same reference, is out of another part of the account (S11).
-    fn is_paid_again_by(&self, other: &Self) -> bool {
-        other.from != self.from && other.from.purse() == self.from.purse()
+    /// Returns true if another site has made `other`, which has the same reference, for one of the same payers (S11).
+    pub(super) fn is_paid_again_by(&self, other: &Self) -> bool {
+        other.from.home() != self.from.home() && self.payers().any(|payer| other.payers().any(|one| one == payer))
+    }
+
+    fn payers(&self) -> impl Iterator<Item = AccountId> {
+        self.named.iter().copied().chain([self.from.purse()])
     }
 }
 
@@ -72,7 +76,7 @@ impl Client {
     async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
         let (payment, kind) = (&leg.payment, RequestKind { may_pay_less: leg.may_pay_less(), is_in_group });
         let corrected = match result {
-            _ if !leg.others.is_empty() => return self.describe_earlier_parts(payment, result).await,
+            _ if !leg.others.is_empty() => self.describe_earlier_parts(leg, result.as_mut().ok(), kind).await.map(Ok),
             Ok(receipt) => self.describe_paid_before(payment, receipt, kind).await,
             Err(_) => self.find_despite_conflict(payment, kind).await.map(Ok),
         };
@@ -81,17 +85,36 @@ impl Client {
         }
     }
 
-    /// Adds the refunds of all parts to the receipt of an earlier payment with several payers.
-    async fn describe_earlier_parts(&self, payment: &Payment, result: &mut Result<Receipt, ClientError>) {
-        if let (Ok(receipt), Some(reference)) = (result, payment.details.reference.as_deref())
-            && receipt.was_paid_before()
-            && let Ok(found) = self.referred_at(Some(payment.to.home()), reference, WITHIN).await
-        {
-            let is_part = |paid: &&Referred| {
-                Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from)
-            };
-            receipt.refunded = Some(sum(found.told.iter().filter(is_part).filter_map(|paid| paid.refunded)));
+    /// Adds the refunds of all parts to the receipt of an earlier payment with several payers. Returns another receipt
+    /// if two sites have paid the order, and refunds have left more of the other payment.
+    async fn describe_earlier_parts(
+        &self,
+        leg: &CheckedLeg,
+        receipt: Option<&mut Receipt>,
+        kind: RequestKind,
+    ) -> Option<Receipt> {
+        let (receipt, Payment { to, amount, details, .. }) = (receipt?, &leg.payment);
+        let all = self.referred_at(Some(to.home()), details.reference.as_deref()?, WITHIN).await.ok()?.told;
+        let is_part =
+            |paid: &&Referred| Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from);
+        let paid = all.iter().find(is_part)?;
+        let total = |payment: &Referred, of: fn(&Referred) -> Amount| {
+            sum(all.iter().filter(|entry| entry.is_same_payment(payment)).map(of))
+        };
+        let (whole, refunded) =
+            (|entry: &Referred| entry.amount, |entry: &Referred| entry.refunded.unwrap_or_default());
+        receipt.refunded = Some(total(paid, refunded));
+        let fits = |other: &&Referred| {
+            let has_amount = total(other, whole) == *amount || kind.may_pay_less && total(other, whole) < *amount;
+            has_amount && other.to == paid.to && paid.is_paid_again_by(other)
+        };
+        let other = all.iter().filter(fits).max_by_key(|other| total(other, Referred::kept))?;
+        if receipt.refunded == Some(Amount::ZERO) || total(other, Referred::kept) <= total(paid, Referred::kept) {
+            return None;
         }
+        let mut remaining = self.receipt_of_earlier(other, kind).await?;
+        (remaining.refunded, remaining.paid) = (Some(total(other, refunded)), Some(total(other, whole)));
+        Some(Receipt { balance: receipt.balance, ..remaining })
     }
 
     /// Completes the receipt of an earlier payment. Returns another result if two sites have paid the order, and
@@ -116,7 +139,8 @@ impl Client {
             return None;
         }
         if kind.is_paid_by(payment, other) {
-            return self.receipt_of_earlier(other, kind).await.map(Ok);
+            let remaining = self.receipt_of_earlier(other, kind).await?;
+            return Some(Ok(Receipt { balance: receipt.balance, ..remaining }));
         }
         // The result is that of an order with only the remaining payment.
         (paid.is_refunded() && !kind.is_in_group).then_some(Err(ClientError::Conflict(payment.id)))

@@ -202,6 +202,18 @@ pub fn balances_text<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a 
 /// Returns the request that an outcome belongs to as text: `A→B 20 for R-1042`.
 pub(crate) fn request_text(outcome: &json::OutcomeJson) -> String {
     match (outcome.action(), outcome.from) {
+        (Some(action), _) if outcome.split.parts.len() > 1 => {
+            let accounts = |side: fn(&json::PartJson) -> AccountId| {
+                let mut names: Vec<_> = outcome.split.parts.iter().map(|part| side(part).purse().to_string()).collect();
+                names.dedup();
+                names.join(",")
+            };
+            let ((from, to, amount), details) = (action.parts(), details_text(Some(&outcome.details())));
+            let kind = if matches!(action, Action::Hold { .. }) { "hold " } else { "" };
+            let (payers, payees, amount) =
+                (accounts(|part| part.from), accounts(|part| part.to), Unit::of(from).show(amount));
+            format!("{kind}{payers}→{payees} {amount}{}{}{details}", site_text(" at ", from), site_text(" to ", to))
+        }
         (Some(action), _) => action_text_of(&action) + &details_text(Some(&outcome.details())),
         (None, Some(from)) => format!("from {}", account_text(from)),
         (None, None) => String::new(),

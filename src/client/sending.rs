@@ -134,6 +134,7 @@ impl Client {
 
     /// Checks a leg that is an order of its own.
     pub(crate) async fn check_leg(&self, leg: &OneLeg, within: Duration) -> Result<CheckedLeg, OrderError> {
+        let leg = &*self.with_payers_of_hold(leg, within).await;
         self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
     }
 

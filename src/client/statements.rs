@@ -184,7 +184,7 @@ impl Client {
     pub async fn find_referred(&self, reference: &str, deadline: Duration) -> Result<Findings<Referred>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let nodes = self.nodes(deadline).await?;
-        let mut found: BTreeMap<(AccountId, TransferId), Referred> = BTreeMap::new();
+        let mut found: BTreeMap<(AccountId, TransferId, AccountId), Referred> = BTreeMap::new();
         let mut heard = BTreeSet::new();
         let ask = move |node| async move {
             let response = self.try_once(node, until, CallBody::Refer { reference: reference.into() }).await;
@@ -194,13 +194,14 @@ impl Client {
             })
         };
         let take = |node, response| {
-            let ReplyBody::Referred(payments) = response else {
+            let ReplyBody::Referred(mut payments) = response else {
                 return Err(self.unexpected_response(node, "payments with a reference"));
             };
+            Referred::join_payers(&mut payments);
             for payment in payments {
                 // A settled payment has more information than an unsettled one, and the index of a later block knows
                 // more refunds.
-                let known = found.entry((payment.from, payment.id)).or_insert_with(|| payment.clone());
+                let known = found.entry((payment.from, payment.id, payment.to)).or_insert_with(|| payment.clone());
                 if (known.height, known.refunded) < (payment.height, payment.refunded) {
                     *known = payment;
                 }
@@ -246,6 +247,7 @@ impl Client {
         let ReplyBody::Referred(mut payments) = response else {
             return Err(self.unexpected_response(node, "payments with a reference"));
         };
+        Referred::join_payers(&mut payments);
         divide_refunds(payments.iter_mut().filter_map(Refundable::of_referred));
         Ok(FromNode { node, told: payments })
     }

@@ -361,11 +361,11 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 );
             }
         };
-        let Split { parts, out_of_reach, balance } = split.map(|split| *split).unwrap_or_default();
+        let Split { parts, out_of_reach, balance, refunded } = split.map(|split| *split).unwrap_or_default();
         let result = result.map(|outcome| match self.unsettled.remove(&index) {
             // The first answer has the amounts.
             Some(first) => Receipt { outcome, ..first },
-            None => Receipt { paid, parts, out_of_reach, balance, ..Receipt::new(outcome, cause) },
+            None => Receipt { paid, parts, out_of_reach, balance, refunded, ..Receipt::new(outcome, cause) },
         });
         match result {
             Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {

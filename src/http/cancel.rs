@@ -13,16 +13,19 @@ use super::clients::{Borrowed, HttpCaller};
 use super::payments::{self, is_far_ahead};
 use super::waiting::TimeoutParams;
 use crate::client::json::{OutcomeCode, OutcomeJson};
-use crate::client::{Client, ClientError};
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::client::{Client, ClientError, Outcome};
+use crate::types::{AccountId, AccountList, NodeId, TransferId};
+
+/// Time limit for looking up the request that used the id.
+const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
 
 /// The payer of a payment.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = Payer)]
 pub(super) struct PayerBody {
-    /// The account that should pay or be opened.
-    from: AccountId,
+    /// The account that should pay or be opened. Of several payers, the list or any one.
+    from: AccountList,
     /// The only site that was asked to pay; its answer is final [default: all sites are asked].
     #[serde(default)]
     at: Option<NodeId>,
@@ -35,6 +38,7 @@ pub(super) struct PayerBody {
     request_body = PayerBody,
     responses(
         (status = 200, description = "The outcome: `refused`, or `approved` if it was too late.", body = OutcomeJson),
+        (status = 409, description = "Another account has paid with this id. Name all payers.", body = OutcomeJson),
         (status = 504, description = "A site did not answer in time, and may still pay. Retry.", body = OutcomeJson),
         Problems,
     )
@@ -47,15 +51,25 @@ pub(super) async fn cancel_transfer(
     payer: Body<PayerBody>,
 ) -> Result<HttpResponse, Problem> {
     let PayerBody { from, at } = payer.0;
-    let (id, payer, within) = (*id, payments::payer(from, at)?, timeout.within_ms.0);
+    let (id, payers, within) = (*id, payments::payers(&from, at)?, timeout.within_ms.0);
     let cancel = move |client: Borrowed| async move {
-        check_cancellable(&client, id, from, within).await?;
-        Ok::<_, Problem>(client.cancel_of(id, payer, within).await?)
+        for account in from.iter() {
+            check_cancellable(&client, id, account, within).await?;
+        }
+        let receipt = client.cancel_each(id, &payers, within).await?;
+        let findings = match receipt.outcome {
+            Outcome::Unknown(_) => None,
+            _ => client.search_id(id, payers[0], within.min(LOOKUP_WITHIN)).await.ok(),
+        };
+        let named = payers[0].account().unwrap_or(from.first());
+        Ok::<_, Problem>(OutcomeJson::of_cancelling(&client, (id, named, &payers), &receipt, findings.as_ref()).await)
     };
-    let receipt = caller.run_to_completion(cancel).await??;
-    let outcome = OutcomeJson::of(id, &receipt, from).paid_by(receipt.payer.or(payer.account()));
-    let is_known = outcome.outcome != OutcomeCode::Unknown;
-    let status = if is_known { StatusCode::OK } else { StatusCode::GATEWAY_TIMEOUT };
+    let outcome = caller.run_to_completion(cancel).await??;
+    let status = match outcome.outcome {
+        OutcomeCode::Unknown if outcome.others.is_empty() => StatusCode::GATEWAY_TIMEOUT,
+        OutcomeCode::Unknown => StatusCode::CONFLICT,
+        _ => StatusCode::OK,
+    };
     Ok(HttpResponse::build(status).json(outcome))
 }
 

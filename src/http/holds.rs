@@ -176,7 +176,7 @@ async fn id_for_key(
 #[serde(deny_unknown_fields)]
 #[schema(as = Ends)]
 pub(super) struct HoldAccounts {
-    /// The account whose money is held, or the list of the hold.
+    /// The account whose money is held. Of a hold over a list, that list or any one of its accounts.
     from: AccountList,
     /// The payee.
     to: AccountId,

@@ -21,7 +21,7 @@ use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{self, CheckedLeg, Client, ClientError, Delivery, Details, OneLeg, Receipt};
 use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountId, AccountList, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
 /// Makes a payment out of an account of any node.
@@ -120,9 +120,7 @@ pub(super) fn outcome_of_receipt(
         }
         Err(error) => return Ok(too_early(id, error)?.asked(&action, details)),
     };
-    let outcome = outcome.asked(&action, details);
-    let from = payer.or(outcome.from);
-    Ok(outcome.paid_by(from))
+    Ok(outcome.answering((&action, details), payer))
 }
 
 /// Returns the outcome of a request that failed for the future time in its id, or else the error. The home accepts such an
@@ -161,9 +159,9 @@ pub(super) fn status_of(outcome: &OutcomeJson) -> StatusCode {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct PayerQuery {
-    /// The account that should pay or be opened [default: any account].
+    /// The account that should pay or be opened. Of several payers, any one, or all with commas [default: any account].
     #[param(required = false)]
-    from: Option<AccountId>,
+    from: Option<String>,
     /// The only site that was asked to pay; its answer is final [default: all sites are asked].
     #[param(required = false)]
     at: Option<NodeId>,
@@ -188,13 +186,14 @@ pub(super) async fn get_transfer(
     params: web::Query<PayerQuery>,
 ) -> Result<web::Json<OutcomeJson>, Problem> {
     let PayerQuery { from, at, within_ms } = params.into_inner();
-    let payer = from.map_or(Ok(client::Payer::Any), |from| payer(from, at))?;
+    let from = from.map(|from| from.parse().map_err(|error| Problem::usage(format!("from: {error}")))).transpose()?;
+    let payers = from.map_or(Ok(vec![client::Payer::Any]), |from| payers(&from, at))?;
     let client = caller.client().await?;
-    Ok(web::Json(OutcomeJson::look_up(&client, *id, payer, within_ms.0).await?))
+    Ok(web::Json(OutcomeJson::look_up(&client, *id, &payers, within_ms.0).await?))
 }
 
-pub(super) fn payer(from: AccountId, at: Option<NodeId>) -> Result<client::Payer, Problem> {
-    client::Payer::new(from, at).map_err(|error| Problem::usage(error.to_string()))
+pub(super) fn payers(from: &AccountList, at: Option<NodeId>) -> Result<Vec<client::Payer>, Problem> {
+    client::Payer::of_list(from, at).map_err(|error| Problem::usage(error.to_string()))
 }
 
 /// Returns true if no home accepts a new id with this time for another day.

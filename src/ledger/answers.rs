@@ -2,10 +2,13 @@
 //!
 //! A *ticket* identifies a request by its batch and its index in that batch.
 
+use std::collections::BTreeMap;
+
 use super::cause::{Cause, Grounds};
+use super::ignored_in_eq::IgnoredInEq;
 use super::request::{Answer, Approval, Ticket};
-use super::split::Split;
-use crate::types::{Amount, TransferId};
+use super::split::{PaymentPart, Split};
+use crate::types::{Amount, Seq, TransferId};
 
 /// Answers to the requests of a batch, each with the number of its request, in the order of the decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -14,21 +17,34 @@ pub struct Answers {
     len: usize,
     /// Facts about some answers, with the numbers of their requests, in the same order.
     facts: Vec<(u64, Facts)>,
+    /// The entries of the payments that were approved before. A repeated answer equals the first one (R10).
+    repeated: IgnoredInEq<Vec<(u64, RepeatedEntry)>>,
 }
 
 /// The amounts that a home adds to its decision about a leg.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Facts {
     /// The sum of the entries, if that is less than the amount of the request.
     pub(crate) paid: Option<Amount>,
     pub(crate) split: Option<Box<Split>>,
+    /// The entries of a payment that was approved before, and may have been refunded since.
+    pub(super) repeated: Vec<RepeatedEntry>,
+}
+
+/// An entry of a payment whose approval is repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct RepeatedEntry {
+    pub(crate) id: TransferId,
+    pub(crate) part: PaymentPart,
+    /// The latest refunds of the entry that this home has made. The index may have some of them.
+    pub(crate) recent_refunds: BTreeMap<Seq, Amount>,
 }
 
 impl Facts {
     /// Returns these facts, or `None` if they say nothing.
     pub(super) fn new(paid: Option<Amount>, split: Split) -> Option<Self> {
         let split = (split != Split::default()).then(|| split.into());
-        (paid.is_some() || split.is_some()).then_some(Self { paid, split })
+        (paid.is_some() || split.is_some()).then_some(Self { paid, split, repeated: Vec::new() })
     }
 }
 
@@ -96,8 +112,17 @@ impl Answers {
     }
 
     /// Adds facts to the last answer, which is for the request with this number.
-    pub(super) fn describe(&mut self, number: u64, facts: Facts) {
-        self.facts.push((number, facts));
+    pub(super) fn describe(&mut self, number: u64, mut facts: Facts) {
+        self.repeated.0.extend(facts.repeated.drain(..).map(|entry| (number, entry)));
+        if facts != Facts::default() {
+            self.facts.push((number, facts));
+        }
+    }
+
+    /// Takes the entries of the payments that were approved before, with the numbers of their requests.
+    #[cfg(feature = "node")]
+    pub(crate) fn take_repeated(&mut self) -> Vec<(u64, RepeatedEntry)> {
+        std::mem::take(&mut self.repeated.0)
     }
 
     /// Returns the facts about some answers with the numbers of their requests, in the order of the answers.
@@ -152,6 +177,7 @@ impl Answers {
     pub fn numbered_from(mut self, offset: u64) -> Self {
         self.runs.iter_mut().for_each(|run| run.number += offset);
         self.facts.iter_mut().for_each(|(number, _)| *number += offset);
+        self.repeated.0.iter_mut().for_each(|(number, _)| *number += offset);
         self
     }
 
@@ -171,7 +197,7 @@ impl Answers {
             }
             if let Some((_, answers)) = batches.last_mut() {
                 answers.push(index.into(), answer);
-                answers.facts.extend(facts.map(|facts| (index.into(), facts)));
+                facts.into_iter().for_each(|facts| answers.describe(index.into(), facts));
             }
         }
         batches

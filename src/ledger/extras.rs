@@ -94,6 +94,13 @@ impl Extras {
         (first.plus(count as u64) > end).then_some((*first, count))
     }
 
+    /// Returns the entries of the group that an entry is in.
+    pub(super) fn group_of(&self, seq: Seq) -> Option<impl Iterator<Item = Seq>> {
+        let begins_here = self.details(seq).map(|details| details.together as usize).filter(|count| *count > 1);
+        let (first, count) = begins_here.map(|count| (seq, count)).or_else(|| self.group_cut_at(seq))?;
+        Some((0..count as u64).map(move |index| first.plus(index)))
+    }
+
     /// Returns all entries with details.
     pub fn all_details(&self) -> impl Iterator<Item = (Seq, &Details)> {
         self.details.iter().map(|(seq, details)| (*seq, details))

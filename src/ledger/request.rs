@@ -9,6 +9,7 @@ use super::cause::{Cause, Grounds};
 use super::details::Details;
 use super::entry::Action;
 use super::outcome::refused_action;
+use super::split::PaymentPart;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 
 /// The event that a client waits for.
@@ -217,6 +218,10 @@ pub struct Found {
     /// True if the id was used for a hold.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_hold: bool,
+    /// All entries of the approved payment or hold, if it has several payers, or is a refund to them. `amount` and
+    /// `refunded` are those of this account's first entry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<PaymentPart>,
 }
 
 impl Found {
@@ -262,6 +267,12 @@ impl Found {
         self.because(Some(Cause::Withheld))
     }
 
+    /// Returns true if the entry only names a payer, and others have paid (L15).
+    #[cfg(feature = "client")]
+    pub(crate) fn only_names_payer(&self) -> bool {
+        !self.parts.is_empty() && self.parts.iter().all(|part| part.from != self.from)
+    }
+
     /// Returns true if the id is refused, and its home does not know any request with it. It was cancelled before, or
     /// is forgotten.
     pub fn was_never_seen(&self) -> bool {
@@ -271,7 +282,7 @@ impl Found {
 
 impl From<Trace> for Found {
     fn from(trace: Trace) -> Self {
-        Self { trace, cause: None, time_ms: None, details: None, refunded: None, is_hold: false }
+        Self { trace, cause: None, time_ms: None, details: None, refunded: None, is_hold: false, parts: Vec::new() }
     }
 }
 

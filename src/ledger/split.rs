@@ -73,6 +73,9 @@ pub struct Split {
     /// The balance of the payers, if the call has asked for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub balance: Option<PayerBalance>,
+    /// The sum of the refunds of a payment whose approval is repeated, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refunded: Option<Amount>,
 }
 
 /// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.

@@ -134,6 +134,9 @@ impl WholeBalance {
         for answer in once(self).chain(others).filter(|answer| answer.continues(chain) || answer.has_balances_of(chain))
         {
             for own in answer.current_parts() {
+                if chain.lacks(own) && parts.iter().all(|part| part.account != own.account) {
+                    parts.push(*own);
+                }
                 for part in parts.iter_mut().filter(|part| part.account == own.account) {
                     // The longer chain can only have more credits, because it has no more entries of this site.
                     let credits = part.settled.checked_sub(own.settled).unwrap_or_default();
@@ -148,16 +151,24 @@ impl WholeBalance {
         Self { height: chain.height, state, ..self.with_parts(parts) }
     }
 
-    /// Returns true if the chains of both answers have the same parts, with the same balances and the same state.
+    /// Returns true if the chains of both answers have the same money in each part, and the same state.
     fn has_balances_of(&self, other: &Self) -> bool {
-        let settled = |part: &PartBalance| (part.account, part.site, part.settled);
-        self.state == other.state && self.parts.iter().map(settled).eq(other.parts.iter().map(settled))
+        let settled = |balance: &Self| {
+            let with_money = balance.parts.iter().filter(|part| part.settled > Amount::ZERO);
+            with_money.map(|part| (part.account, part.site, part.settled)).collect::<Vec<_>>()
+        };
+        self.state == other.state && settled(self) == settled(other)
     }
 
     /// Returns true if the log in this answer begins where the chain of another answer ends.
     fn continues(&self, chain: &Self) -> bool {
-        let fits = |own: &PartBalance| chain.parts.iter().any(|part| part.has_log_position_of(own));
+        let fits = |own: &PartBalance| chain.lacks(own) || chain.parts.iter().any(|part| part.has_log_position_of(own));
         self.height <= chain.height && self.current_parts().all(fits)
+    }
+
+    /// Returns true for a share that this answer does not know, and whose money is all in the log of its site (A3).
+    fn lacks(&self, share: &PartBalance) -> bool {
+        share.settled == Amount::ZERO && self.parts.iter().all(|part| part.account != share.account)
     }
 }
 
@@ -185,6 +196,19 @@ mod tests {
             // A gift may have moved money between the two chains.
             other.parts[0].settled = Amount::new(7);
             assert_eq!(home.with_answers(&[other]).can_spend(), Amount::new(10), "{height}");
+        }
+    }
+
+    #[test]
+    fn s12_a_share_that_no_block_has_counts_once_with_its_debt() {
+        let (mut home, mut shop) = (answer(0, 5, [3, 3], AccountState::Open), answer(1, 5, [3, 3], AccountState::Open));
+        home.parts.pop();
+        (shop.parts[1].settled, shop.parts[1].owed) = (Amount::ZERO, Amount::new(3));
+        for height in [4, 5, 6] {
+            shop.height = Height(height);
+            for whole in [home.with_answers(&[shop.clone()]), shop.with_answers(&[home.clone()])] {
+                assert_eq!((whole.total.units(), whole.owed.units(), whole.parts.len()), (20, 3, 2), "{height}");
+            }
         }
     }
 

@@ -74,6 +74,13 @@ impl From<AccountId> for AccountList {
     }
 }
 
+impl fmt::Display for AccountList {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.first)?;
+        self.others.iter().try_for_each(|account| write!(f, ",{account}"))
+    }
+}
+
 impl FromStr for AccountList {
     type Err = ListError;
 

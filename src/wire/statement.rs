@@ -126,6 +126,40 @@ pub struct Referred {
     /// Sum of its refunds; `None` from a node that runs 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,
+    /// All accounts that the payment names as payers, after [`Referred::join_payers`].
+    #[serde(skip)]
+    pub(crate) named: Vec<AccountId>,
+}
+
+impl Referred {
+    /// Tells each entry of a node's answer all payers of its payment, and removes the entries that only name a payer
+    /// (L15). A payment of nothing keeps its first entry, which is its last one in the answer.
+    pub(crate) fn join_payers(entries: &mut Vec<Self>) {
+        let mut joined = Vec::with_capacity(entries.len());
+        for payment in entries.chunk_by(Self::is_same_payment) {
+            let named: Vec<_> = payment.iter().map(|entry| entry.from.purse()).collect();
+            let is_nothing = payment.iter().all(|entry| entry.amount == Amount::ZERO);
+            let paying = payment.iter().filter(|entry| entry.amount > Amount::ZERO);
+            let shown = paying.chain(payment.last().filter(|_| is_nothing));
+            // A single payer is in `from`.
+            let named = if named.len() > 1 { named } else { Vec::new() };
+            joined.extend(shown.map(|entry| Self { named: named.clone(), ..entry.clone() }));
+        }
+        *entries = joined;
+    }
+
+    /// Returns true if this entry only names a payer of the payment that has an `earlier` entry. A client that may not
+    /// see that entry would take this one for a payment of 0.
+    #[cfg(feature = "node")]
+    pub(crate) fn only_names_payer_of(&self, earlier: &Self) -> bool {
+        self.amount == Amount::ZERO && self.is_same_payment(earlier)
+    }
+
+    /// Returns true if two entries with one reference belong to the same payment.
+    pub(crate) fn is_same_payment(&self, other: &Self) -> bool {
+        let key = |entry: &Self| (entry.id, entry.from.home(), entry.to, entry.time_ms);
+        key(self) == key(other)
+    }
 }
 
 impl StatementEntry {

@@ -225,7 +225,11 @@ async fn a_transfer_reports_its_outcome_as_text_json_and_exit_status() {
     let transfer = |amount| ["transfer", "A", "bob@B", amount, "--id", ID, "--nodes", nodes, "--deadline", "2s"];
     let form = |outcome, origin: Value, seq: Value, height: Value, reason: Value| json!({ "id": ID, "outcome": outcome, "origin": origin, "seq": seq, "height": height, "reason": reason });
     let (status, value) = json_of(&transfer("1")).await;
-    assert_eq!((status, value), (0, form("approved", json!("A"), json!(5), json!(2), Value::Null)));
+    let approved = json!({
+        "id": ID, "outcome": "approved", "origin": "A", "seq": 5, "height": 2, "reason": null,
+        "from": "A", "to": "bob@B", "amount": 1, "amount_text": "1",
+    });
+    assert_eq!((status, value), (0, approved));
     let (status, value) = json_of(&transfer("2")).await;
     let reason = json!({
         "code": "insufficient_funds", "height": 3, "spendable": 20, "spendable_text": "20", "not_heard": ["C"],

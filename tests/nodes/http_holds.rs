@@ -24,7 +24,7 @@ async fn a_hold_ends_with_one_payment_out_of_it_or_with_its_release() {
     let http = Http::of(&bank, "A").await;
     let key = format!("Idempotency-Key: {}", bank.client().new_id());
     let (status, held) = http.post_with("/v1/holds", &transfer("A", "B", 60), &[&key]).await;
-    assert_eq!((status, &held["hold"], &held["amount"]), (200, &json!(60), &Value::Null), "{held}");
+    assert_eq!((status, &held["hold"], &held["amount"]), (200, &json!(60), &json!(60)), "{held}");
     assert!(held["height"].is_u64(), "a store that is lost does not lose it: {held}");
     let (_, again) = http.post_with("/v1/holds", &transfer("A", "B", 60), &[&key]).await;
     assert_eq!((&again["id"], &again["seq"]), (&held["id"], &held["seq"]));

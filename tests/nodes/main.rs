@@ -83,6 +83,8 @@ mod rights;
 mod room;
 #[cfg(feature = "http")]
 mod sales;
+#[cfg(feature = "http")]
+mod several_payers;
 mod shares;
 #[cfg(feature = "http")]
 mod shops;

@@ -3,6 +3,7 @@
 //! The questions of one connection are answered one after the other, so that a client occupies the memory of one large
 //! reply at most. Only `recall` has a queue of its own: a payment waits for it, and its reply is small.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::caller::Reads;
+use super::search::traces_in;
 use super::units::{KnownUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
 use crate::actors::advice::{join_reasons, store_error_text};
@@ -29,7 +31,7 @@ use crate::types::{AccountId, Height, Seq, TransferId};
 use crate::wire::calls::Route;
 use crate::wire::client::{
     CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, GenesisPage,
-    LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
+    LOG_PAGE_MAX, Levels, LogEntry, ORDERS, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
     client_protocol_for,
 };
 use crate::wire::wall_clock_ms;
@@ -130,8 +132,17 @@ impl Answerer {
         let ReplyBody::Traces { traces, .. } = &mut response else { return Ok(response) };
         // An older program would take a hold for a payment.
         traces.retain(|found| found.action().is_plain() || client_version >= client_protocol_for(LEVEL_WITH_UNIT));
+        traces.retain_mut(|found| {
+            let only_names_payer = found.only_names_payer();
+            found.parts.retain(|part| {
+                client_version >= ORDERS && [part.from, part.to].iter().any(|one| reads.has_right_to(*one))
+            });
+            // Without the parts, such an entry would look like a payment of 0.
+            !only_names_payer || !found.parts.is_empty()
+        });
         let is_settled = |found: &&mut Found| {
-            matches!(found.verdict, Verdict::Approved(Approval { height: Some(_), .. })) && found.opens().is_none()
+            let is_payment = found.opens().is_none() && !found.only_names_payer();
+            is_payment && matches!(found.verdict, Verdict::Approved(Approval { height: Some(_), .. }))
         };
         let mut paid: Vec<_> = traces.iter_mut().filter(is_settled).collect();
         if paid.is_empty() || self.statements.is_err() {
@@ -437,21 +448,25 @@ impl Service {
             self.check_ready().await?;
         }
         if level >= LEVEL_WITH_EXTRAS {
-            self.describe_settled(&mut traces).await?;
+            self.describe_settled(id, &mut traces, reads).await?;
         }
         Ok(ReplyBody::Traces { height, traces })
     }
 
-    /// Adds time and details to settled entries of this home, from their blocks.
-    async fn describe_settled(&self, traces: &mut [Found]) -> Result<(), Failure> {
-        for found in traces.iter_mut().filter(|found| found.time_ms.is_none()) {
-            let Verdict::Approved(Approval { origin, seq, height: Some(height) }) = found.verdict else { continue };
-            for block in self.blocks(height, height).await? {
-                let mut entries = block.entries();
-                if let Some((_, time_ms, details)) =
-                    entries.find(|(entry, ..)| (entry.origin, entry.seq) == (origin, seq))
-                {
-                    *found = found.clone().described(time_ms, details);
+    /// Adds time, details and parts to settled entries of this home, from their blocks. Also adds the other entries of
+    /// their payments, because each payer forgets its ids at its own pace.
+    async fn describe_settled(&self, id: TransferId, traces: &mut Vec<Found>, reads: &Reads) -> Result<(), Failure> {
+        let height = |found: &Found| match found.verdict {
+            Verdict::Approved(approval) if found.time_ms.is_none() => approval.height,
+            _ => None,
+        };
+        for height in traces.iter().filter_map(height).collect::<BTreeSet<_>>() {
+            let blocks = self.blocks(height, height).await?;
+            for settled in blocks.iter().flat_map(|block| traces_in(block, id)) {
+                match traces.iter_mut().find(|found| found.verdict == settled.verdict) {
+                    Some(found) => *found = settled,
+                    None if settled.parts.is_empty() => {}
+                    None => traces.extend(reads.visible_part(settled)),
                 }
             }
         }

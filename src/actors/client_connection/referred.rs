@@ -8,10 +8,11 @@ use super::Service;
 use super::caller::Reads;
 use super::questions::{Answerer, SEARCH, await_reply};
 use crate::ledger::details::canonical;
+use crate::ledger::parts::RefundRelabeler;
 use crate::ledger::{Action, Entry};
 use crate::store::index;
 use crate::types::{AccountId, Amount, Height, Seq, TransferId};
-use crate::wire::client::{Failure, FailureCode, REFERRED_MAX, REFERS_TO_LOGS, Referred, ReplyBody};
+use crate::wire::client::{Failure, FailureCode, ORDERS, REFERRED_MAX, REFERS_TO_LOGS, Referred, ReplyBody};
 
 impl Answerer {
     pub(super) async fn referred(
@@ -46,6 +47,9 @@ impl Answerer {
             }
             found.retain(|one| settled.iter().all(|other| (other.id, other.from) != (one.id, one.from)));
             found.extend(settled);
+            if client_version < ORDERS {
+                Referred::join_payers(&mut found);
+            }
             found.truncate(REFERRED_MAX);
             return Ok(ReplyBody::Referred(found));
         }
@@ -71,8 +75,8 @@ struct Unsettled {
 impl Service {
     /// Searches the log of this home.
     async fn referred_in_log(&self, reference: &str, reads: &Reads) -> Result<Unsettled, Failure> {
-        let (mut found, mut refunds) = (Vec::new(), BTreeMap::<_, Amount>::new());
-        let (mut from, wanted) = (Seq(0), canonical(reference));
+        let (mut found, mut refunds, mut hidden) = (Vec::new(), BTreeMap::<_, Amount>::new(), None);
+        let (mut from, wanted, mut relabeler) = (Seq(0), canonical(reference), RefundRelabeler::default());
         loop {
             let (entries, extras) = self.log_page(from).await?;
             let Some(last) = entries.last() else { break };
@@ -84,14 +88,18 @@ impl Service {
                     let sum = refunds.entry((from, payment, details.refunded_payer(to).purse())).or_default();
                     *sum = sum.checked_add(amount).unwrap_or(*sum);
                 }
+                let relabeled = relabeler.relabel(operation, Some(details));
+                let (id, details) = relabeled.as_ref().map_or((id, details), |(id, details)| (*id, details));
                 if details.reference.as_deref().is_none_or(|used| canonical(used) != wanted) {
                     continue;
                 }
-                let details = details.clone();
-                if reads.has_right_to(from) || reads.has_right_to(to) {
-                    let time_ms = time_ms.unwrap_or_else(|| id.unix_ms());
-                    let (height, refunded) = (Height(0), Some(Amount::ZERO));
-                    found.push(Referred { id, from, to, amount, height, time_ms, details, refunded });
+                let (details, time_ms) = (details.clone(), time_ms.unwrap_or_else(|| id.unix_ms()));
+                let (height, refunded, named) = (Height(0), Some(Amount::ZERO), Vec::new());
+                let entry = Referred { id, from, to, amount, height, time_ms, details, refunded, named };
+                if !reads.has_right_to(from) && !reads.has_right_to(to) {
+                    hidden = Some(entry);
+                } else if hidden.as_ref().is_none_or(|hidden| !entry.only_names_payer_of(hidden)) {
+                    found.push(entry);
                 }
             }
         }

@@ -11,8 +11,9 @@ use tokio::sync::Semaphore;
 
 use super::caller::Reads;
 use super::{Service, failure};
+use crate::ledger::parts::parts_around;
 use crate::ledger::{Approval, Block, Entry, Found, Verdict};
-use crate::types::{Height, TransferId};
+use crate::types::{Height, Seq, TransferId};
 use crate::wire::client::{Failure, FailureCode};
 
 /// Limit of concurrent searches, because each one keeps the store busy.
@@ -103,12 +104,17 @@ impl Service {
     }
 }
 
-fn traces_in(block: &Block, id: TransferId) -> impl Iterator<Item = Found> {
+/// Returns the entries of a block with this id.
+pub(super) fn traces_in(block: &Block, id: TransferId) -> impl Iterator<Item = Found> {
     let height = Some(block.height());
     let entries = block.entries().filter(move |(entry, ..)| entry.operation.id == id);
     entries.map(move |(Entry { origin, seq, operation }, time_ms, details)| {
-        let verdict = Verdict::Approved(Approval { origin, seq, height });
-        Found::new(id, &operation.action, verdict).described(time_ms, details)
+        let run = block.runs().iter().find(|run| run.origin == origin);
+        let operation_at =
+            |seq: Seq| run?.operations.get(usize::try_from(seq.0.checked_sub(run?.first.0)?).ok()?).copied();
+        let mut found = Found::new(id, &operation.action, Verdict::Approved(Approval { origin, seq, height }));
+        found.parts = parts_around(seq, operation_at, block.extras_of(origin));
+        found.described(time_ms, details)
     })
 }
 

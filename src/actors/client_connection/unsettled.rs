@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::caller::Reads;
 use super::questions::Answerer;
 use super::{Service, failure};
+use crate::ledger::parts::RefundRelabeler;
 use crate::ledger::{Action, Details, Entry, Operation};
 use crate::store::index::{Candidate, PaymentFilter};
 use crate::types::{AccountId, Amount, Height, Seq};
@@ -107,10 +108,14 @@ impl Service {
         LogWindow { height, before, count }: LogWindow,
         pick: impl Fn(Operation, u64, Option<&Details>) -> Option<T>,
     ) -> Result<BTreeMap<Seq, T>, Failure> {
-        let mut found = BTreeMap::new();
+        let (mut found, mut refunds) = (BTreeMap::new(), RefundRelabeler::default());
         let mut visit = |Entry { origin, seq, operation }: Entry, time_ms: Option<u64>, details: Option<&Details>| {
             if origin == self.node && seq < before {
-                let picked = pick(operation, time_ms.unwrap_or_else(|| operation.id.unix_ms()), details);
+                let time_ms = time_ms.unwrap_or_else(|| operation.id.unix_ms());
+                let picked = match refunds.relabel(&operation, details) {
+                    Some((id, details)) => pick(Operation { id, ..operation }, time_ms, Some(&details)),
+                    None => pick(operation, time_ms, details),
+                };
                 found.extend(picked.map(|picked| (seq, picked)));
                 if found.len() > count {
                     found.pop_first();

@@ -7,10 +7,10 @@ use clap::Args;
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json::{self, OutcomeCode};
-use crate::client::render::{account_text, outcome_text, refunded_text, request_text};
+use crate::client::render::{account_text, outcome_text, refunded_text, request_text, rest_text};
 use crate::client::{ClientError, Payer};
 use crate::types::shell::paxbank;
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountList, NodeId, TransferId};
 
 const EXAMPLES: &str = "Examples:
   paxbank cancel ID A                  ID as printed by paxbank transfer; A is the paying account
@@ -35,8 +35,8 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 pub(in crate::cli) struct CancelTransfer {
     /// The payment's id.
     id: TransferId,
-    /// The account that was to pay.
-    from: AccountId,
+    /// The account that was to pay. Of several payers, the list or any one.
+    from: AccountList,
     /// The only site that the payment was sent to. Its answer is final. Leave it out for a payment with a reference
     /// [default: all sites are asked].
     #[arg(long, value_name = "NODE")]
@@ -49,13 +49,15 @@ pub(in crate::cli) struct CancelTransfer {
 
 impl CancelTransfer {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let Self { id, from, at, .. } = self;
-        let payer = Payer::new(from, at).map_err(|error| Failure::usage(error.to_string()))?;
+        let (id, from, at) = (self.id, self.from.first(), self.at);
+        let payers = Payer::of_list(&self.from, at).map_err(|error| Failure::usage(error.to_string()))?;
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let cancelled = async {
-            client.check_node(from.home(), within).await?;
-            client.cancel_of(id, payer, within).await
+            for account in self.from.iter() {
+                client.check_node(account.home(), within).await?;
+            }
+            client.cancel_each(id, &payers, within).await
         };
         let receipt = cancelled.await.map_err(|error| {
             if matches!(error, ClientError::UnknownNode(_)) {
@@ -69,19 +71,13 @@ impl CancelTransfer {
             );
             Failure { message, ..failure }
         })?;
-        let account = receipt.payer.unwrap_or(from);
-        let mut outcome = json::OutcomeJson::of(id, &receipt, account).paid_by(Some(account));
-        let findings = client.find(id, LOOKUP_TIMEOUT).await.ok();
-        let found = findings.as_ref().and_then(|findings| findings.of(account));
-        if let Some(found) = found {
-            outcome = outcome.described_by(found);
-        } else if !receipt.is_approved() {
-            outcome = outcome.paid_by(Some(from));
-        }
-        let is_used = found.is_some_and(|found| !found.was_never_seen());
-        let mut others = findings.iter().flat_map(|findings| &findings.found);
-        let other = others.find(|found| found.from.purse() != from.purse() && !found.was_never_seen());
-        if let (false, false, Some(other)) = (receipt.is_approved(), is_used, other) {
+        let findings = client.search_id(id, Payer::Any, LOOKUP_TIMEOUT).await.ok();
+        let outcome = json::OutcomeJson::of_cancelling(&client, (id, from, &payers), &receipt, findings.as_ref()).await;
+        let uses = findings.iter().flat_map(|findings| &findings.found).filter(|found| !found.was_never_seen());
+        let (own, others): (Vec<_>, Vec<_>) =
+            uses.partition(|found| self.from.iter().any(|account| account.purse() == found.from.purse()));
+        let other = others.into_iter().find(|found| !found.only_names_payer());
+        if let (false, true, Some(other)) = (receipt.is_approved(), own.is_empty(), other) {
             let (asked, account) = (request_text(&json::OutcomeJson::found(other)), other.from.purse());
             let from = account_text(from);
             return Err(Failure::usage(format!(
@@ -92,9 +88,17 @@ impl CancelTransfer {
         let text = outcome_text(&outcome);
         let (status, text) = match outcome.outcome {
             OutcomeCode::Refused => (0, text.replacen("refused", "never will be executed", 1)),
-            OutcomeCode::Approved => (1, format!("{text}{}; it is too late to cancel it", refunded_text(&outcome))),
+            OutcomeCode::Approved => {
+                (1, format!("{text}{}{}; it is too late to cancel it", rest_text(&outcome), refunded_text(&outcome)))
+            }
+            // The sites have answered, and another try would change nothing.
+            OutcomeCode::Unknown if !outcome.others.is_empty() => (2, text),
             OutcomeCode::Unknown | OutcomeCode::NotSent => {
-                (4, format!("{text}\nRun it again: {}", paxbank("cancel").arg(id).account(from)))
+                let again = match self.from.others() {
+                    [] => paxbank("cancel").arg(id).account(from),
+                    _ => paxbank("cancel").arg(id).arg(&self.from),
+                };
+                (4, format!("{text}\nRun it again: {again}"))
             }
         };
         let human = format!("{}  {text}\nid {id}", request_text(&outcome));

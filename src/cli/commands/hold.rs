@@ -128,7 +128,7 @@ impl HoldMoney {
 pub(in crate::cli) struct Release {
     /// The id of the hold.
     id: TransferId,
-    /// The account whose money is held, or the one for which it is held. For a hold over a list, that list.
+    /// The account whose money is held, or the one for which it is held. A hold over a list ends for all.
     account: AccountList,
     /// The id of the release, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long = "id", value_name = "ULID")]

@@ -8,9 +8,9 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::Zone;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json::{self, OutcomeCode};
-use crate::client::render::{held_text, outcome_text, refunded_text, request_text};
+use crate::client::render::{held_text, outcome_text, refunded_text, request_text, rest_text};
 use crate::client::{Client, Payer};
-use crate::types::{AccountId, NodeId, TransferId};
+use crate::types::{AccountList, NodeId, TransferId};
 
 const EXAMPLES: &str = "Examples:
   paxbank outcome ID                  ID as printed by paxbank transfer or run (all ids with --output json)
@@ -30,8 +30,8 @@ different outcomes. A malformed request, such as an amount of 0 or a payment to 
 pub(in crate::cli) struct ShowOutcome {
     /// The payment's id.
     id: TransferId,
-    /// The account that was to pay, or to be opened [default: any].
-    from: Option<AccountId>,
+    /// The account that was to pay, or to be opened. Of several payers, the list or any one [default: any].
+    from: Option<AccountList>,
     /// The only site that the payment was sent to. Its answer is final. Leave it out for a payment with a reference
     /// [default: all sites are asked].
     #[arg(long, value_name = "NODE", requires = "from")]
@@ -44,15 +44,20 @@ pub(in crate::cli) struct ShowOutcome {
 
 impl ShowOutcome {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let payer = self.from.map_or(Ok(Payer::Any), |from| Payer::new(from, self.at));
-        let payer = payer.map_err(|error| Failure::usage(error.to_string()))?;
-        ask(&self.nodes.client()?, self.id, payer, self.deadline.deadline).await
+        let payers = self.from.map_or(Ok(vec![Payer::Any]), |from| Payer::of_list(&from, self.at));
+        let payers = payers.map_err(|error| Failure::usage(error.to_string()))?;
+        ask(&self.nodes.client()?, self.id, &payers, self.deadline.deadline).await
     }
 }
 
 /// Asks all nodes for the outcome of a transfer.
-pub(super) async fn ask(client: &Client, id: TransferId, payer: Payer, within: Duration) -> Result<Finished, Failure> {
-    let outcome = json::OutcomeJson::look_up(client, id, payer, within).await?;
+pub(super) async fn ask(
+    client: &Client,
+    id: TransferId,
+    payers: &[Payer],
+    within: Duration,
+) -> Result<Finished, Failure> {
+    let outcome = json::OutcomeJson::look_up(client, id, payers, within).await?;
     let status = match outcome.outcome {
         OutcomeCode::Approved => 0,
         OutcomeCode::Refused => 1,
@@ -71,5 +76,6 @@ fn line(outcome: &json::OutcomeJson) -> String {
         false => String::new(),
     };
     let time = outcome.time_ms.map(|time_ms| format!(" on {} UTC", Zone::UTC.text(time_ms))).unwrap_or_default();
-    format!("{request}{}{time}{}{}", outcome_text(outcome), refunded_text(outcome), held_text(outcome))
+    let facts = [rest_text(outcome), refunded_text(outcome), held_text(outcome)].concat();
+    format!("{request}{}{time}{facts}", outcome_text(outcome))
 }

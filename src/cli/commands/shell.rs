@@ -146,7 +146,7 @@ impl BankExecutor {
             Command::Balance(account) => balance::ask(client, account, ReadLevel::Local, within).await,
             Command::Log(node) => log::show(client, node, within, layout).await,
             Command::Chain { from, to } => BlocksToPrint { node: None, from, to, within }.show(client, layout).await,
-            Command::Outcome(id) => outcome::ask(client, id, Payer::Any, within).await,
+            Command::Outcome(id) => outcome::ask(client, id, &[Payer::Any], within).await,
             Command::Settle => settle::ask(client, None, within).await,
             Command::Status => status::ask(client).await,
             Command::Verify => verify::ask(client, within).await,

@@ -8,7 +8,9 @@ use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
 use crate::client::render::{details_text, outcome_text, refunded_text, request_text_of, rest_text};
-use crate::client::{Client, ClientError, Delivery, OneLeg, OrderError, Outcome, Payment, Receipt, Unknown, Why};
+use crate::client::{
+    CheckedLeg, Client, ClientError, Delivery, OneLeg, OrderError, Outcome, Payment, Receipt, Unknown, Why,
+};
 use crate::ledger::{Action, Cause, Details, Manner, Price, Reason, Wait};
 use crate::types::shell::{option, paxbank};
 use crate::types::text::printable;
@@ -220,7 +222,7 @@ pub(super) async fn ask<T>(
             let share = stand_in
                 .or(Some(from).filter(|from| from.is_share() && details.from_hold.or(order.instead_of).is_none()));
             let site = share.map(|share| share.home()).filter(|_| !order.manner.is_alone);
-            finished_for(only_payer, &what, (id, from, site), wait, result, typed)?
+            finished_for(Some(order), &what, (id, from, site), wait, result, typed)?
         }
     };
     finished.report.iter_mut().for_each(|report| report.human.push_str(&advice));
@@ -269,12 +271,12 @@ pub(super) fn finished(
     result: Result<Receipt, ClientError>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
-    finished_for(Some(from), what, (id, from, site), wait, result, typed)
+    finished_for(None, what, (id, from, site), wait, result, typed)
 }
 
-/// Like [`finished`]. The advice looks the id up for `payer`, or for all accounts.
+/// Like [`finished`]. The approval of a `leg` has its content, as it has over HTTP.
 fn finished_for(
-    payer: Option<AccountId>,
+    leg: Option<&CheckedLeg>,
     what: &str,
     (id, from, site): (TransferId, AccountId, Option<NodeId>),
     wait: Wait,
@@ -288,7 +290,10 @@ fn finished_for(
     })?;
     let mut outcome = json::OutcomeJson::of(id, receipt, from).waited_for(wait);
     let mut text = sentence(&outcome);
-    let look_up = look_up_command(id, payer);
+    if let Some(leg) = leg.filter(|_| receipt.is_approved()) {
+        outcome = outcome.answering((&leg.action(), Some(&leg.payment.details)), receipt.payer).of_leg(leg);
+    }
+    let look_up = look_up_command(id, Some(from).filter(|_| leg.is_none_or(|leg| leg.payers().count() == 1)));
     let again = match (typed, site) {
         (Typed::CommandLine, Some(site)) => format!(
             "Ask again with {} and --id {id}: at another site it could be a second payment. Or ask with: {look_up}",

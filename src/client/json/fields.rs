@@ -125,6 +125,12 @@ impl TermsJson {
         Self { hold, hold_text: hold.map(Digits), until_ms, from_hold, together, debt, replaces, account, state, unit }
     }
 
+    /// Replaces the amount of a hold by the sum that its payers hold, if that is known.
+    pub(super) fn holding(self, held: Option<Amount>) -> Self {
+        let hold = self.hold.map(|asked| held.unwrap_or(asked));
+        Self { hold, hold_text: hold.map(Digits), ..self }
+    }
+
     /// Names the unit of an account, unless that is the bank's own.
     pub(super) fn in_unit_of(self, account: AccountId) -> Self {
         Self { unit: UnitJson::further_of(account), ..self }

@@ -18,6 +18,7 @@ pub(crate) mod export;
 mod fields;
 #[cfg(feature = "cli")]
 mod lists;
+mod lookup;
 mod node;
 mod parties;
 mod payment;
@@ -46,6 +47,7 @@ pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;
 #[cfg(feature = "cli")]
 pub(crate) use report::ReportLineJson;
+pub(crate) use split::PartJson;
 pub(crate) use unit::{FurtherUnitJson, UnitJson};
 
 use crate::types::Amount;

@@ -1,15 +1,12 @@
 //! The outcome of a payment, a hold, or the opening of an account.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
 use serde::Serialize;
 
 use super::fields::{ActionFields, DetailsJson, TermsJson};
 use super::parties::PartiesJson;
 use super::split::SplitJson;
 use super::{Digits, ReachJson, ReasonJson};
-use crate::client::{Client, ClientError, Findings, HoldState, Outcome, Payer, Receipt};
+use crate::client::{Outcome, Receipt};
 use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, nodes_text};
 
@@ -65,7 +62,7 @@ pub(crate) struct OutcomeJson {
     /// The earlier payment with the same reference. Nothing was paid now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) paid_before: Option<TransferId>,
-    /// The account that pays.
+    /// The account that pays. With `parts`, a look-up has the first of those that paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) from: Option<AccountId>,
     /// The account that is paid.
@@ -76,7 +73,7 @@ pub(crate) struct OutcomeJson {
     /// The account that is opened.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) open: Option<AccountId>,
-    /// The amount of the payment. If the home has chosen it, the sum that is paid.
+    /// The amount of the payment, of all its payers. If the home has chosen it, the sum that is paid.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) amount: Option<Amount>,
     /// `amount` as a text.
@@ -99,8 +96,8 @@ pub(crate) struct OutcomeJson {
     pub(crate) time_ms: Option<u64>,
     #[serde(flatten)]
     pub(crate) details: DetailsJson,
-    /// Sum of all refunds of the payment. Absent if there are none. With `paid_before`, the order was paid earlier, and
-    /// refunded.
+    /// Sum of all refunds of the payment. Absent if there are none. In the answer to a retry, the order was paid
+    /// earlier, and refunded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) refunded: Option<Amount>,
     /// `refunded` as a text.
@@ -224,7 +221,7 @@ impl OutcomeJson {
         self
     }
 
-    fn refunded(self, refunded: Option<Amount>) -> Self {
+    pub(super) fn refunded(self, refunded: Option<Amount>) -> Self {
         let refunded = refunded.filter(|refunded| *refunded > Amount::ZERO);
         Self { refunded, refunded_text: refunded.map(Digits), ..self }
     }
@@ -255,9 +252,17 @@ impl OutcomeJson {
     /// Adds the content of the request.
     pub(crate) fn asked(self, action: &Action, details: Option<&Details>) -> Self {
         let ActionFields { from, to, amount, open, .. } = action.into();
-        let amount = if self.is_chosen { self.amount } else { amount };
-        let (amount_text, terms) = (amount.map(Digits), TermsJson::of(action, details));
+        let (amount, terms) = (self.amount.or(amount), TermsJson::of(action, details).holding(self.amount));
+        let amount_text = amount.map(Digits);
         Self { to, amount, amount_text, open, terms, ..self }.paid_by(from)
+    }
+
+    /// Adds the content of the request. `payer` is the part that has decided, if that is another one than requested.
+    #[cfg(feature = "cli")]
+    pub(crate) fn answering(self, (action, details): (&Action, Option<&Details>), payer: Option<AccountId>) -> Self {
+        let outcome = self.asked(action, details);
+        let from = payer.or(outcome.from);
+        outcome.paid_by(from)
     }
 
     /// Replaces the payer, and names the accounts and sites of shares.
@@ -292,8 +297,10 @@ impl OutcomeJson {
 
     /// Returns the content of the request. `None` if it is unknown because the id was cancelled before it was used.
     pub(crate) fn action(&self) -> Option<Action> {
-        let Self { from, to, amount, open, .. } = *self;
-        ActionFields { from, to, amount, open, ..self.terms.action_fields() }.action()
+        let (Self { from, to, amount, open, .. }, terms) = (self, self.terms.action_fields());
+        // The approval of a hold has an amount, too.
+        ActionFields { from: *from, to: *to, amount: amount.filter(|_| terms.hold.is_none()), open: *open, ..terms }
+            .action()
     }
 
     /// Returns the details of the request.
@@ -301,114 +308,11 @@ impl OutcomeJson {
         self.details.with(&self.terms)
     }
 
-    /// Finds out the outcome of an id for this payer.
-    ///
-    /// # Errors
-    /// [`ClientError`] if no node could be reached.
-    pub(crate) async fn look_up(
-        client: &Client,
-        id: TransferId,
-        payer: Payer,
-        within: Duration,
-    ) -> Result<Self, ClientError> {
-        let findings = client.find_of(id, payer, within).await?;
-        let mut outcome = Self::of_findings(id, payer, &findings);
-        let found = outcome.from.and_then(|from| findings.of(from));
-        if let Some(found) = found.filter(|_| outcome.outcome == OutcomeCode::Approved) {
-            let (state, payment) = match client.state_of_hold(found, within).await {
-                Some(HoldState::Open) => (HeldMoney::Open, None),
-                Some(HoldState::Charged { payment, amount }) => (HeldMoney::Charged, Some((payment, amount))),
-                Some(HoldState::Ended) => (HeldMoney::Ended, None),
-                None => return Ok(outcome),
-            };
-            outcome.hold_state = Some(state);
-            (outcome.charged_by, outcome.charged) = payment.unzip();
-            outcome.charged_text = outcome.charged.map(Digits);
-        }
-        Ok(outcome)
-    }
-
-    /// Combines the answers of all nodes into the outcome of an id.
-    ///
-    /// A site is a node that can pay out of an account, and a purse is an account with its shares at all sites.
-    ///
-    /// Sites decide independently, so one approval counts more than the refusals of other sites, and refusals are only
-    /// final if every site has responded. A retry gets the refusal of whichever site has decided (S10). But the home may
-    /// still decide an id that another site has only cancelled, or a reopening that another site did not need.
-    ///
-    /// Two clients may use the same id for different accounts. Such payments have separate outcomes.
-    pub(crate) fn of_findings(id: TransferId, payer: Payer, findings: &Findings) -> Self {
-        let rank = |found: &Found| match found.verdict {
-            Verdict::Approved(_) => 0,
-            Verdict::Pending => 1,
-            // The site of a hold knows more than one that lacks it.
-            Verdict::Refused(_) if found.cause == Some(Cause::NotHeld) => 3,
-            Verdict::Refused(_) if found.was_never_seen() => 4,
-            Verdict::Refused(_) if found.cause == Some(Cause::NotFrozen) => 5,
-            Verdict::Refused(_) => 2,
-        };
-        let is_final = |found: &Found| rank(found) < 4 || !found.from.is_share() || matches!(payer, Payer::Part(_));
-        let mut found: Vec<_> = findings.found.iter().collect();
-        found.sort_by_key(|found| (found.from.purse(), rank(found), found.from.is_share()));
-        found.dedup_by(|other, first| other.from.purse() == first.from.purse() && rank(other) > 0);
-        // An id that was cancelled before it was used may belong to another account.
-        let (unseen, seen): (Vec<_>, Vec<_>) = found.into_iter().partition(|found| found.was_never_seen());
-        // Another site can have made a payment that this one refused. Only the home opens an account or sets its state.
-        let may_be_paid_elsewhere = |found: &&Found| {
-            rank(found) >= 2 && matches!(found.action(), Action::Transfer { .. } | Action::Hold { .. })
-        };
-        let is_sure = seen.iter().chain(&unseen).all(|found| is_final(found))
-            && (findings.not_heard.is_empty() || !seen.is_empty() && !seen.iter().any(may_be_paid_elsewhere));
-        let mut others: Vec<_> = seen.iter().chain(&unseen).map(|found| Self::found(found)).collect();
-        let agree = others[..seen.len()].windows(2).all(|pair| pair[0].outcome == pair[1].outcome);
-        if others.is_empty() || !is_sure {
-            return Self { others, ..Self::unseen(id, findings) };
-        }
-        if !agree {
-            let why = "several accounts have used this id, with different outcomes; name the paying account".to_owned();
-            return Self {
-                others,
-                ..Self::without_entry(id, OutcomeCode::Unknown, ReasonJson::new("several", Some(why)))
-            };
-        }
-        let first = others.remove(0);
-        Self { others, ..first }
-    }
-
     /// Returns true if this is the outcome of one request, and not a summary of several.
     pub(crate) fn is_of_one(&self) -> bool {
         self.from.is_some() || self.open.is_some() || self.terms.action_fields().set.is_some()
-    }
-
-    /// Returns the outcome if no node that responded has approved the id. Only conclusive if all nodes have responded.
-    fn unseen(id: TransferId, findings: &Findings) -> Self {
-        let not_heard: BTreeSet<_> = findings.not_heard.keys().copied().collect();
-        let missing = nodes_text(&not_heard);
-        let reason = match (missing.is_empty(), findings.found.is_empty()) {
-            (true, is_unseen) => {
-                let seen =
-                    if is_unseen { "none has seen this id" } else { "the one that would make it has not refused it" };
-                let why = format!(
-                    "every node that decides about it was heard, and {seen}; the same payment with this id is made once at most"
-                );
-                ReasonJson { not_heard: Some(not_heard), ..ReasonJson::new("not_seen", Some(why)) }
-            }
-            (false, true) => {
-                let why = format!("none of the nodes that were heard has seen this id; not heard: {missing}");
-                ReasonJson::not_all_heard(why, &not_heard)
-            }
-            (false, false) => {
-                let why = format!("it may have been approved by a node that was not heard: {missing}");
-                ReasonJson::not_all_heard(why, &not_heard)
-            }
-        };
-        Self::without_entry(id, OutcomeCode::Unknown, reason)
     }
 }
 
 /// Message for a payment that is not decided yet.
 const PENDING: &str = "the payment is pending at its home, which waits for money or for other nodes";
-
-#[cfg(test)]
-#[path = "payment_tests.rs"]
-mod tests;

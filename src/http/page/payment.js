@@ -24,20 +24,31 @@ function card(one, refund) {
     const fact = (name, value) => value != null && [el('dt', {}, name), el('dd', {}, value)];
     return el('article', { class: 'payment' }, el('h2', {}, what(one)), el('p', {}, el('strong', {}, outcome(one))),
         el('dl', {},
-            fact('From', one.from && accountLink(one.from)), fact('To', one.to && accountLink(one.to)),
+            fact('From', accountsOf(one, 'from')), fact('To', accountsOf(one, 'to')),
             fact('Time', (one.amount_text || one.hold_text || one.state) && moment(one.time_ms ?? timeOf(one.id))), fact('Held until', one.until_ms && moment(one.until_ms)),
             fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, one.from_hold)),
             fact('Made together with', one.together && count(one.together - 1, 'more payment')), fact('Reference', isolated(one.reference)), fact('Note', isolated(one.note)),
-            fact('Gives back', one.refund_of && el('a', { href: `#/payments/${one.refund_of}` }, one.refund_of)), fact('Id', el('code', {}, one.id))),
+            fact('Gives back', one.refund_of && el('a', { href: `#/payments/${one.refund_of}` }, one.refund_of)), fact('Id', el('code', {}, one.id)),
+            fact('Paid twice', one.duplicate_of && el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another site was first'))),
         refund);
 }
 
+/** Returns the different accounts on one side of a payment. */
+const namesOf = (one, side) => [...new Set((one.parts ?? [one]).map((part) => part[side]))];
+
+/** Returns links to the accounts on one side of a payment. Each of several has its amount. */
+function accountsOf(one, side) {
+    if (namesOf(one, side).length < 2) return one[side] && accountLink(one[side]);
+    return one.parts.map((part) => el('div', {}, accountLink(part[side]), ` ${sum(part.amount_text, one)}`));
+}
+
 function what(one) {
+    const [payers, payees] = ['from', 'to'].map((side) => one[side] && namesOf(one, side).map((name) => accountText(name)).join(', '));
     if (one.open) return `Opening of ${one.open}`;
     if (one.state) return `${one.account} is to be ${one.state}`;
     if (one.hold === 0) return `End of a hold of ${one.from} for ${one.to}`;
-    if (one.hold) return `${sum(one.hold_text, one)} of ${one.from} held for ${one.to}`;
-    return one.amount_text ? `${sum(one.amount_text, one)} from ${accountText(one.from)} to ${accountText(one.to)}` : `Payment ${one.id}`;
+    if (one.hold) return `${sum(one.hold_text, one)} of ${namesOf(one, 'from').join(', ')} held for ${one.to}`;
+    return one.amount_text ? `${sum(one.amount_text, one)} from ${payers} to ${payees}` : `Payment ${one.id}`;
 }
 
 function outcome({ from, outcome: told, height, origin, reason, open, hold, state, refunded_text: back, hold_state, charged_text }) {

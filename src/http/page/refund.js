@@ -18,13 +18,14 @@ export function refundForm(payment, rights, said, done) {
     if (!payment.outcome) return el('p', {}, el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
     // The payee's own site decides, also while it is cut off. The money returns to the site that paid it.
     const site = payment.to.includes('..') ? {} : { at: nameAndHome(payment.to)[1], alone: true };
+    const payers = payment.parts?.map((part) => part.from) ?? payment.from;
     const send = once();
     const form = el('form', { class: 'pay', 'aria-label': 'Refund', submit: async (event) => {
         event.preventDefault();
         const { amount, card } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and gives nothing back.
         form.elements.amount.value = '';
-        const refund = { from: payment.to, to: card.trim() || payment.from, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, ...site };
+        const refund = { from: payment.to, to: card.trim() || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, ...site };
         const outcome = await send(refund, (one) => order(said, '/v1/transfers?within_ms=8000', one, `${sum(refund.amount, payment.to)} is given back.`));
         if (outcome === 'approved') done(BigInt(payment.refunded_text ?? 0) + BigInt(refund.amount));
         else form.elements.amount.value = amount;

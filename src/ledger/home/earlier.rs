@@ -90,7 +90,11 @@ impl Home {
                 let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
                 let payers = payers.filter(|_| leg.price != Price::FillTo);
                 let out_of_reach = self.out_of_reach(leg, payers, [Some(&self.unlinked); 2]);
-                self.facts_of_approval(leg, waiter, &entries, out_of_reach)
+                let facts = self.facts_of_approval(leg, waiter, &entries, out_of_reach);
+                // Clients look up a payment under another id by its reference.
+                let is_same_id = matches!(earlier, Earlier::Approved(_));
+                let repeated = if is_same_id { self.refundable_entries(leg, entries) } else { Vec::new() };
+                Some(Facts { repeated, ..facts.unwrap_or_default() })
             }
             Earlier::Refused(_) | Earlier::Undecided(_) => None,
         };

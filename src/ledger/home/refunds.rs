@@ -5,7 +5,8 @@ use super::purse::{is_of_home, sum};
 use super::references::Reserved;
 use super::rules::Objection;
 use super::{Described, Home, Paid};
-use crate::ledger::split::refund_part_id;
+use crate::ledger::answers::RepeatedEntry;
+use crate::ledger::split::{PaymentPart, refund_part_id};
 use crate::ledger::{AccountState, Action, Answer, Cause, Details, Entry, Leg, Operation, Request};
 use crate::types::{AccountId, Amount, Height, TransferId};
 
@@ -60,6 +61,17 @@ impl Home {
     fn left_after(&self, refund: &Described, own_refunds: &Reserved) -> Result<Option<Amount>, Objection> {
         let left = self.left_to_refund(refund).map_err(Objection::NotNow)?;
         Ok(left.map(|left| left.checked_sub(own_refunds.refunded_like(refund)).unwrap_or_default()))
+    }
+
+    /// Returns the entries of an approved leg that can be refunded. A simple leg needs no `entries`.
+    pub(super) fn refundable_entries(&self, leg: &Leg, entries: Vec<PaymentPart>) -> Vec<RepeatedEntry> {
+        let Described { request: Request { id, from, to, amount, .. }, ref details, .. } = leg.payment;
+        if details.is_hold(amount) {
+            return Vec::new();
+        }
+        let parts = entries.into_iter().chain(leg.is_simple().then(|| PaymentPart::new(from, to, amount)));
+        let entry = |part| RepeatedEntry { id, part, recent_refunds: self.recent_refunds(id, part) };
+        parts.filter(|part| part.amount > Amount::ZERO).map(entry).collect()
     }
 
     /// Returns the payments that a refund names: those in the index, and those that this home has approved since.

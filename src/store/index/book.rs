@@ -18,6 +18,7 @@ use super::row::{
 use super::rows::{Rows, RowsChecksum};
 use super::zones::ZoneMap;
 use crate::ledger::accounts::Place;
+use crate::ledger::parts::RefundRelabeler;
 use crate::ledger::{
     Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKUP_BATCH, Operation, Places, Supply,
     prefetch_next_batch,
@@ -265,14 +266,21 @@ impl ChainIndex {
         let mut found = Vec::with_capacity(LOOKUP_BATCH);
         for run in block.runs() {
             let extras = block.extras_of(run.origin);
-            let (mut times, mut seq) = (extras.times_ms(), run.first);
+            let (mut times, mut seq, mut refunds) = (extras.times_ms(), run.first, RefundRelabeler::default());
             for chunk in run.operations.chunks(LOOKUP_BATCH) {
                 self.accounts.find_all(chunk.iter().map(|operation| operation.action.accounts()), &mut found);
                 for (operation, places) in chunk.iter().zip(&found) {
                     prefetch_next_batch::<Operation>(&operation.id);
                     // Entries from before format level 2 have no time. Clients draw ids by the clock of the home.
                     let time_ms = times.next().flatten().unwrap_or(operation.id.unix_ms());
-                    self.add_operation(height, (operation, time_ms), *places, (seq, extras.details(seq)))?;
+                    let details = extras.details(seq);
+                    match refunds.relabel(operation, details) {
+                        None => self.add_operation(height, (operation, time_ms), *places, (seq, details), false)?,
+                        Some((id, details)) => {
+                            let operation = Operation { id, ..*operation };
+                            self.add_operation(height, (&operation, time_ms), *places, (seq, Some(&details)), true)?;
+                        }
+                    }
                     seq = seq.next();
                 }
                 self.rows.write_if_full()?;
@@ -307,6 +315,7 @@ impl ChainIndex {
         (operation, time_ms): (&Operation, u64),
         places: Places,
         (seq, details): (Seq, Option<&Details>),
+        continues_refund: bool,
     ) -> io::Result<()> {
         let id = operation.id;
         let mismatch =
@@ -332,7 +341,7 @@ impl ChainIndex {
         self.zones.add(position, time_ms);
         if let Some(details) = details {
             let before = self.chain_ends.add(position, (debit.account, *from), details);
-            for row in details_rows(details, seq, before) {
+            for row in details_rows(details, seq, continues_refund, before) {
                 self.push(&row);
             }
             if details.replaces.is_some() && details.refund_of.is_none() {

@@ -13,6 +13,7 @@ use super::book::ChainIndex;
 use super::past::PAGE_READS;
 use super::replacements::Replacements;
 use super::row::{DETAILS_ROWS_MAX, DetailsRow, Row, Side, decode_details};
+use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::details::canonical;
 use crate::ledger::home::sum;
 use crate::ledger::{Details, Paid, Used};
@@ -167,16 +168,15 @@ impl ChainIndex {
         }
     }
 
-    /// Records a new payment in `paid_twice` if another site has used its reference for the same account.
+    /// Records a new entry in `paid_twice` if another site has used its reference for the same account. A payment with
+    /// several payers is recorded once.
     pub(super) fn check_paid_twice(&mut self, id: TransferId, from: AccountId, details: &Details) -> io::Result<()> {
-        if let Some(reference) = &details.reference
-            && let Some(other) = self.use_by_other_parts(from, reference)?
-        {
-            self.paid_twice.push(PaidTwice {
-                account: from.purse(),
-                reference: reference.clone(),
-                ids: [other.id, id],
-            });
+        let Some(reference) = &details.reference else { return Ok(()) };
+        let Some(other) = self.use_by_other_parts(from, reference)? else { return Ok(()) };
+        let twice = PaidTwice { account: from.purse(), reference: reference.clone(), ids: [other.id, id] };
+        let is_same_payment = |last: &PaidTwice| (last.ids[1], &last.reference) == (id, reference);
+        if !self.paid_twice.last().is_some_and(is_same_payment) {
+            self.paid_twice.push(twice);
         }
         Ok(())
     }
@@ -197,7 +197,7 @@ impl ChainIndex {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
         let (key, mut used) = (canonical(reference), None);
         self.follow(SearchKey::Use(number, &key), |entry| {
-            if entry.sides[0].account != number || !entry.has_reference(&key) {
+            if entry.sides[0].account != number || !entry.has_reference(&key) || entry.row.continues_refund {
                 return true;
             }
             let DetailedPayment { id, height, amount, sides, row, details, .. } = entry;
@@ -216,7 +216,13 @@ impl ChainIndex {
         (payer, payment): (AccountId, TransferId),
         id: TransferId,
     ) -> io::Result<(Amount, bool)> {
-        let (mut sum, mut by_this) = (Amount::ZERO, false);
+        let refunds = self.refunds(account, (payer, payment))?;
+        Ok((sum(refunds.iter().map(|refund| refund.amount)), refunds.iter().any(|refund| refund.id == id)))
+    }
+
+    /// Returns the refunds of an account to `payer` for the payments with this id.
+    fn refunds(&self, account: u32, (payer, payment): (AccountId, TransferId)) -> io::Result<Vec<DetailedPayment>> {
+        let mut refunds = Vec::new();
         // The refund may go to another of the payer's accounts (the main account or a share) than the one that paid.
         let payers: Vec<_> =
             self.purse_accounts(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
@@ -228,12 +234,26 @@ impl ChainIndex {
                 false => payers.contains(&to),
             };
             if from == account && entry.details.refund_of == Some(payment) && is_for_payer() {
-                sum = sum.checked_add(entry.amount).unwrap_or(Amount::new(u64::MAX));
-                by_this |= entry.id == id;
+                refunds.push(entry);
             }
             true
         })?;
-        Ok((sum, by_this))
+        Ok(refunds)
+    }
+
+    /// Returns the sum of the refunds of an entry, with those that only its home has so far.
+    ///
+    /// If several sites have paid under its id, the refunds count against the other payments first: the order stays
+    /// paid.
+    pub(super) fn refunded_of(&self, RepeatedEntry { id, part, recent_refunds }: &RepeatedEntry) -> io::Result<Amount> {
+        let settled = self.accounts.number(part.to).map(|payee| self.refunds(payee, (part.from, *id))).transpose()?;
+        let settled = settled.into_iter().flatten().filter(|refund| !recent_refunds.contains_key(&refund.row.seq));
+        let refunded = sum(settled.map(|refund| refund.amount).chain(recent_refunds.values().copied()));
+        if refunded == Amount::ZERO || self.purse_accounts(part.from).len() < 2 {
+            return Ok(refunded);
+        }
+        let by_others = self.amount_paid(part.from, part.to, *id)?.checked_sub(part.amount).unwrap_or_default();
+        Ok(refunded.checked_sub(by_others).unwrap_or_default())
     }
 
     /// Returns the sum that all parts of `payee` refunded to `payer` for the payments with this id.
@@ -272,16 +292,20 @@ impl ChainIndex {
         count: usize,
         may_read: &dyn Fn(AccountId) -> bool,
     ) -> io::Result<Vec<Referred>> {
-        let (key, mut found, mut reads) = (canonical(reference), Vec::new(), 0);
+        let (key, mut found, mut reads) = (canonical(reference), Vec::<Referred>::new(), 0);
         self.follow(SearchKey::Reference(&key), |entry| {
             reads += 1;
             if entry.has_reference(&key) {
                 let name = |side: Side| self.accounts.nth(side.account as usize).map(|(name, _)| name);
                 let DetailedPayment { id, height, time_ms, amount, sides: [from, to], details, .. } = entry;
-                if let (Some(from), Some(to)) = (name(from), name(to))
-                    && (may_read(from) || may_read(to))
-                {
-                    found.push(Referred { id, from, to, amount, height, time_ms, details, refunded: None });
+                if let (Some(from), Some(to)) = (name(from), name(to)) {
+                    let (refunded, named) = Default::default();
+                    let entry = Referred { id, from, to, amount, height, time_ms, details, refunded, named };
+                    if may_read(from) || may_read(to) {
+                        found.push(entry);
+                    } else {
+                        while found.pop_if(|later| later.only_names_payer_of(&entry)).is_some() {}
+                    }
                 }
             }
             found.len() < count && reads < PAGE_READS

@@ -26,8 +26,8 @@ pub(super) const TEXT_BYTES: usize = ROW_BYTES - 1;
 const _: () = assert!(FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES >= REFERENCE_BYTES_MAX + NOTE_BYTES_MAX);
 
 /// The version of the format. A file with another version is built again. Version 2 compared references as they were
-/// written.
-const FORMAT: u64 = 3;
+/// written, and version 3 had the derived ids of refunds to several payers.
+const FORMAT: u64 = 4;
 
 /// A row of the file. A position is the number of a row. No row refers to the first one, so 0 means "none".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +93,8 @@ pub(super) struct DetailsRow {
     debt: Option<DebtMark>,
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
+    /// True for each entry of a refund to several payers but the first, whose id and reference the rows have (L16).
+    pub(super) continues_refund: bool,
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
     text: [u8; FIRST_TEXT_BYTES],
@@ -118,7 +120,7 @@ pub(super) fn account_rows(
 }
 
 /// Returns the rows of the details of a transfer.
-pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec<Row> {
+pub(super) fn details_rows(details: &Details, seq: Seq, continues_refund: bool, before: [u64; 3]) -> Vec<Row> {
     let texts = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default().as_bytes());
     let lengths = texts.map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
     let all = texts.concat();
@@ -136,6 +138,7 @@ pub(super) fn details_rows(details: &Details, seq: Seq, before: [u64; 3]) -> Vec
         refund_of: details.refund_of,
         debt: details.debt,
         replaces: details.replaces.is_some(),
+        continues_refund,
         lengths,
         text,
     };
@@ -170,6 +173,7 @@ const IS_REFUND: u64 = 1;
 const IS_ADVANCE: u64 = 2;
 const IS_REPAYMENT: u64 = 4;
 const REPLACES: u64 = 8;
+const CONTINUES_REFUND: u64 = 16;
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -213,12 +217,14 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { before, seq, refund_of, debt, replaces, lengths, text }) => {
+            Self::Details(DetailsRow { before, seq, refund_of, debt, replaces, continues_refund, lengths, text }) => {
                 to.number::<1>(DETAILS);
                 before.iter().for_each(|before| to.number::<5>(*before));
                 to.number::<8>(seq.0);
                 let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
-                to.number::<1>(mark | refund_of.map_or(0, |_| IS_REFUND) | if *replaces { REPLACES } else { 0 });
+                let flags =
+                    [(refund_of.is_some(), IS_REFUND), (*replaces, REPLACES), (*continues_refund, CONTINUES_REFUND)];
+                to.number::<1>(flags.iter().filter(|(is_set, _)| *is_set).fold(mark, |all, (_, flag)| all | flag));
                 to.bytes(&refund_of.unwrap_or(0.into()).to_bytes());
                 to.bytes(lengths);
                 to.bytes(text);
@@ -277,7 +283,7 @@ impl Row {
                 let (seq, flags, refunded) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
                 let refund_of = (flags & IS_REFUND != 0).then_some(refunded);
                 let replaces = flags & REPLACES != 0;
-                let debt = match flags & !(IS_REFUND | REPLACES) {
+                let debt = match flags & (IS_ADVANCE | IS_REPAYMENT) {
                     IS_ADVANCE => Some(DebtMark::Advance),
                     IS_REPAYMENT => Some(DebtMark::Repayment),
                     _ => None,
@@ -288,6 +294,7 @@ impl Row {
                     refund_of,
                     debt,
                     replaces,
+                    continues_refund: flags & CONTINUES_REFUND != 0,
                     lengths: from.bytes(),
                     text: from.bytes(),
                 })
@@ -430,7 +437,7 @@ mod tests {
         assert_eq!(Row::decode(&[0; ROW_BYTES], &nodes), None, "what a disk lost is no row");
         for (reference, note) in [("R-1042", ""), ("", "x"), (&"r".repeat(64), &"ü".repeat(70))] {
             let details = Details::new(reference, note, Some(id)).unwrap();
-            let rows = details_rows(&details, Seq(u64::MAX), [side.previous; 3]);
+            let rows = details_rows(&details, Seq(u64::MAX), true, [side.previous; 3]);
             let back: Vec<_> = rows.iter().map(|row| Row::decode(&row.encode(&nodes), &nodes).unwrap()).collect();
             assert_eq!(decode_details(&back).unwrap().1, details);
         }

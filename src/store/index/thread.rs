@@ -15,9 +15,10 @@ use super::names::{Names, ReadAccess};
 use super::past::{BalanceScan, PAGE_READS};
 use super::references::PaidTwice;
 use super::rows::check_free_space;
+use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
 use crate::types::text::printable;
-use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Hash, Height, NodeId, TransferId};
 use crate::wire::client::{
     AccountsQuery, Failure, FailureCode, PaymentsPage, PaymentsQuery, Referred, StatementPage, StatementQuery,
 };
@@ -44,6 +45,8 @@ pub(crate) type MayRead = Box<dyn Fn(AccountId) -> bool + Send>;
 pub(crate) enum Question {
     Statement(Statement),
     Past(Vec<PastQuery>, oneshot::Sender<Result<Vec<Past>, Failure>>),
+    /// The sum of the refunds of each entry.
+    Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
     /// Payments with a reference, up to a number of results, of accounts that the client may read.
     Referred(Box<str>, usize, MayRead, oneshot::Sender<Result<Vec<Referred>, Failure>>),
     Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<Names, Failure>>),
@@ -163,6 +166,11 @@ impl Worker {
                 Ok(Job::Answer(Question::Past(queries, reply_to))) => {
                     let result = self.look_up(|index| queries.iter().map(|query| find_past(index, query)).collect());
                     drop(reply_to.send(result));
+                }
+                Ok(Job::Answer(Question::Refunded(entries, reply_to))) => {
+                    drop(
+                        reply_to.send(self.look_up(|index| entries.iter().map(|one| index.refunded_of(one)).collect())),
+                    );
                 }
                 Ok(Job::Answer(Question::Referred(reference, count, may_read, reply_to))) => {
                     drop(reply_to.send(self.look_up(|index| index.find_by_reference(&reference, count, &may_read))));
@@ -303,6 +311,7 @@ impl Question {
         match self {
             Self::Statement(statement) => statement.fail(failure.code, failure.message),
             Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Refunded(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Accounts(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Payments(.., reply_to) => drop(reply_to.send(Err(failure))),
@@ -314,6 +323,7 @@ impl Question {
         match self {
             Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
             Self::Past(_, reply_to) => reply_to.is_closed(),
+            Self::Refunded(_, reply_to) => reply_to.is_closed(),
             Self::Referred(.., reply_to) => reply_to.is_closed(),
             Self::Accounts(.., reply_to) => reply_to.is_closed(),
             Self::Payments(.., reply_to) => reply_to.is_closed(),
@@ -327,7 +337,7 @@ impl Question {
             Self::Accounts(query, ..) => query.seen,
             // The previous page may have come from a node with more blocks.
             Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.0.max(query.seen)),
-            Self::Past(..) | Self::Referred(..) => Height(0),
+            Self::Past(..) | Self::Refunded(..) | Self::Referred(..) => Height(0),
         }
     }
 }

@@ -1,10 +1,26 @@
 //! A settled payment as webhooks and `paxbank follow --payments` have it.
 
+use std::borrow::Cow;
+
 use serde_json::{Value, json};
 
 use crate::client::json::{self, EntryJson};
-use crate::ledger::{Action, Details, Entry};
+use crate::ledger::parts::RefundRelabeler;
+use crate::ledger::{Action, Block, Details, Entry};
 use crate::types::{AccountId, Amount, Height};
+
+/// Returns the entries of a block. Each entry of a refund to several payers has the id and the reference of that
+/// refund.
+pub(super) fn entries_of(block: &Block) -> impl Iterator<Item = (Entry, Option<u64>, Option<Cow<'_, Details>>)> {
+    let mut refunds = RefundRelabeler::default();
+    block.entries().map(move |(mut entry, time_ms, details)| match refunds.relabel(&entry.operation, details) {
+        Some((id, details)) => {
+            entry.operation.id = id;
+            (entry, time_ms, Some(Cow::Owned(details)))
+        }
+        None => (entry, time_ms, details.map(Cow::Borrowed)),
+    })
+}
 
 /// Returns the event for an entry of the block at `height`, if that is a payment of one of these accounts. No accounts
 /// stand for all.

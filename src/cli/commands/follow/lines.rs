@@ -8,7 +8,7 @@ use std::path::Path;
 
 use clap::Args;
 
-use super::event::payment_event;
+use super::event::{entries_of, payment_event};
 use super::outlet::{BatchCommand, Outlet};
 use super::position::{ChainPosition, PositionFile};
 use super::stdout::OutputFile;
@@ -172,7 +172,8 @@ impl PaymentLines {
             return Err(line.is_foreign(&self.position, &format!("they have another block {}", line.height)));
         }
         if self.position.reach(block)? {
-            for (index, entry) in block.entries().enumerate().skip(self.position.entry) {
+            for (index, (entry, time_ms, details)) in entries_of(block).enumerate().skip(self.position.entry) {
+                let entry = (entry, time_ms, details.as_deref());
                 let Some(mut event) = payment_event(&self.accounts, block.height(), entry) else { continue };
                 let id = self.position.webhook_id(block, index);
                 event["position"] = id.as_str().into();

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 use url::Url;
 
 use super::endpoint::{Endpoint, ResponseHead, parse_url};
-use super::event::payment_event;
+use super::event::{entries_of, payment_event};
 use super::headers::read_headers;
 use super::position::{ChainPosition, PositionFile, request_skip};
 use super::secrets::WebhookSecrets;
@@ -171,7 +171,8 @@ impl Webhook {
         if !self.position.reach(block)? {
             return self.file.write(&self.position);
         }
-        for (index, (entry, time_ms, details)) in block.entries().enumerate().skip(self.position.entry) {
+        for (index, (entry, time_ms, details)) in entries_of(block).enumerate().skip(self.position.entry) {
+            let details = details.as_deref();
             let Some(event) = payment_event(&self.accounts, block.height(), (entry, time_ms, details)) else {
                 continue;
             };

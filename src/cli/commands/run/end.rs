@@ -22,7 +22,7 @@ pub(super) enum End {
     /// the id of that payment, and its refunds.
     PaidBefore(Box<Receipt>),
     Refused(Grounds),
-    /// The decision about a line whose amounts or whose site the bank has chosen.
+    /// The decision about a line whose amounts or whose site the bank has chosen, or that was refunded since.
     Chosen(Box<Receipt>),
     /// The home may have received the line, and may approve or refuse it now or later.
     Unknown(UndecidedReason),
@@ -102,7 +102,8 @@ impl End {
         let is_chosen = |receipt: &Receipt| {
             let is_paid_elsewhere =
                 receipt.cause.is_none() && receipt.payer.is_some_and(|one| one != line.triplet.from);
-            line.balancing.is_some() || is_paid_elsewhere
+            let is_refunded = receipt.cause.is_none() && receipt.refunded.is_some();
+            line.balancing.is_some() || is_paid_elsewhere || is_refunded
         };
         match result {
             Ok(receipt) if !matches!(receipt.outcome, Outcome::Unknown(_)) && is_chosen(&receipt) => {

@@ -1,9 +1,9 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::client::NodeError;
-use crate::ledger::{Reason, Trace};
-use crate::types::Seq;
+use crate::client::{NodeError, Outcome};
+use crate::ledger::{Approval, Reason, Trace};
+use crate::types::{Amount, Height, NodeId, Seq};
 
 const ID: u128 = 7;
 

@@ -1,0 +1,64 @@
+//! Adds the refunds of a payment to the answer that repeats its approval (R10). Without them, a shop would deliver an
+//! order that it has refunded. First answers never come here.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+use super::{ClientConnection, Service};
+use crate::actors::index::{ReadPast, Statements};
+use crate::ledger::Answers;
+use crate::ledger::answers::RepeatedEntry;
+use crate::ledger::home::sum;
+use crate::store::index::Question;
+use crate::types::{AccountId, Amount};
+
+/// Time limit for the index. The payment itself is decided.
+const WITHIN: Duration = Duration::from_secs(2);
+
+/// The sum of the refunds of each payment that has any, by the number of its request.
+pub(super) type RefundSums = BTreeMap<u64, Amount>;
+
+impl ClientConnection {
+    /// Sends answers after the index has reported the refunds of the `repeated` entries.
+    pub(super) fn answer_with_refunds(
+        &self,
+        (slot, answers): (u32, Answers),
+        repeated: Vec<(u64, RepeatedEntry)>,
+        ctx: &mut Context<Self>,
+    ) {
+        let (service, index) = (self.service.clone(), self.statements.clone());
+        let sums = async move { service.refund_sums(&index, repeated).await };
+        ctx.spawn(sums.into_actor(self).map(move |sums, actor, _| {
+            actor.add_outcomes(slot, &answers, &sums);
+            actor.flush();
+        }));
+    }
+}
+
+impl Service {
+    /// Returns the refunds that this node knows. Without its index, these are the latest ones that it has made itself.
+    async fn refund_sums(&self, index: &Statements, repeated: Vec<(u64, RepeatedEntry)>) -> RefundSums {
+        let (numbers, entries): (Vec<_>, Vec<_>) = repeated.into_iter().unzip();
+        let recent: Vec<_> = entries.iter().map(|entry| sum(entry.recent_refunds.values().copied())).collect();
+        let all = timeout(WITHIN, self.look_up_refunds(index, entries)).await.ok().flatten();
+        let mut sums = RefundSums::new();
+        for (number, refunded) in numbers.into_iter().zip(all.unwrap_or(recent)).filter(|(_, sum)| *sum > Amount::ZERO)
+        {
+            let so_far = sums.entry(number).or_default();
+            *so_far = sum([*so_far, refunded]);
+        }
+        sums
+    }
+
+    async fn look_up_refunds(&self, index: &Statements, entries: Vec<RepeatedEntry>) -> Option<Vec<Amount>> {
+        let index = index.as_ref().ok()?;
+        let durable = Some(self.account(AccountId::of_node(self.node)).await.ok()?.height);
+        let (reply_to, sums) = oneshot::channel();
+        index.send(ReadPast { question: Question::Refunded(entries, reply_to), durable }).await.ok()?;
+        sums.await.ok()?.ok()
+    }
+}

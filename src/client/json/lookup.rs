@@ -1,0 +1,187 @@
+//! The outcome of an id, from the answers of all nodes. A payment with several payers is one outcome (L15).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::payment::{HeldMoney, OutcomeCode, OutcomeJson};
+use super::split::SplitJson;
+use super::{Digits, ReasonJson};
+use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt};
+use crate::ledger::home::sum;
+use crate::ledger::{Action, Cause, Found, Verdict};
+use crate::types::{AccountId, TransferId, nodes_text};
+
+/// Message for an id that is refused for one account, which may be only one payer of a paid list.
+const NAME_ALL_PAYERS: &str = "another account has paid with this id; if the payment had several payers, name them all";
+
+impl OutcomeJson {
+    /// Finds out the outcome of an id for the payers of one payment. There is at least one.
+    ///
+    /// # Errors
+    /// [`ClientError`] if no node could be reached.
+    pub(crate) async fn look_up(
+        client: &Client,
+        id: TransferId,
+        payers: &[Payer],
+        within: Duration,
+    ) -> Result<Self, ClientError> {
+        let all = client.search_id(id, payers[0], within).await?;
+        let findings = client.narrow(&all, payers);
+        let mut outcome = Self::of_findings(id, payers[0], &findings);
+        match (outcome.outcome, outcome.from.and_then(|from| findings.of(from))) {
+            (OutcomeCode::Approved, Some(found)) => {
+                let states = findings.entries_with(found).map(|entry| client.state_of_hold(entry, within));
+                let states = join_all(states).await;
+                let holding = findings.entries_with(found).zip(states).filter(|(entry, _)| !entry.only_names_payer());
+                outcome
+                    .set_hold_state(&holding.map(|(_, state)| state).collect::<Option<Vec<_>>>().unwrap_or_default());
+            }
+            (OutcomeCode::Refused, _) if client.may_be_paid_by_others(payers, &all).await => {
+                return Ok(Self::of_several(id, NAME_ALL_PAYERS, Self::payments_of_others(payers, &all)));
+            }
+            // Each payer of a list has the same refusal, or the same pending request.
+            (_, Some(_)) if payers.len() > 1 => outcome.others.clear(),
+            _ => {}
+        }
+        Ok(outcome)
+    }
+
+    /// Returns the result of a cancellation. `all` has the uses of the id, if they could be looked up.
+    pub(crate) async fn of_cancelling(
+        client: &Client,
+        (id, named, payers): (TransferId, AccountId, &[Payer]),
+        receipt: &Receipt,
+        all: Option<&Findings>,
+    ) -> Self {
+        let account = receipt.payer.unwrap_or(named);
+        let mut outcome = Self::of(id, receipt, account).paid_by(Some(account));
+        let Some(all) = all else { return outcome };
+        let is_alike = |found: &&Found| matches!(found.verdict, Verdict::Approved(_)) == receipt.is_approved();
+        if let Some(found) = all.of(account).filter(is_alike).map(|found| all.first_entry_with(found)) {
+            outcome = outcome.described_by(found).of_all_payers(found, all);
+        }
+        match outcome.outcome {
+            OutcomeCode::Refused if client.may_be_paid_by_others(payers, all).await => {
+                Self::of_several(id, NAME_ALL_PAYERS, Self::payments_of_others(payers, all))
+            }
+            OutcomeCode::Refused => Self { others: Self::payments_of_others(payers, all), ..outcome },
+            _ => outcome,
+        }
+    }
+
+    /// Combines the answers of all nodes into the outcome of an id.
+    ///
+    /// A site is a node that can pay out of an account, and a purse is an account with its shares at all sites.
+    ///
+    /// Sites decide independently, so one approval counts more than the refusals of other sites, and refusals are only
+    /// final if every site has responded. A retry gets the refusal of whichever site has decided (S10). But the home
+    /// may still decide an id that another site has only cancelled, or a reopening that another site did not need.
+    ///
+    /// Two clients may use the same id for different accounts. Such payments have separate outcomes.
+    pub(crate) fn of_findings(id: TransferId, payer: Payer, findings: &Findings) -> Self {
+        let rank = |found: &Found| match found.verdict {
+            Verdict::Approved(_) => 0,
+            Verdict::Pending => 1,
+            // The site of a hold knows more than one that lacks it.
+            Verdict::Refused(_) if found.cause == Some(Cause::NotHeld) => 3,
+            Verdict::Refused(_) if found.was_never_seen() => 4,
+            Verdict::Refused(_) if found.cause == Some(Cause::NotFrozen) => 5,
+            Verdict::Refused(_) => 2,
+        };
+        let is_final = |found: &Found| rank(found) < 4 || !found.from.is_share() || matches!(payer, Payer::Part(_));
+        let mut found: Vec<_> = findings.found.iter().collect();
+        found.sort_by_key(|found| (found.from.purse(), rank(found), found.from.is_share()));
+        found.dedup_by(|other, first| other.from.purse() == first.from.purse() && rank(other) > 0);
+        found.retain(|found| findings.first_entry_with(found) == *found);
+        // An id that was cancelled before it was used may belong to another account.
+        let (unseen, seen): (Vec<_>, Vec<_>) = found.into_iter().partition(|found| found.was_never_seen());
+        // Another site can have made a payment that this one refused. Only the home opens an account or sets its state.
+        let may_be_paid_elsewhere = |found: &&Found| {
+            rank(found) >= 2 && matches!(found.action(), Action::Transfer { .. } | Action::Hold { .. })
+        };
+        let is_sure = seen.iter().chain(&unseen).all(|found| is_final(found))
+            && (findings.not_heard.is_empty() || !seen.is_empty() && !seen.iter().any(may_be_paid_elsewhere));
+        let mut others: Vec<_> =
+            seen.iter().chain(&unseen).map(|found| Self::found(found).of_all_payers(found, findings)).collect();
+        let agree = others[..seen.len()].windows(2).all(|pair| pair[0].outcome == pair[1].outcome);
+        if others.is_empty() || !is_sure {
+            return Self { others, ..Self::unseen(id, findings) };
+        }
+        if !agree {
+            let why = "several accounts have used this id, with different outcomes; name the paying account";
+            return Self::of_several(id, why, others);
+        }
+        let first = others.remove(0);
+        Self { others, ..first }
+    }
+
+    /// Turns the outcome of the first entry of a payment into that of the whole payment.
+    fn of_all_payers(self, first: &Found, findings: &Findings) -> Self {
+        let (Some(whole), Verdict::Approved(approval)) = (findings.receipt_with(first), &first.verdict) else {
+            return self;
+        };
+        let (amount, terms) = (self.amount.and(whole.amount), self.terms.holding(whole.amount));
+        let (seq, split) = (Some(approval.seq), SplitJson::of(&whole));
+        Self { seq, amount, amount_text: amount.map(Digits), terms, split, ..self }.refunded(whole.refunded)
+    }
+
+    /// Returns the approved payments with an id that name none of these payers.
+    fn payments_of_others(payers: &[Payer], all: &Findings) -> Vec<Self> {
+        let others = all.approved_for_others(payers).filter(|found| all.first_entry_with(found) == *found);
+        others.map(|found| Self::found(found).of_all_payers(found, all)).collect()
+    }
+
+    /// Returns the outcome of an id that the named payers do not determine.
+    fn of_several(id: TransferId, why: &str, others: Vec<Self>) -> Self {
+        let reason = ReasonJson::new("several", Some(why.to_owned()));
+        Self { others, ..Self::without_entry(id, OutcomeCode::Unknown, reason) }
+    }
+
+    /// Adds the state of a hold, given that of each payer's part. A hold is open as long as one of them is.
+    fn set_hold_state(&mut self, states: &[HoldState]) {
+        let charge = |state: &HoldState| match *state {
+            HoldState::Charged { payment, amount } => Some((payment, amount)),
+            HoldState::Open | HoldState::Ended => None,
+        };
+        self.charged_by = states.iter().find_map(charge).map(|(payment, _)| payment);
+        self.charged = self.charged_by.map(|_| sum(states.iter().filter_map(charge).map(|(_, amount)| amount)));
+        self.charged_text = self.charged.map(Digits);
+        self.hold_state = match self.charged {
+            _ if states.is_empty() => None,
+            _ if states.contains(&HoldState::Open) => Some(HeldMoney::Open),
+            Some(_) => Some(HeldMoney::Charged),
+            None => Some(HeldMoney::Ended),
+        };
+    }
+
+    /// Returns the outcome if no node that responded has approved the id. Only conclusive if all nodes have responded.
+    fn unseen(id: TransferId, findings: &Findings) -> Self {
+        let not_heard: BTreeSet<_> = findings.not_heard.keys().copied().collect();
+        let missing = nodes_text(&not_heard);
+        let reason = match (missing.is_empty(), findings.found.is_empty()) {
+            (true, is_unseen) => {
+                let seen =
+                    if is_unseen { "none has seen this id" } else { "the one that would make it has not refused it" };
+                let why = format!(
+                    "every node that decides about it was heard, and {seen}; the same payment with this id is made once at most"
+                );
+                ReasonJson { not_heard: Some(not_heard), ..ReasonJson::new("not_seen", Some(why)) }
+            }
+            (false, true) => {
+                let why = format!("none of the nodes that were heard has seen this id; not heard: {missing}");
+                ReasonJson::not_all_heard(why, &not_heard)
+            }
+            (false, false) => {
+                let why = format!("it may have been approved by a node that was not heard: {missing}");
+                ReasonJson::not_all_heard(why, &not_heard)
+            }
+        };
+        Self::without_entry(id, OutcomeCode::Unknown, reason)
+    }
+}
+
+#[cfg(test)]
+#[path = "lookup_tests.rs"]
+mod tests;
