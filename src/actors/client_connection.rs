@@ -55,6 +55,7 @@ mod caller;
 mod calls;
 mod floats;
 mod forwarding;
+mod keys;
 mod lists;
 mod members;
 mod older_clients;

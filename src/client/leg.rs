@@ -5,7 +5,7 @@
 use super::{ClientError, Payment};
 use crate::ledger::exclusions::LegOptions;
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{Action, Details, DetailsError, Manner, Price, SiteError};
+use crate::ledger::{Action, Details, DetailsError, Manner, Price, ReferenceKind, SiteError};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 use crate::wire::client::{CallLeg, Transfer};
 
@@ -98,7 +98,8 @@ impl OneLeg {
         let others = from.others().iter().copied().map(payer).chain(to.others().iter().copied().map(payee));
         let others = others.collect::<Result<_, SiteError>>()?;
         let id = self.id.unwrap_or_else(|| new_id(first_payer));
-        let payment = Payment::new(id, first_payer, first_payee, *amount).with(details.clone());
+        let kind = reference_kind(self.is_hold, details, *amount);
+        let payment = Payment::new(id, first_payer, first_payee, *amount).with(details.clone().naming(kind));
         Ok(CheckedLeg { others, price, manner, instead_of: *instead_of, ..payment.into() })
     }
 
@@ -112,6 +113,15 @@ impl OneLeg {
             Some(site) if is_refund_alone => Ok(payer.at(site)?),
             Some(site) => self.details.payer_at(payer, payee, site),
         }
+    }
+}
+
+/// Returns the kind of request that the reference of a leg names (K1).
+fn reference_kind(is_hold: bool, details: &Details, amount: Amount) -> ReferenceKind {
+    match details.from_hold {
+        _ if is_hold => ReferenceKind::Hold,
+        Some(_) if amount == Amount::ZERO => ReferenceKind::Release,
+        _ => ReferenceKind::Payment,
     }
 }
 
@@ -145,6 +155,15 @@ impl CheckedLeg {
     /// Returns the same leg under another id.
     pub(crate) fn with_id(&self, id: TransferId) -> Self {
         Self { payment: Payment { id, ..self.payment.clone() }, ..self.clone() }
+    }
+
+    /// Returns the same leg, whose reference also counts if it is a hold or a release.
+    #[cfg(feature = "cli")]
+    pub(crate) fn with_reference_kind(mut self) -> Self {
+        let Payment { amount, details, .. } = self.payment;
+        let kind = reference_kind(details.until_ms.is_some(), &details, amount);
+        self.payment.details = details.naming(kind);
+        self
     }
 
     /// Returns the same leg at the site of `part`, which is a part of one of its payers.

@@ -62,6 +62,7 @@ mod hold_ends;
 mod hold_state;
 mod holds;
 pub(crate) mod json;
+pub(crate) mod keys;
 mod leg;
 mod lists;
 pub(crate) mod members;
@@ -110,7 +111,7 @@ use greeting::Greeter;
 pub use hold_state::HoldState;
 pub(crate) use leg::CheckedLeg;
 pub use leg::{OneLeg, OrderError};
-pub use order::{ManyLegs, Order};
+pub use order::{AccountChange, ManyLegs, Order};
 pub use pages::{ChainPages, LogPages};
 pub(crate) use payer::Payer;
 #[doc(hidden)]

@@ -1,9 +1,10 @@
-//! The builder of orders: payments, holds, charges, releases and refunds, one at a time or many in a batch or a group.
+//! The builder of orders: payments, holds, charges, releases and refunds, one at a time or many in a batch or a group;
+//! and openings and changes of accounts.
 
 use std::time::Duration;
 
 use super::leg::OneLeg;
-use crate::ledger::{Details, Price, Wait};
+use crate::ledger::{AccountState, Details, DetailsError, Price, Wait};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
@@ -34,6 +35,18 @@ pub struct Order<L = OneLeg> {
 pub struct ManyLegs {
     pub(super) legs: Vec<OneLeg>,
     pub(super) together: bool,
+    /// The reference of the whole order.
+    pub(super) key: Option<String>,
+}
+
+/// The opening of an account, or a change of its state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AccountChange {
+    pub(super) id: Option<TransferId>,
+    pub(super) account: AccountId,
+    /// The new state, or `None` for an opening.
+    pub(super) state: Option<AccountState>,
+    pub(super) texts: Result<Details, DetailsError>,
 }
 
 impl<L> Order<L> {
@@ -92,7 +105,8 @@ impl Order {
         Self::charge(hold, from, to, Amount::ZERO)
     }
 
-    /// Names the order. A payer uses a reference once, so a retry gets the first answer, and pays nothing.
+    /// Names the order. A payer uses a reference once, so a retry gets the first answer, and pays nothing. Payments,
+    /// holds and releases each have references of their own.
     pub fn reference(self, text: &str) -> Self {
         self.with(|leg| leg.add_texts(Details::new(text, "", None)))
     }
@@ -150,7 +164,7 @@ impl Order<ManyLegs> {
     /// Returns an order whose legs are decided one after the other, each with its own outcome. The whole order has one
     /// deadline, and one event to wait for.
     pub fn batch(legs: impl IntoIterator<Item = Order>) -> Self {
-        Self::of(ManyLegs { legs: legs.into_iter().map(|order| order.legs).collect(), together: false })
+        Self::of(ManyLegs { legs: legs.into_iter().map(|order| order.legs).collect(), together: false, key: None })
     }
 
     /// Like [`Order::batch`], but all legs are made or none. They have up to 1,000 payers in all, which pay at one site.
@@ -158,5 +172,36 @@ impl Order<ManyLegs> {
     pub fn group(legs: impl IntoIterator<Item = Order>) -> Self {
         let batch = Self::batch(legs);
         Self { legs: ManyLegs { together: true, ..batch.legs }, ..batch }
+    }
+
+    /// Names the whole order. The legs without a reference get `TEXT#0`, `TEXT#1` and so on, by their position. With the
+    /// same reference and other legs, nothing is sent, and each leg is a [conflict](super::ClientError::Conflict).
+    pub fn reference(mut self, text: &str) -> Self {
+        self.legs.key = Some(text.to_owned()).filter(|text| !text.trim().is_empty());
+        self
+    }
+}
+
+impl Order<AccountChange> {
+    /// Returns the opening of an empty account, at the home in its name. Other nodes can use it once it is settled.
+    pub fn open(account: AccountId) -> Self {
+        Self::of(AccountChange { id: None, account, state: None, texts: Ok(Details::default()) })
+    }
+
+    /// Returns an order that freezes, closes or reopens an account, like [`set_state`](super::Client::set_state).
+    pub fn set_state(account: AccountId, state: AccountState) -> Self {
+        Self::of(AccountChange { state: Some(state), ..Self::open(account).legs })
+    }
+
+    /// Names the order. An account uses a reference once, so a retry gets the first answer, and changes nothing.
+    pub fn reference(mut self, text: &str) -> Self {
+        self.legs.texts = Details::new(text, "", None);
+        self
+    }
+
+    /// Sets the id, for a retry, or to save it before the first try. By default, each `send` has a new one.
+    pub fn id(mut self, id: TransferId) -> Self {
+        self.legs.id = Some(id);
+        self
     }
 }

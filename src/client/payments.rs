@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::error::{ClientError, Outcome, Unknown, Why};
-use super::transfers::NewAccount;
+use super::transfers::AccountRequest;
 use super::{Client, Receipt};
-use crate::ledger::{Details, Opening};
+use crate::ledger::{Details, Opening, Wait};
 use crate::types::{AccountId, Amount, TransferId};
 
 /// A payment out of one part of an account. Earlier releases send it, and it is the core of each leg.
@@ -77,14 +77,29 @@ impl Client {
     /// # Errors
     /// [`ClientError`]. After an error, this call has executed nothing.
     pub async fn open(&self, opening: Opening, deadline: Duration) -> Result<Outcome, ClientError> {
-        Ok(self.open_account(opening, deadline).await?.outcome)
+        Ok(self.open_account(opening, None, deadline).await?.outcome)
     }
 
     /// Opens an account like [`Client::open`]. The result includes the cause of a refusal.
-    pub(crate) async fn open_account(&self, opening: Opening, deadline: Duration) -> Result<Receipt, ClientError> {
+    pub(crate) async fn open_account(
+        &self,
+        opening: Opening,
+        reference: Option<&str>,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
         let Opening { id, account, wait } = opening;
-        let mut receipts = self.orders(&[NewAccount(id, account)], wait, (deadline, false)).await;
-        receipts.pop().unwrap_or_else(|| Ok(interrupted(id)))
+        self.send_account_request(AccountRequest { id, account, state: None, reference }, wait, deadline).await
+    }
+
+    /// Sends an opening or a change of state to the site of its account.
+    pub(super) async fn send_account_request(
+        &self,
+        request: AccountRequest<'_>,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let result = self.orders(&[request], wait, (deadline, false)).await.pop();
+        result.unwrap_or_else(|| Ok(interrupted(request.id))).map(Receipt::of_account_order)
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::error::Outcome;
 use super::leg::CheckedLeg;
 use crate::ledger::home::sum;
-use crate::ledger::{Cause, PayerBalance, PaymentPart};
+use crate::ledger::{AccountState, Cause, PayerBalance, PaymentPart};
 use crate::types::{AccountId, Amount, NodeId, TransferId};
 
 /// The result of a payment or of a cancellation.
@@ -50,6 +50,12 @@ pub struct Receipt {
     /// The time by the clock of the site, in milliseconds since 1970. Only set for a hold that is refused with
     /// [`Cause::TooLate`], if its end is before that time.
     pub site_clock_ms: Option<u64>,
+    /// The end of an earlier hold with the same reference, in milliseconds since 1970, while that hold is open.
+    pub until_ms: Option<u64>,
+    /// The present state of the account, if a change of state was repeated and the client may read the account.
+    pub state: Option<AccountState>,
+    /// False if the earlier request with the same reference is no payment.
+    pub(crate) is_payment: bool,
 }
 
 impl Receipt {
@@ -77,6 +83,9 @@ impl Receipt {
             can_still_pay,
             ids_from_ms,
             site_clock_ms,
+            until_ms: None,
+            state: None,
+            is_payment: true,
         }
     }
 
@@ -86,6 +95,11 @@ impl Receipt {
             self.id.get_or_insert(id);
         }
         self
+    }
+
+    /// Marks the receipt as that of an opening or a change of state.
+    pub(super) fn of_account_order(self) -> Self {
+        Self { is_payment: !self.was_paid_before(), ..self }
     }
 
     /// Adds the account that decided.
@@ -101,6 +115,7 @@ impl Receipt {
     /// Adds the paid sum to an approval, and the rest of a price that may be paid in part.
     pub(super) fn add_amounts(&mut self, leg: &CheckedLeg) {
         let asked = leg.payment.amount;
+        self.is_payment = !self.was_paid_before() || leg.payment.details.reference_kind.is_payment();
         self.amount = self.is_approved().then(|| self.paid.filter(|_| leg.may_pay_less()).unwrap_or(asked));
         self.paid = self.amount.filter(|_| leg.may_pay_less());
         self.rest = self.paid.filter(|_| leg.price.is_fixed()).and_then(|paid| asked.checked_sub(paid));

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
+use tokio::time::Instant;
 
 use super::leg::CheckedLeg;
 use super::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
 use crate::ledger::Cause;
 use crate::ledger::home::sum;
 use crate::types::{AccountId, Amount, Height, TransferId};
+use crate::wire::client::{CallBody, ReplyBody};
 
 /// The time for finding the refunds of one payment. The payment itself is decided.
 const WITHIN: Duration = Duration::from_secs(2);
@@ -76,12 +78,29 @@ impl Client {
     async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
         let (payment, kind) = (&leg.payment, RequestKind { may_pay_less: leg.may_pay_less(), is_in_group });
         let corrected = match result {
+            Ok(receipt) if !payment.details.reference_kind.is_payment() => {
+                return self.describe_hold(leg, receipt).await;
+            }
             _ if !leg.others.is_empty() => self.describe_earlier_parts(leg, result.as_mut().ok(), kind).await.map(Ok),
             Ok(receipt) => self.describe_paid_before(payment, receipt, kind).await,
             Err(_) => self.find_despite_conflict(payment, kind).await.map(Ok),
         };
         if let Some(corrected) = corrected {
             *result = corrected;
+        }
+    }
+
+    /// Adds the end of an earlier hold, which a retry may have named differently.
+    async fn describe_hold(&self, leg: &CheckedLeg, receipt: &mut Receipt) {
+        let Payment { from, to, ref details, .. } = leg.payment;
+        let Some(id) = receipt.id.filter(|_| details.until_ms.is_some()) else { return };
+        // The client may read only one of the two accounts.
+        for account in [receipt.parts.first().map_or(from, |part| part.from).purse(), to] {
+            let listed = self.try_once(from.home(), Instant::now() + WITHIN, CallBody::Holds { account }).await;
+            if let Ok(ReplyBody::Holds(holds)) = listed {
+                receipt.until_ms = holds.iter().find(|hold| hold.id == id).map(|hold| hold.until_ms);
+                return;
+            }
         }
     }
 

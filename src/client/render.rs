@@ -226,6 +226,7 @@ pub(crate) fn outcome_text(outcome: &json::OutcomeJson) -> String {
     match outcome.outcome {
         OutcomeCode::Approved => {
             let how = match outcome.paid_before {
+                Some(id) if !outcome.is_payment => format!("approved before, with the id {id},"),
                 Some(id) => format!("paid before, with the id {id},"),
                 None => "approved".to_owned(),
             };

@@ -10,7 +10,7 @@ use super::leg::CheckedLeg;
 use super::payments::interrupted;
 use super::sending::Delivery;
 use super::{Client, ClientError, Details, Payment, Receipt};
-use crate::ledger::{Cause, Manner, Price};
+use crate::ledger::{Cause, Manner, Price, ReferenceKind};
 use crate::types::{AccountId, Amount, Hasher, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -22,8 +22,11 @@ impl Client {
         hold: &CheckedLeg,
         delivery: Delivery,
     ) -> Result<Receipt, ClientError> {
-        let Payment { id, from, to, .. } = hold.payment;
-        let payment = Payment::new(release_id(id), from, to, Amount::ZERO).out_of(old);
+        let Payment { id, from, to, ref details, .. } = hold.payment;
+        // A retry under a new id must be recognized by both legs (L7).
+        let reference = details.reference.clone().filter(|_| !details.reference_kind.is_payment());
+        let named = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
+        let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(named).out_of(old);
         let manner = Manner { pays_part: false, ..hold.manner };
         let group = [CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() }, hold.clone()];
         let mut receipts = self.deliver_as_named(&group, Delivery { together: true, ..delivery }).await;

@@ -5,6 +5,7 @@
 //! 3. `transfers.rs` sends the legs to their sites, and retries.
 //! 4. This file completes the receipts: with the refunds of earlier payments, and with what the sites have forgotten.
 
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,13 +14,14 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use super::cancelling::has_expired;
+use super::keys::reference_for;
 use super::leg::{CheckedLeg, OneLeg, OrderError};
-use super::order::{ManyLegs, Order};
+use super::order::{AccountChange, ManyLegs, Order};
 use super::payments::interrupted;
 use super::transfers::LegRequest;
 use super::{Client, ClientError, ClockLead, Receipt, moment_after};
 use crate::ledger::extras::TOGETHER_MAX;
-use crate::ledger::{Action, Wait};
+use crate::ledger::{Action, Details, Opening, Wait};
 use crate::types::{NodeId, TransferId};
 
 /// Maximum number of ids for one request. The clocks are known by then.
@@ -28,7 +30,7 @@ const IDS_MAX: usize = 4;
 /// Time limit for reading the clocks of the nodes.
 const CLOCKS_WITHIN: Duration = Duration::from_secs(1);
 
-/// The legs of an order: [`OneLeg`] or [`ManyLegs`].
+/// The content of an order: [`OneLeg`], [`ManyLegs`] or [`AccountChange`].
 pub trait Legs: Sync + Sized + sealed::Sealed {
     /// The result of [`Client::send`]: a [`Receipt`] for one leg, and a result for each of many, in their order.
     type Receipts;
@@ -41,6 +43,7 @@ mod sealed {
     pub trait Sealed {}
     impl Sealed for super::OneLeg {}
     impl Sealed for super::ManyLegs {}
+    impl Sealed for super::AccountChange {}
 }
 
 impl Legs for OneLeg {
@@ -65,13 +68,49 @@ impl Legs for ManyLegs {
     type Receipts = Vec<Result<Receipt, ClientError>>;
 
     async fn send(order: &Order<Self>, client: &Client) -> Result<Self::Receipts, OrderError> {
-        let (Self { legs, together }, delivery) = (&order.legs, Delivery::new(order.wait, order.deadline));
-        let legs = client.check_legs(legs, *together, delivery.left()).await;
+        let (Self { legs, together, key }, delivery) = (&order.legs, Delivery::new(order.wait, order.deadline));
+        let (mut legs, mut is_key_valid) = (Cow::from(legs), true);
+        if let Some(key) = key {
+            for (index, leg) in legs.to_mut().iter_mut().enumerate().filter(|(_, leg)| leg.details.reference.is_none())
+            {
+                leg.add_texts(Details::new(&reference_for(key, &index.to_string()), "", None));
+            }
+            is_key_valid = client.claim_key(("batch", key), legs.to_mut(), delivery.left()).await;
+        }
+        let legs = client.check_legs(&legs, *together, delivery.left()).await;
         let legs: Vec<_> = legs.into_iter().collect::<Result<_, _>>()?;
+        if !is_key_valid {
+            return Ok(legs.iter().map(|leg| Err(ClientError::Conflict(leg.id()))).collect());
+        }
         if *together {
             client.check_group(&legs, delivery.left()).await?;
         }
         Ok(client.send_legs(&legs, Delivery { together: *together, ..delivery }).await)
+    }
+}
+
+impl Legs for AccountChange {
+    type Receipts = Receipt;
+
+    async fn send(order: &Order<Self>, client: &Client) -> Result<Receipt, OrderError> {
+        let (Self { id: given, account, state, .. }, wait) = (order.legs.clone(), order.wait);
+        let (texts, delivery) = (order.legs.texts.clone()?, Delivery::new(wait, order.deadline));
+        let (reference, mut id) = (texts.reference.as_deref(), given.unwrap_or_else(|| client.new_id_for(account)));
+        let mut ids_left = if given.is_some() { 1 } else { IDS_MAX };
+        loop {
+            let result = match state {
+                Some(state) => {
+                    client.set_state_of((id, reference), (account, None), state, wait, delivery.left()).await
+                }
+                None => client.open_account(Opening { id, account, wait }, reference, delivery.left()).await,
+            };
+            ids_left -= 1;
+            if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
+                let action = state.map_or(Action::Open { account }, |state| Action::Set { account, state });
+                return Ok(client.resolve_request(result?, id, action, delivery.left()).await?);
+            }
+            (id, _) = client.renew_id(id).await;
+        }
     }
 }
 

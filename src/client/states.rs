@@ -12,11 +12,10 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use super::deciding::{SiteRequest, SiteRequestKind};
-use super::payments::interrupted;
 use super::reads::is_impossible_share;
 use super::reads::{Missed, MoreAnswers, Retry};
 use super::survey::Need;
-use super::transfers::NewState;
+use super::transfers::AccountRequest;
 use super::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
 use crate::ledger::{AccountState, Action, Approval, Cause, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
@@ -27,16 +26,17 @@ const SITE_WITHIN: Duration = Duration::from_secs(2);
 
 /// A change of an account's state.
 #[derive(Clone, Copy)]
-struct StateChange {
+struct StateChange<'a> {
     id: TransferId,
+    reference: Option<&'a str>,
     state: AccountState,
     wait: Wait,
     until: Instant,
 }
 
-impl StateChange {
+impl StateChange<'_> {
     fn new(id: TransferId, state: AccountState, wait: Wait, deadline: Duration) -> Self {
-        Self { id, state, wait, until: moment_after(Instant::now(), deadline) }
+        Self { id, reference: None, state, wait, until: moment_after(Instant::now(), deadline) }
     }
 
     fn time_left(self) -> Duration {
@@ -73,12 +73,7 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        let change = StateChange::new(id, state, wait, deadline);
-        match state {
-            AccountState::Frozen if !account.is_share() => self.freeze(account, change).await,
-            AccountState::Open if !account.is_share() => self.reopen(account, change).await,
-            _ => self.set_part(account, change).await,
-        }
+        self.set_state_of((id, None), (account, None), state, wait, deadline).await
     }
 
     /// Like [`Client::set_state`], but asks only one site. `part` is what that site can spend of the account: see
@@ -98,54 +93,76 @@ impl Client {
     }
 
     /// Changes the state of an account, at the site of `part` if the user has named one.
-    #[cfg(feature = "cli")]
     pub(crate) async fn set_state_of(
         &self,
-        id: TransferId,
+        (id, reference): (TransferId, Option<&str>),
         (account, part): (AccountId, Option<AccountId>),
         state: AccountState,
         wait: Wait,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        match part {
-            Some(part) => {
-                let change = StateChange::new(id, state, wait, deadline);
+        let change = StateChange { reference, ..StateChange::new(id, state, wait, deadline) };
+        // A first reopening reports a freeze that remains in its cause.
+        let may_repeat_id = self.sent_id(id).is_some() && !state.is_open();
+        let mut receipt = match (part, state) {
+            (Some(part), _) => {
                 // The home refuses an account that does not exist.
                 let is_other = part != account && self.is_other_account(part, change.skip_at()).await;
-                self.set_part(if is_other { account } else { part }, change).await
+                self.set_part(if is_other { account } else { part }, change).await?
             }
-            None => self.set_state(id, account, state, wait, deadline).await,
+            (None, AccountState::Frozen) if !account.is_share() => self.freeze(account, change).await?,
+            (None, AccountState::Open) if !account.is_share() => self.reopen(account, change).await?,
+            (None, _) => self.set_part(account, change).await?,
+        };
+        if let Outcome::Approved(Approval { origin, .. }) = receipt.outcome
+            && (may_repeat_id || receipt.id.is_some_and(|first| first != id))
+        {
+            receipt.state = self.present_state(account.purse(), origin).await;
         }
+        Ok(receipt)
     }
 
     /// Sends a change to one site, and finds out what its approval means for the whole account.
-    async fn set_part(&self, part: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
+    async fn set_part(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
         let receipt = self.send_state(part, change).await?;
         Ok(self.with_reach(receipt, part, change).await)
     }
 
     /// Adds to the approval of a change what it means for the whole account of `part`.
-    async fn with_reach(&self, mut receipt: Receipt, part: AccountId, change: StateChange) -> Receipt {
+    async fn with_reach(&self, mut receipt: Receipt, part: AccountId, change: StateChange<'_>) -> Receipt {
         let Outcome::Approved(approval) = receipt.outcome else { return receipt };
         match change.state {
             AccountState::Frozen => {
                 receipt.not_heard = self.unaware_sites(part.purse(), approval, change.wait).await;
                 receipt.can_still_pay = self.money_at(&receipt.not_heard, part.purse(), approval.origin).await;
             }
-            AccountState::Open => receipt.cause = self.remaining_freeze(part.purse(), approval.origin).await,
+            AccountState::Open => {
+                receipt.cause = self.remaining_freeze(part.purse(), approval.origin).await.or(receipt.cause);
+            }
             AccountState::Closed => {}
         }
         receipt
     }
 
-    async fn send_state(&self, part: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
-        let order = [NewState(change.id, part, change.state)];
-        let mut receipts = self.orders(&order, change.wait, (change.time_left(), false)).await;
-        receipts.pop().unwrap_or_else(|| Ok(interrupted(change.id)))
+    async fn send_state(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
+        let StateChange { id, reference, state, wait, .. } = change;
+        let request = AccountRequest { id, account: part, state: Some(state), reference };
+        let receipt = self.send_account_request(request, wait, change.time_left()).await?;
+        // Another site has reopened its part under the reference. This one may have missed that request, or have frozen
+        // the account since. Its memory of the first id tells which (K1).
+        if let (Some(_), Some(Cause::PaidBefore(id))) = (receipt.payer, &receipt.cause)
+            && state.is_open()
+            && let Ok(own) =
+                self.send_account_request(AccountRequest { id: *id, ..request }, wait, change.time_left()).await
+            && own.is_approved()
+        {
+            return Ok(Receipt { outcome: own.outcome, payer: None, ..receipt });
+        }
+        Ok(Receipt { payer: None, ..receipt })
     }
 
     /// Freezes an account at one of its sites.
-    async fn freeze(&self, account: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
+    async fn freeze(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
         let action = Action::Set { account, state: change.state };
         let (kind, sent_id) = (SiteRequestKind::Freeze, self.sent_id(change.id));
         let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };
@@ -161,18 +178,21 @@ impl Client {
     }
 
     /// Asks all sites to reopen their parts. Sites other than the home refuse that unless they have frozen theirs.
-    async fn reopen(&self, account: AccountId, change: StateChange) -> Result<Receipt, ClientError> {
+    async fn reopen(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
         let survey = self.survey_all(change.time_left()).await;
         let ask = async |part: AccountId| match survey.can_decide(part.home(), Need::Log) {
             true if part != account && self.is_other_account(part, change.skip_at()).await => None,
             true => Some((part, Some(self.send_state(part, change).await))),
             false => Some((part, None)),
         };
-        let (mut approvals, mut not_heard) = (Vec::new(), BTreeSet::new());
+        let (mut approvals, mut not_heard, mut repeated) = (Vec::new(), BTreeSet::new(), None);
         let results = join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await;
         for (part, result) in results.into_iter().flatten() {
             match result {
-                Some(Ok(Receipt { outcome: Outcome::Approved(approval), .. })) => approvals.push((part, approval)),
+                Some(Ok(Receipt { outcome: Outcome::Approved(approval), cause, .. })) => {
+                    approvals.push((part, approval));
+                    repeated = repeated.or(cause);
+                }
                 Some(result) if part == account => return result,
                 Some(Ok(Receipt { outcome: Outcome::Refused(_), .. })) => {}
                 Some(Err(error)) if is_impossible_share(part, &error) => {}
@@ -187,13 +207,14 @@ impl Client {
             return Ok(Receipt { not_heard, ..receipt });
         };
         // No site knows the unsettled approvals of the others, so it would report their freezes.
-        let is_known = approvals.len() == 1 || approval.height.is_some();
+        let is_known = approvals.iter().all(|(_, other)| other.origin == approval.origin) || approval.height.is_some();
         let cause = match is_known {
             true => self.remaining_freeze(account, approval.origin).await,
             // A site that did not respond may have frozen the account, too.
             false => (!not_heard.is_empty()).then_some(Cause::Frozen),
         };
-        Ok(Receipt { not_heard, ..Receipt::new(Outcome::Approved(approval), cause).for_request(change.id) })
+        let receipt = Receipt::new(Outcome::Approved(approval), repeated).for_request(change.id).of_account_order();
+        Ok(Receipt { not_heard, cause: cause.or(receipt.cause), ..receipt })
     }
 
     /// Returns true if `share` is an ordinary account: it exists, and the account in its name does not (S1). False if
@@ -248,6 +269,16 @@ impl Client {
         self.wait_for_seen_blocks(node, until).await;
         let balance = self.settled_at(node, account, until).await.ok()?;
         (!balance.state.is_open()).then_some(Cause::Frozen)
+    }
+
+    /// Returns the state of an account as `node` knows it, or another site if that does not respond.
+    async fn present_state(&self, account: AccountId, node: NodeId) -> Option<AccountState> {
+        let (read, seen) = (ReadLevel::Settled, self.seen());
+        let ask = |within| CallBody::Balance { account, read, seen, within_ms: millis(within) };
+        match self.ask(Some(node), true, SITE_WITHIN, ask).await {
+            Ok((_, ReplyBody::Balance(balance))) => Some(balance.state),
+            _ => None,
+        }
     }
 
     /// Waits until a node has all blocks that this client has seen.

@@ -25,7 +25,7 @@ use super::{Client, millis, moment_after};
 use crate::ledger::{Answer, Approval, Reason, Split, Wait};
 use crate::types::{NodeId, TransferId};
 use crate::wire::client::{FailureCode, KEEPS_DEADLINES};
-pub(super) use orders::{Cancelling, ClientOrder, LegRequest, NewAccount, NewState, Terms};
+pub(super) use orders::{AccountRequest, Cancelling, ClientOrder, LegRequest, Terms};
 
 /// The state of a request that is not decided yet.
 #[derive(Clone, Copy, Default)]
@@ -311,6 +311,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
     fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
         let HomeAnswer { answer, cause, paid, split } = home_answer;
+        let Split { parts, out_of_reach, balance, refunded, used_by: payer } =
+            split.map(|split| *split).unwrap_or_default();
         let id = self.orders[index].id();
         // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
         // itself names another node, the account is a share, and only the home of the whole account can change its
@@ -325,7 +327,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         let result = match answer {
             Answer::Approved(approval) => {
                 self.client.record_height(approval.height.unwrap_or_default());
-                Ok(Outcome::Approved(approval))
+                let origin = payer.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
+                Ok(Outcome::Approved(Approval { origin, ..approval }))
             }
             Answer::NotReady => {
                 // The home has no pending request with this id: neither before it is ready, nor after it has stopped
@@ -361,11 +364,10 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 );
             }
         };
-        let Split { parts, out_of_reach, balance, refunded } = split.map(|split| *split).unwrap_or_default();
         let result = result.map(|outcome| match self.unsettled.remove(&index) {
             // The first answer has the amounts.
             Some(first) => Receipt { outcome, ..first },
-            None => Receipt { paid, parts, out_of_reach, balance, refunded, ..Receipt::new(outcome, cause) },
+            None => Receipt { payer, paid, parts, out_of_reach, balance, refunded, ..Receipt::new(outcome, cause) },
         });
         match result {
             Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {

@@ -7,12 +7,12 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{NumberParam, Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
-use super::key::{IdKey, id_of};
+use super::key::{AnyKey, names_of};
 use super::payments::{send_until_decided, status_of, too_early};
 use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::client::{Client, ClientError, ReadLevel};
-use crate::ledger::{AccountState, Action, Opening, Wait};
+use crate::ledger::{AccountState, Action, Details, Opening, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementQuery};
 
@@ -25,6 +25,10 @@ pub(super) struct NewAccount {
     /// Id of the opening. Retries must repeat it [default: a new id].
     #[serde(default)]
     id: Option<TransferId>,
+    /// A name for the opening, up to 64 bytes. A retry with the same one gets the first answer.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
 }
 
 /// Opens an account with the balance 0.
@@ -33,7 +37,7 @@ pub(super) struct NewAccount {
 /// `wait=local`, it needs only the account's home, which can use the account at once.
 #[utoipa::path(
     tag = "accounts",
-    params(SettleParams, IdKey),
+    params(SettleParams, AnyKey),
     request_body = NewAccount,
     responses(
         (status = 200, description = "The account is open.", body = OutcomeJson),
@@ -50,12 +54,12 @@ pub(super) async fn open_account(
     request: HttpRequest,
     account: Body<NewAccount>,
 ) -> Result<HttpResponse, Problem> {
-    let (NewAccount { account, id }, wait, within) =
+    let (NewAccount { account, id, reference }, wait, within) =
         (account.0, settling.wait.map_or(Wait::Settled, Wait::from), settling.within_ms.0);
-    let id = id.or(id_of(&request)?);
+    let (id, reference) = names_of(&request, id, reference.as_deref())?;
     let open = move |client: Borrowed| async move {
         let id = id.unwrap_or_else(|| client.new_id_for(account));
-        match client.open_account(Opening { id, account, wait }, within).await {
+        match client.open_account(Opening { id, account, wait }, reference.as_deref(), within).await {
             Ok(receipt) => Ok(OutcomeJson::of(id, &receipt, account)),
             Err(error @ ClientError::Conflict(_)) => Ok(OutcomeJson::without_entry(
                 id,
@@ -88,6 +92,10 @@ pub(super) struct NewState {
     /// Id of the change. Retries must repeat it [default: a new id].
     #[serde(default)]
     id: Option<TransferId>,
+    /// A name for the change, up to 64 bytes. A retry with the same one changes nothing, and gets the present state.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
 }
 
 /// Freezes, closes or reopens an account.
@@ -97,7 +105,7 @@ pub(super) struct NewState {
 /// Any site can freeze an account, also while its home is down. `not_heard` has the sites that were not reached.
 #[utoipa::path(
     tag = "accounts",
-    params(("account" = AccountId, Path, description = "The account."), SettleParams, IdKey),
+    params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
     request_body = NewState,
     responses(
         (status = 200, description = "The state is changed.", body = OutcomeJson),
@@ -115,14 +123,17 @@ pub(super) async fn set_state(
     request: HttpRequest,
     new: Body<NewState>,
 ) -> Result<HttpResponse, Problem> {
-    let (NewState { state, at, id }, SettleParams { wait, within_ms }) = (new.0, settling.into_inner());
-    let (account, id, wait) = (*account, id.or(id_of(&request)?), wait.map_or(Wait::Settled, Wait::from));
+    let (NewState { state, at, id, reference }, SettleParams { wait, within_ms }) = (new.0, settling.into_inner());
+    let (id, reference) = names_of(&request, id, reference.as_deref())?;
+    let (account, wait) = (*account, wait.map_or(Wait::Settled, Wait::from));
     let part = at.map(|site| account.at(site)).transpose().map_err(|error| Problem::usage(error.to_string()))?;
     let action = Action::Set { account, state };
     let set = move |client: Borrowed| async move {
+        let details = Details { reference, ..Details::default() };
         let given = (id.unwrap_or_else(|| client.new_id_for(part.unwrap_or(account))), id.is_some());
-        let send = |id, left| client.set_state_of(id, (account, part), state, wait, left);
-        send_until_decided(&client, given, (action, None), (wait, within_ms.0), send).await
+        let send =
+            |id, left| client.set_state_of((id, details.reference.as_deref()), (account, part), state, wait, left);
+        send_until_decided(&client, given, (action, Some(&details)), (wait, within_ms.0), send).await
     };
     let outcome = caller.run_to_completion(set).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))

@@ -39,6 +39,10 @@ pub(super) struct FailureBody {
 }
 
 impl Problem {
+    pub(super) fn has_code(&self, code: &str) -> bool {
+        self.code == code
+    }
+
     pub(super) fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
         Self { status, code, message: message.into(), allow: None }
     }

@@ -10,8 +10,8 @@ use utoipa::ToSchema;
 use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
 use super::clients::{Borrowed, HttpCaller};
-use super::key::{AnyKey, Key};
-use super::new_payment::{NewPayment, Sendable, sendable};
+use super::key::{AnyKey, Key, checked_reference};
+use super::new_payment::{NewPayment, Sendable, key_conflict, sendable};
 use super::payments::{asked, outcome_of_receipt, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::WaitParams;
@@ -36,6 +36,10 @@ pub(super) struct NewPayments {
     /// Each payment has `alone`, and so needs its `at`.
     #[serde(default)]
     alone: bool,
+    /// A name for the whole list, up to 64 bytes. It serves like an `Idempotency-Key` that is no id, and comes first.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
 }
 
 /// The outcome of each payment.
@@ -50,6 +54,7 @@ pub(super) struct BatchOutcomes {
 ///
 /// With the header `Idempotency-Key`, the same list can be sent again, and no payment is made twice. A ULID or a UUID of
 /// version 7 determines the ids. With any other key, each payment without a reference gets `KEY#0`, `KEY#1` and so on.
+/// The same key with more or other payments is a conflict, and pays nothing.
 #[utoipa::path(
     tag = "payments",
     params(WaitParams, AnyKey),
@@ -57,7 +62,7 @@ pub(super) struct BatchOutcomes {
     responses(
         (status = 200, description = "The outcome of each payment. With `together`, all are paid.", body = BatchOutcomes),
         (status = 202, description = "With `together`: all are paid, and not settled yet.", body = BatchOutcomes),
-        (status = 409, description = "With `together`: none is paid.", body = BatchOutcomes),
+        (status = 409, description = "None is paid: the key was used for other payments, or one of those `together` is refused.", body = BatchOutcomes),
         (status = 504, description = "With `together`: the outcome is unknown. Retry with the same key.", body = BatchOutcomes),
         Problems,
     )
@@ -70,10 +75,11 @@ pub(super) async fn make_transfers(
     payments: Body<NewPayments>,
 ) -> Result<HttpResponse, Problem> {
     let WaitParams { wait, within_ms } = waiting.into_inner();
-    let NewPayments { transfers, together, alone } = payments.0;
+    let NewPayments { transfers, together, alone, reference } = payments.0;
     let transfers: Vec<_> =
         transfers.into_iter().map(|Object(new)| NewPayment { alone: alone || new.alone, ..new }).collect();
-    let key = Key::of_any_time(&request)?;
+    let key =
+        checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into())).or(Key::of_any_age(&request)?);
     check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
     let is_described = |new: &NewPayment| {
         new.reference.is_some() || new.note.is_some() || new.refund_of.is_some() || new.from_hold.is_some()
@@ -95,11 +101,18 @@ pub(super) async fn make_transfers(
         return Err(Problem::usage(format!("transfers[{index}]: {limit}; nothing is paid")));
     }
     let terms = (wait.into(), within_ms.left(&request));
-    let outcomes = caller.run_to_completion(move |client| pay(client, transfers, (key, together), terms)).await??;
+    let outcomes =
+        match caller.run_to_completion(move |client| pay(client, transfers, (key, together), terms)).await?? {
+            Ok(outcomes) => outcomes,
+            Err(outcomes) => return Ok(HttpResponse::Conflict().json(BatchOutcomes { outcomes })),
+        };
     // A group has a single result, so the first status that is not 200 describes all of its payments.
     let status = outcomes.iter().filter(|_| together).map(status_of).find(|status| *status != StatusCode::OK);
     Ok(HttpResponse::build(status.unwrap_or(StatusCode::OK)).json(BatchOutcomes { outcomes }))
 }
+
+/// The result for a list, or the outcomes of its payments if its key was used for others.
+type UnlessKeyUsed<T> = Result<T, Vec<OutcomeJson>>;
 
 /// Checks the payments of a list. Returns each leg that can be sent, and the outcome of each that cannot.
 async fn check_all(
@@ -107,21 +120,27 @@ async fn check_all(
     transfers: Vec<NewPayment>,
     key: Option<&Key>,
     delivery: Delivery,
-) -> Result<Vec<Sendable<CheckedLeg>>, Problem> {
+) -> Result<UnlessKeyUsed<Vec<Sendable<CheckedLeg>>>, Problem> {
     check_units(client, &transfers).await?;
     let (mut legs, mut rejected) = (Vec::with_capacity(transfers.len()), Vec::new());
     for (new, index) in transfers.into_iter().zip(0..) {
-        let key = key.filter(|key| matches!(key, Key::Id(_)) || !new.has_reference()).map(|key| key.at(index));
-        match new.into_leg(key.as_ref(), client) {
+        match new.into_leg(key.map(|key| key.at(index)).as_ref(), client) {
             Ok(leg) => legs.push(leg),
             Err(outcome) => rejected.push((legs.len() + rejected.len(), outcome)),
         }
+    }
+    if let Some(key) = key
+        && !client.claim_key(("batch", &key.text()), &mut legs, delivery.left()).await
+    {
+        let mut outcomes: Vec<_> = legs.iter().map(|leg| *key_conflict(leg, client)).collect();
+        rejected.into_iter().for_each(|(position, outcome)| outcomes.insert(position, *outcome));
+        return Ok(Err(outcomes));
     }
     let checked = client.check_legs(&legs, delivery.together, delivery.left()).await;
     let checked = legs.iter().zip(checked).map(|(leg, checked)| sendable(leg, checked, client));
     let mut checked: Vec<_> = checked.collect::<Result<_, _>>()?;
     rejected.into_iter().for_each(|(position, outcome)| checked.insert(position, Err(outcome)));
-    Ok(checked)
+    Ok(Ok(checked))
 }
 
 async fn pay(
@@ -129,9 +148,12 @@ async fn pay(
     transfers: Vec<NewPayment>,
     (key, together): (Option<Key>, bool),
     (wait, within): (Wait, Duration),
-) -> Result<Vec<OutcomeJson>, Problem> {
+) -> Result<UnlessKeyUsed<Vec<OutcomeJson>>, Problem> {
     let delivery = Delivery::new(wait, within).together(together);
-    let checked = check_all(&client, transfers, key.as_ref(), delivery).await?;
+    let checked = match check_all(&client, transfers, key.as_ref(), delivery).await? {
+        Ok(checked) => checked,
+        Err(conflicts) => return Ok(Err(conflicts)),
+    };
     let legs: Vec<_> = checked.iter().flatten().cloned().collect();
     let not_sent = |leg: &CheckedLeg, code: &str, why: String| {
         let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, ReasonJson::new(code, Some(why)));
@@ -157,5 +179,5 @@ async fn pay(
     }
     let mut outcomes = outcomes.into_iter().zip(&legs).map(|(outcome, leg)| outcome.of_leg(leg));
     let outcome = |checked: Sendable<_>| checked.map_or_else(|rejected| Some(*rejected), |_| outcomes.next());
-    Ok(checked.into_iter().filter_map(outcome).collect())
+    Ok(Ok(checked.into_iter().filter_map(outcome).collect()))
 }

@@ -12,16 +12,17 @@ use utoipa::{IntoParams, ToSchema};
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
-use super::key::{AnyKey, Key, id_at, reference_for};
-use super::new_payment::{NewPayment, sendable, unsent};
+use super::key::{AnyKey, Key, id_at, names_of};
+use super::new_payment::{NewPayment, claim_key, sendable, unsent};
 use super::payments::{send, send_checked, status_of};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson};
+use crate::client::keys::reference_for;
 use crate::client::{CheckedLeg, Client, Details, FromNode, OneLeg};
 use crate::ledger::{Action, Cause, Manner, Wait};
 use crate::types::{AccountId, AccountList, Amount, Height, NodeId, TransferId};
-use crate::wire::client::HOLDS_TOLD_MAX;
+use crate::wire::client::{FailureCode, HOLDS_TOLD_MAX};
 use crate::wire::wall_clock_ms;
 
 /// A hold to create.
@@ -49,6 +50,11 @@ pub(super) struct NewHold {
     /// Id of the hold. Retries must repeat it [default: a new id].
     #[serde(default)]
     id: Option<TransferId>,
+    /// A name for the hold, such as an order number, up to 64 bytes. An account holds money once for each. The charge
+    /// may have the same one.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
     /// Purpose of the hold, up to 140 bytes.
     #[serde(default)]
     #[schema(max_length = 140)]
@@ -69,7 +75,7 @@ pub(super) struct NewHold {
 /// Reserves money for a payee. The money stays on the account, and only the hold can spend it.
 ///
 /// A hold ends with one payment that names it in `from_hold`, with its release, or at its end time. A retry with the
-/// same `id` or the same header `Idempotency-Key` reserves nothing twice.
+/// same `id`, `reference` or header `Idempotency-Key` reserves nothing twice.
 #[utoipa::path(
     tag = "holds",
     params(SettleParams, AnyKey),
@@ -91,7 +97,7 @@ pub(super) async fn hold_money(
 ) -> Result<HttpResponse, Problem> {
     let SettleParams { wait, within_ms } = settling.into_inner();
     let until = Instant::now() + within_ms.left(&request);
-    let NewHold { from, at, to, amount, unit, until_ms, id, note, instead_of, up_to, alone } = hold.0;
+    let NewHold { from, at, to, amount, unit, until_ms, id, reference, note, instead_of, up_to, alone } = hold.0;
     let wait = wait.map_or(if alone { Wait::Local } else { Wait::Settled }, Wait::from);
     #[expect(
         clippy::cast_possible_truncation,
@@ -100,9 +106,9 @@ pub(super) async fn hold_money(
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     check_unambiguous(&caller, once(&amount)).await?;
-    // An id in the body identifies the hold without the help of a text.
-    let key = Key::of_any_time(&request)?.filter(|key| id.is_none() || matches!(key, Key::Id(_)));
-    let (reference, refund_of, from_hold, to_at, fill_to, all) = Default::default();
+    let (key, has_reference) =
+        (Key::of_any_age(&request)?, reference.as_deref().is_some_and(|text| !text.trim().is_empty()));
+    let (refund_of, from_hold, to_at, fill_to, all) = Default::default();
     let (to, amount) = (to.into(), Some(amount));
     let payment = NewPayment {
         from,
@@ -123,31 +129,66 @@ pub(super) async fn hold_money(
     };
     let hold = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment)).await?;
-        let mut hold = match payment.into_leg(key.as_ref().filter(|key| matches!(key, Key::Id(_))), &client) {
-            Ok(leg) => OneLeg { is_hold: true, instead_of, ..leg },
+        let hold = match payment.into_leg(key.as_ref(), &client) {
+            Ok(leg) => claim_key(&client, key.as_ref(), OneLeg { is_hold: true, instead_of, ..leg }, within_ms.0).await,
+            rejected => rejected,
+        };
+        let mut hold = match hold {
+            Ok(hold) => hold,
             Err(outcome) => return Ok(*outcome),
         };
-        if let Some(Key::Reference(text)) = key {
-            match id_for_key(&client, &text, &hold, within_ms.0).await? {
-                Ok(id) => hold.id = Some(id),
-                Err(outcome) => return Ok(*outcome),
-            }
-        }
-        // A hold with an id may be a retry, and its home repeats the first answer.
-        if hold.id.is_none() && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
+        // A hold with an id or a reference may be a retry, and its home repeats the first answer.
+        let is_new = hold.id.is_none() && hold.details.reference.is_none();
+        if is_new && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
             let why = "`until_ms` is in the past; it counts milliseconds since 1970".to_owned();
             return Ok(*unsent(&hold, &client, (OutcomeCode::NotSent, "until"), why));
         }
         hold.details = until_ms.into_iter().fold(hold.details, Details::held_until);
-        send(&client, &hold, wait, until).await
+        match key {
+            Some(Key::Reference(key)) if !has_reference => hold_with_key(&client, &key, hold, wait, until).await,
+            _ => send(&client, &hold, wait, until).await,
+        }
     };
     let outcome = caller.run_to_completion(hold).await??;
     Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
 }
 
+/// Makes a hold whose reference is the key of its request. Below format level 6, the key becomes its id (K5).
+async fn hold_with_key(
+    client: &Client,
+    key: &str,
+    hold: OneLeg,
+    wait: Wait,
+    until: Instant,
+) -> Result<OutcomeJson, Problem> {
+    let left = || until.saturating_duration_since(Instant::now());
+    let (payer, mut id) = (hold.from.first(), hold.id);
+    if id.is_none() {
+        // The first try may have come before the bank had that level.
+        let record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
+        let part = hold.site.and_then(|site| payer.at(site).ok()).unwrap_or(payer);
+        id = client.find_use(part, &record, left()).await.map(|(record, _)| id_at(record, 0));
+    }
+    if id == hold.id {
+        match send(client, &hold, wait, until).await {
+            Err(problem) if problem.has_code(FailureCode::Version.name()) => {}
+            result => return result,
+        }
+    }
+    let id = match id {
+        Some(id) => id,
+        None => match id_for_key(client, key, &hold, left()).await? {
+            Ok(id) => id,
+            Err(outcome) => return Ok(*outcome),
+        },
+    };
+    send(client, &OneLeg { id: Some(id), details: Details { reference: None, ..hold.details }, ..hold }, wait, until)
+        .await
+}
+
 /// Returns the id of the hold for a key that is no id, or the outcome of the hold if the bank does not record the key.
 ///
-/// A hold has no reference. So the bank records the key as the reference of an entry that pays nothing. Each retry finds
+/// The bank records the key as the reference of an entry that pays nothing. Each retry finds
 /// that entry, and derives the same id from it.
 async fn id_for_key(
     client: &Client,
@@ -183,12 +224,16 @@ pub(super) struct HoldAccounts {
     /// The site of the hold, which is then the only one that is asked [default: the site is searched].
     #[serde(default)]
     at: Option<NodeId>,
+    /// A name for the release, up to 64 bytes. A retry with the same one gets the first answer.
+    #[serde(default)]
+    #[schema(max_length = 64)]
+    reference: Option<String>,
 }
 
 /// Ends a hold without a payment. Its money is available at once.
 ///
-/// If the hold has already ended, the answer is `not_held`. A retry with the same header `Idempotency-Key` gets the
-/// first answer again.
+/// If the hold has already ended, the answer is `not_held`. A retry with the same `reference` or header
+/// `Idempotency-Key` gets the first answer again.
 #[utoipa::path(
     tag = "holds",
     params(("id" = TransferId, Path, description = "The id of the hold."), TimeoutParams, AnyKey),
@@ -208,11 +253,14 @@ pub(super) async fn release_hold(
     timeout: web::Query<TimeoutParams>,
     ends: Body<HoldAccounts>,
 ) -> Result<HttpResponse, Problem> {
-    let (HoldAccounts { from, to, at: site }, until) = (ends.0, Instant::now() + timeout.within_ms.0);
-    let (hold, key) = (*hold, Key::of_any_time(&request)?);
+    let (HoldAccounts { from, to, at: site, reference }, until) = (ends.0, Instant::now() + timeout.within_ms.0);
+    let (hold, key) = (*hold, Key::of_any_age(&request)?);
+    let (_, reference) = names_of(&request, None, reference.as_deref())?;
     let release = move |client: Borrowed| async move {
-        let (manner, details) =
-            (Manner { is_alone: site.is_some(), ..Manner::default() }, Details::default().out_of(hold));
+        let (manner, details) = (
+            Manner { is_alone: site.is_some(), ..Manner::default() },
+            Details { reference, ..Details::default() }.out_of(hold),
+        );
         let leg = OneLeg { site, manner, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
         let release = async |id| send(&client, &OneLeg { id, ..leg.clone() }, Wait::Local, until).await;
         let outcome = release(key.as_ref().map(|key| key.release_id(hold))).await?;

@@ -1,11 +1,14 @@
-//! The header `Idempotency-Key`, which identifies a payment that is sent several times.
+//! The header `Idempotency-Key`, which identifies a request that is sent several times.
+
+use std::ops::Range;
 
 use actix_web::HttpRequest;
 use utoipa::IntoParams;
 
 use super::answer::Problem;
-use crate::ledger::REFERENCE_BYTES_MAX;
+use crate::client::keys::reference_for;
 use crate::ledger::details::canonical;
+use crate::ledger::{Details, REFERENCE_BYTES_MAX};
 use crate::types::{Hasher, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -21,55 +24,39 @@ pub(super) const DAY_MS: u64 = 24 * 3_600 * 1_000;
 pub(super) enum Key {
     /// A ULID or a UUID of version 7: both begin with a time, as an id does.
     Id(TransferId),
-    /// Any other text. It becomes the reference of the payment, which an account uses only once.
+    /// Any other text. It becomes the reference of the request, which an account uses only once.
     Reference(String),
 }
 
-/// The header of a request for one payment, in the OpenAPI document.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "[`Key::of`] reads it")]
-pub(super) struct OneKey {
-    /// A payment is made only once, however often it is sent with the same key. A ULID or a UUID of version 7 becomes
-    /// its `id`; leave that out of the body then. Any other text becomes its `reference`, for which the chain needs the
-    /// format level 2.
-    #[param(rename = "Idempotency-Key", value_type = String, required = false, max_length = 64, pattern = "^[!-~]+$")]
-    key: Option<String>,
-}
-
-/// The header of a request for a batch or a hold, in the OpenAPI document.
+/// The header in the OpenAPI document.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "[`Key::of`] reads it")]
 pub(super) struct AnyKey {
-    /// The request is executed only once, however often it is sent with the same key.
+    /// The request is executed only once, however often it is sent with the same key. Any text, such as a UUID of
+    /// version 4, serves as the `reference`, which counts at all sites of the account. A ULID or a UUID of version 7
+    /// serves as the `id`, which counts at one site: repeat it with the same `at`, and with no other `id`.
     #[param(rename = "Idempotency-Key", value_type = String, required = false, max_length = 64, pattern = "^[!-~]+$")]
-    key: Option<String>,
-}
-
-/// The header of a request that opens an account or changes its state, in the OpenAPI document.
-#[derive(IntoParams)]
-#[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "[`Key::of`] reads it")]
-pub(super) struct IdKey {
-    /// A ULID or a UUID of version 7, which becomes the id of the request. Leave `id` out of the body then.
-    #[param(
-        rename = "Idempotency-Key", value_type = String, required = false,
-        pattern = "^([0-7][0-9A-HJKMNP-TV-Za-hjkmnp-tv-z]{25}|[0-9A-Fa-f]{8}-[0-9A-Fa-f]{4}-7[0-9A-Fa-f]{3}-[0-9A-Fa-f]{4}-[0-9A-Fa-f]{12})$"
-    )]
     key: Option<String>,
 }
 
 impl Key {
     /// Returns the key of a request for one payment.
     pub(super) fn of(request: &HttpRequest) -> Result<Option<Self>, Problem> {
-        let key = text(request)?;
-        Ok(key.map(|key| Self::read(key, wall_clock_ms())))
+        Ok(text(request)?.map(|key| Self::read(key, FIRST_MS..wall_clock_ms() + DAY_MS)))
     }
 
-    /// Returns the key of a request for a batch or a hold. Any ULID or UUID of version 7 is an id here, whatever its time.
-    pub(super) fn of_any_time(request: &HttpRequest) -> Result<Option<Self>, Problem> {
-        Ok(text(request)?.map(|key| id(key).map_or_else(|| Self::Reference(key.to_owned()), Self::Id)))
+    /// Returns the key of any other request. An id may be of any age here, as in earlier releases.
+    pub(super) fn of_any_age(request: &HttpRequest) -> Result<Option<Self>, Problem> {
+        Ok(text(request)?.map(|key| Self::read(key, 0..wall_clock_ms() + DAY_MS)))
+    }
+
+    /// Returns the key as a text.
+    pub(super) fn text(&self) -> String {
+        match self {
+            Self::Id(id) => id.to_string(),
+            Self::Reference(text) => text.clone(),
+        }
     }
 
     /// Returns the key of the payment at this index of a batch.
@@ -91,16 +78,30 @@ impl Key {
         }
     }
 
-    fn read(text: &str, now_ms: u64) -> Self {
-        let id = id(text).filter(|id: &TransferId| (FIRST_MS..now_ms + DAY_MS).contains(&id.unix_ms()));
+    fn read(text: &str, times_ms: Range<u64>) -> Self {
+        let id = id(text).filter(|id: &TransferId| times_ms.contains(&id.unix_ms()));
         id.map_or_else(|| Self::Reference(text.to_owned()), Self::Id)
     }
 }
 
-/// Returns the key of a request that cannot have a reference, such as an opening. The key must be a valid id.
-pub(super) fn id_of(request: &HttpRequest) -> Result<Option<TransferId>, Problem> {
-    let wrong = || Problem::usage(format!("{NAME} is a ULID or a UUID of version 7 here"));
-    text(request)?.map(|key| id(key).ok_or_else(wrong)).transpose()
+/// Returns the id and the reference of an opening or a change of state. Those of the body come before the key.
+pub(super) fn names_of(
+    request: &HttpRequest,
+    id: Option<TransferId>,
+    reference: Option<&str>,
+) -> Result<(Option<TransferId>, Option<Box<str>>), Problem> {
+    let reference = checked_reference(reference)?;
+    Ok(match Key::of_any_age(request)? {
+        Some(Key::Id(key)) => (id.or(Some(key)), reference),
+        Some(Key::Reference(key)) if reference.is_none() => (id, checked_reference(Some(&key))?),
+        _ => (id, reference),
+    })
+}
+
+/// Returns the reference of a body, unless it is blank.
+pub(super) fn checked_reference(text: Option<&str>) -> Result<Option<Box<str>>, Problem> {
+    let texts = Details::new(text.unwrap_or_default(), "", None);
+    texts.map(|texts| texts.reference).map_err(|error| Problem::usage(error.to_string()))
 }
 
 fn text(request: &HttpRequest) -> Result<Option<&str>, Problem> {
@@ -139,16 +140,6 @@ fn id_with_time_of(id: TransferId, hasher: &mut Hasher) -> TransferId {
     TransferId::from_parts(id.unix_ms(), random)
 }
 
-/// Returns the reference `KEY#PURPOSE`. A hash stands for a key that is too long for that.
-pub(super) fn reference_for(key: &str, purpose: &str) -> String {
-    let key = canonical(key);
-    if key.len() + 1 + purpose.len() <= REFERENCE_BYTES_MAX {
-        return format!("{key}#{purpose}");
-    }
-    let hash = Hasher::new("paxbank long key 1").text(&key).finish().to_string();
-    format!("{hash:.40}#{purpose}")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -160,23 +151,13 @@ mod tests {
         let id = uuid_7(uuid).unwrap();
         assert_eq!(id.unix_ms(), now_ms);
         for text in [uuid.to_owned(), id.to_string()] {
-            assert_eq!(Key::read(&text, now_ms), Key::Id(id));
+            assert_eq!(Key::read(&text, 0..now_ms + DAY_MS), Key::Id(id));
         }
         let texts = ["919108f7-52d1-4320-9bac-f847db4148a8", "017F22E2-79B0-7CC3-98C4-DC0C0C07398", "order-17"];
         // An order number that has the form of an id of the year 4199.
         for text in texts.into_iter().chain(["20261221000000000000000017"]) {
-            assert_eq!(Key::read(text, now_ms), Key::Reference(text.to_owned()));
+            assert_eq!(Key::read(text, 0..now_ms + DAY_MS), Key::Reference(text.to_owned()));
         }
-    }
-
-    #[test]
-    fn references_of_long_keys_fit_and_differ() {
-        assert_eq!(
-            reference_for("919108F7-52D1-4320-9BAC-F847DB4148A8", "0"),
-            "919108f7-52d1-4320-9bac-f847db4148a8#0"
-        );
-        let [one, other] = ["1", "2"].map(|last| reference_for(&("k".repeat(63) + last), "8191"));
-        assert!(one != other && one.len() <= REFERENCE_BYTES_MAX, "{one} {other}");
     }
 
     #[test]

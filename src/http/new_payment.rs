@@ -1,11 +1,14 @@
 //! The body of a request for a payment, and the checks before it is sent.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Deserializer, de};
 use utoipa::ToSchema;
 
 use super::key::Key;
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{CheckedLeg, Client, ClientError, Details, OneLeg, OrderError};
+use crate::ledger::details::canonical;
 use crate::ledger::{Manner, NOTE_BYTES_MAX, Price, REFERENCE_BYTES_MAX};
 use crate::types::{AccountList, Amount, NodeId, TransferId};
 
@@ -93,17 +96,13 @@ impl NewPayment {
         self.amount.as_ref().or(self.fill_to.as_ref())
     }
 
-    pub(super) fn has_reference(&self) -> bool {
-        self.reference.as_deref().is_some_and(|reference| !reference.trim().is_empty())
-    }
-
     /// Returns true if a text has more characters than it may have bytes.
     pub(super) fn is_too_long(&self) -> bool {
         let texts = [(&self.reference, REFERENCE_BYTES_MAX), (&self.note, NOTE_BYTES_MAX)];
         texts.into_iter().any(|(text, most)| text.as_ref().is_some_and(|text| text.chars().count() > most))
     }
 
-    /// Joins the body and the header Idempotency-Key.
+    /// Joins the body and the header Idempotency-Key. The reference of the body comes first.
     pub(super) fn into_leg(self, key: Option<&Key>, client: &Client) -> Sendable<OneLeg> {
         let amount = self.units().map_or(Amount::new(u64::MAX), |units| units.amount);
         let price = match self.fill_to {
@@ -124,17 +123,32 @@ impl NewPayment {
                 return Err(unsent(&leg, client, (OutcomeCode::NotSent, "key"), why.to_owned()));
             }
             Some(Key::Id(key)) => leg.id = Some(*key),
-            Some(Key::Reference(_)) if reference.is_some() => {
-                let why = "the reference already identifies the payment, without the header Idempotency-Key; to send \
-                           both, generate a ULID or a UUID of version 7 for the header";
-                return Err(unsent(&leg, client, (OutcomeCode::Refused, "key"), why.to_owned()));
-            }
-            Some(Key::Reference(key)) => reference = Some(key.clone()),
+            Some(Key::Reference(key)) => reference = reference.or(Some(key.clone())),
             None => {}
         }
         leg.add_texts(Details::new(&reference.unwrap_or_default(), &self.note.unwrap_or_default(), None));
         Ok(leg)
     }
+}
+
+/// Has a single leg record a key that is not its reference. Returns the conflict if the key was used for another one.
+pub(super) async fn claim_key(
+    client: &Client,
+    key: Option<&Key>,
+    mut leg: OneLeg,
+    within: Duration,
+) -> Sendable<OneLeg> {
+    let Some(Key::Reference(key)) = key else { return Ok(leg) };
+    let is_reference = leg.details.reference.as_deref().is_some_and(|own| canonical(own) == canonical(key));
+    let kind = if leg.is_hold { "hold" } else { "payment" };
+    let is_valid = is_reference || client.claim_key((kind, key), std::slice::from_mut(&mut leg), within).await;
+    if is_valid { Ok(leg) } else { Err(key_conflict(&leg, client)) }
+}
+
+/// Returns the outcome of a leg whose key was used for other legs.
+pub(super) fn key_conflict(leg: &OneLeg, client: &Client) -> Box<OutcomeJson> {
+    let why = "the key was used before for other payments, and nothing is paid now; a new request needs a new key";
+    unsent(leg, client, (OutcomeCode::Refused, "conflict"), why.to_owned())
 }
 
 /// Turns the error of a leg's check into its outcome.

@@ -14,14 +14,14 @@ use utoipa::IntoParams;
 use super::answer::{Problem, Problems};
 use super::body::Body;
 use super::clients::{Borrowed, HttpCaller};
-use super::key::{DAY_MS, Key, OneKey};
-use super::new_payment::{NewPayment, sendable};
+use super::key::{AnyKey, DAY_MS, Key};
+use super::new_payment::{NewPayment, claim_key, sendable};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
 use crate::client::{self, CheckedLeg, Client, ClientError, Delivery, Details, OneLeg, Receipt};
 use crate::ledger::{Action, REFERENCE_BYTES_MAX, Wait};
-use crate::types::{AccountId, AccountList, NodeId, TransferId};
+use crate::types::{AccountList, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
 /// Makes a payment out of an account of any node.
@@ -30,7 +30,7 @@ use crate::wire::wall_clock_ms;
 /// same `reference`. Without any of these, each request is a new payment.
 #[utoipa::path(
     tag = "payments",
-    params(WaitParams, OneKey),
+    params(WaitParams, AnyKey),
     request_body = NewPayment,
     responses(
         (status = 200, description = "The payment is made.", body = OutcomeJson),
@@ -52,7 +52,11 @@ pub(super) async fn make_transfer(
     check_unambiguous(&caller, payment.0.units().into_iter()).await?;
     let pay = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment.0)).await?;
-        match payment.0.into_leg(key.as_ref(), &client) {
+        let leg = match payment.0.into_leg(key.as_ref(), &client) {
+            Ok(leg) => claim_key(&client, key.as_ref(), leg, within_ms.0).await,
+            rejected => rejected,
+        };
+        match leg {
             Ok(leg) => send(&client, &leg, wait.into(), until).await,
             Err(outcome) => Ok(*outcome),
         }
@@ -115,7 +119,7 @@ pub(super) fn outcome_of_receipt(
         Ok(receipt) => OutcomeJson::of(id, &receipt, action.account()).waited_for(wait),
         Err(error @ ClientError::Conflict(_)) => {
             let has_reference = details.is_some_and(|details| details.reference.is_some());
-            let reason = ReasonJson::new(error.code(), Some(conflict(id, action.account(), has_reference)));
+            let reason = ReasonJson::new(error.code(), Some(conflict(id, &action, has_reference)));
             OutcomeJson::without_entry(id, OutcomeCode::Refused, reason)
         }
         Err(error) => return Ok(too_early(id, error)?.asked(&action, details)),
@@ -134,13 +138,15 @@ pub(super) fn too_early(id: TransferId, error: ClientError) -> Result<OutcomeJso
     }
 }
 
-fn conflict(id: TransferId, from: AccountId, has_reference: bool) -> String {
+fn conflict(id: TransferId, action: &Action, has_reference: bool) -> String {
+    let (from, what) =
+        (action.account(), if matches!(action, Action::Transfer { .. }) { "payment" } else { "request" });
     match has_reference {
         true => format!(
-            "the id {id}, or the reference, was used before by {from} for another payment; an Idempotency-Key that is not \
+            "the id {id}, or the reference, was used before by {from} for another {what}; an Idempotency-Key that is not \
              an id counts as the reference"
         ),
-        false => format!("the id {id} was used before by {from} for another payment; a new payment needs a new id"),
+        false => format!("the id {id} was used before by {from} for another {what}; a new {what} needs a new id"),
     }
 }
 

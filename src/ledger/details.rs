@@ -1,7 +1,7 @@
 //! The details of an entry: its reference, its note, and its relation to other entries.
 //!
 //! *Terms* are the details that need format level 3: those of holds and groups. The mark of an advance or
-//! a repayment is stored with them, and needs level 5.
+//! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
-use super::level::{LEVEL_FIFTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
+use super::keys::{OrderKey, ReferenceKind, StoredKeys};
+use super::level::{LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
 use crate::types::codec::Reader;
 use crate::types::{AccountId, Amount, Hasher, NoShare, NodeId, TransferId};
 
@@ -19,7 +20,7 @@ pub const REFERENCE_BYTES_MAX: usize = 64;
 /// The longest note of a payment, in bytes.
 pub const NOTE_BYTES_MAX: usize = 140;
 
-/// The details of a payment or a hold. Programs that show the texts must escape them.
+/// The details of an entry. Programs that show the texts must escape them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "StoredDetails", into = "StoredDetails")]
 #[non_exhaustive]
@@ -41,6 +42,10 @@ pub struct Details {
     /// The frozen account whose place the payee takes (L18): the account that this payment empties, or that made the
     /// payment which this one refunds. A node rejects a request that has it.
     pub replaces: Option<Box<AccountId>>,
+    /// The kind of request that the reference names.
+    pub reference_kind: ReferenceKind,
+    /// The key of the order that the entry belongs to.
+    pub order_key: Option<OrderKey>,
 }
 
 /// The reason why texts cannot be details.
@@ -155,6 +160,9 @@ impl Details {
 
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
+        if level < LEVEL_SIXTH {
+            (self.reference_kind, self.order_key) = Default::default();
+        }
         if level < LEVEL_FIFTH {
             (self.debt, self.replaces) = (None, None);
         }
@@ -166,20 +174,16 @@ impl Details {
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
         match Mark::of(self) {
+            _ if StoredKeys::of(self).is_some() => LEVEL_SIXTH,
             Some(_) => LEVEL_FIFTH,
             None if self.has_terms() => LEVEL_WITH_UNIT,
             None => LEVEL_WITH_EXTRAS,
         }
     }
 
-    /// Returns true if a detail needs format level 3 or a higher one.
+    /// Returns true if the details are about a hold or a group, or have a mark.
     pub(crate) fn has_terms(&self) -> bool {
         !Terms::of(self).is_none()
-    }
-
-    /// Returns the [`canonical`] reference.
-    pub(crate) fn reference_key(&self) -> Option<Box<str>> {
-        self.reference.as_deref().map(canonical).filter(|key| !key.is_empty()).map(Into::into)
     }
 
     /// Returns true if the details are the same. References may be spelled differently.
@@ -192,7 +196,8 @@ impl Details {
     pub(super) fn bytes_bound(&self) -> usize {
         let length = |text: &Option<Box<str>>| text.as_ref().map_or(0, |text| text.len());
         let (terms, mark) = (if self.has_terms() { 40 } else { 0 }, Mark::of(self).map_or(0, Mark::bytes_bound));
-        24 + length(&self.reference) + length(&self.note) + terms + mark
+        let keys = StoredKeys::of(self).map_or(0, |_| 4 + StoredKeys::BYTES_MAX);
+        24 + length(&self.reference) + length(&self.note) + terms + mark + keys
     }
 
     pub(super) fn hash_into(&self, hasher: &mut Hasher) {
@@ -201,9 +206,10 @@ impl Details {
         }
         let mut refund = self.refund_of.map(|id| id.to_bytes().to_vec()).unwrap_or_default();
         let Terms(until_ms, from_hold, together, mark) = Terms::of(self);
-        let has_terms = self.has_terms();
-        // A longer field than that of a refund announces more fields, and its last byte says if a mark follows them.
-        refund.extend(has_terms.then_some(u8::from(mark.is_some())));
+        let keys = StoredKeys::of(self);
+        let has_terms = self.has_terms() || keys.is_some();
+        // A longer field than that of a refund announces more fields. Its last byte says if a mark and keys follow them.
+        refund.extend(has_terms.then_some(u8::from(mark.is_some()) + 2 * u8::from(keys.is_some())));
         hasher.bytes(&refund);
         if has_terms {
             hasher.number(until_ms).bytes(&from_hold.map(|id| id.to_bytes().to_vec()).unwrap_or_default());
@@ -214,13 +220,14 @@ impl Details {
             Some(Mark::Replaces { replaces }) => replaces.hash_into(hasher.text("replaces")),
             None => {}
         }
+        keys.into_iter().for_each(|keys| keys.hash_into(hasher));
     }
 
     pub(crate) fn read(from: &mut Reader<'_>) -> Option<Self> {
         from.row(3)?;
         let [reference, note] = [from.text()?, from.text()?].map(|text| std::str::from_utf8(text).map(Into::into));
         let refund_of = from.rows(18, |from| Some(u128::from_be_bytes(from.bytes()?).into()))?;
-        StoredDetails(reference.ok()?, note.ok()?, refund_of, Terms::default()).try_into().ok()
+        StoredDetails(reference.ok()?, note.ok()?, refund_of, None, None).try_into().ok()
     }
 }
 
@@ -301,41 +308,45 @@ impl Terms {
     }
 }
 
-/// The stored and sent form: reference and note, empty if missing; the refunded payment, if any; and the terms, which
-/// are omitted if empty.
+/// The stored and sent form: reference and note, empty if missing; the refunded payment, if any; the terms; and the
+/// keys. Empty ones at the end are omitted.
 #[derive(Serialize, Deserialize)]
 struct StoredDetails(
     Box<str>,
     Box<str>,
     Vec<TransferId>,
-    #[serde(default, skip_serializing_if = "Terms::is_none")] Terms,
+    #[serde(default, skip_serializing_if = "Option::is_none")] Option<Terms>,
+    #[serde(default, skip_serializing_if = "Option::is_none")] Option<StoredKeys>,
 );
 
 impl From<Details> for StoredDetails {
     fn from(details: Details) -> Self {
-        let terms = Terms::of(&details);
+        let keys = StoredKeys::of(&details);
+        let terms = Some(Terms::of(&details)).filter(|terms| !terms.is_none() || keys.is_some());
         let Details { reference, note, refund_of, .. } = details;
-        Self(reference.unwrap_or_default(), note.unwrap_or_default(), refund_of.into_iter().collect(), terms)
+        Self(reference.unwrap_or_default(), note.unwrap_or_default(), refund_of.into_iter().collect(), terms, keys)
     }
 }
 
 impl TryFrom<StoredDetails> for Details {
     type Error = DetailsError;
 
-    fn try_from(StoredDetails(reference, note, refunds, terms): StoredDetails) -> Result<Self, DetailsError> {
+    fn try_from(StoredDetails(reference, note, refunds, terms, keys): StoredDetails) -> Result<Self, DetailsError> {
         let refund_of = match refunds[..] {
             [] => None,
             [id] => Some(id),
             _ => return Err(DetailsError::Refund),
         };
-        let Terms(until_ms, from_hold, together, mark) = terms;
+        let Terms(until_ms, from_hold, together, mark) = terms.unwrap_or_default();
+        let StoredKeys(kind, order_key) = keys.unwrap_or_default();
         let (debt, replaces) = match mark {
             Some(Mark::Debt(debt)) => (Some(debt), None),
             Some(Mark::Replaces { replaces }) => (None, Some(Box::new(replaces))),
             None => (None, None),
         };
         let until_ms = (until_ms > 0).then_some(until_ms);
-        Ok(Self { until_ms, from_hold, together, debt, replaces, ..Self::as_stored(&reference, &note, refund_of)? })
+        let texts = Self::as_stored(&reference, &note, refund_of)?.naming(kind);
+        Ok(Self { until_ms, from_hold, together, debt, replaces, order_key, ..texts })
     }
 }
 
@@ -386,7 +397,10 @@ mod tests {
         let repaid = Details { debt: Some(DebtMark::Repayment), ..paid.clone().held_until(u64::MAX) };
         let longest_name = format!("{}@{}", "n".repeat(46), "N".repeat(16)).parse().unwrap();
         let replacing = Details { debt: None, replaces: Some(Box::new(longest_name)), ..repaid.clone() };
-        for details in [held, paid, repaid, replacing] {
+        let order_key = Some(OrderKey(u64::MAX, u64::MAX));
+        let keyed = Details { order_key, ..replacing.clone().naming(ReferenceKind::Release) };
+        let opening = Details::new("R-1", "", None).unwrap().naming(ReferenceKind::Opening);
+        for details in [held, paid, repaid, replacing, keyed, opening, Details { order_key, ..Details::default() }] {
             let mut bytes = Vec::new();
             codec::encode_into(&mut bytes, &details);
             assert!(bytes.len() <= details.bytes_bound(), "{} bytes", bytes.len());
@@ -397,7 +411,7 @@ mod tests {
         assert_eq!(Details::new("", "two\nlines", None), Err(DetailsError::Control("note")));
         for wrong in [("a\nb".into(), "".into(), Vec::new()), ("".into(), "".into(), vec![1.into(), 2.into()])] {
             let mut bytes = Vec::new();
-            codec::encode_into(&mut bytes, &StoredDetails(wrong.0, wrong.1, wrong.2, Terms::default()));
+            codec::encode_into(&mut bytes, &StoredDetails(wrong.0, wrong.1, wrong.2, None, None));
             assert!(codec::decode::<Details>(&bytes).is_err() && Reader::read(&bytes, Details::read).is_none());
         }
     }

@@ -28,6 +28,9 @@ pub const LEVEL_FOURTH: u8 = 4;
 /// advances (A5), and named voters (V1).
 pub const LEVEL_FIFTH: u8 = 5;
 
+/// Adds references of holds, releases, openings and changes of state, and the keys of whole orders (K1, K4).
+pub const LEVEL_SIXTH: u8 = 6;
+
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;
 
@@ -52,6 +55,7 @@ pub(crate) const LEVELS: &[Versions] = &[
     Versions { program: "0.3.0", protocol: 5, export: 4, growing_export: 5 },
     Versions { program: "0.4.0", protocol: 6, export: 6, growing_export: 7 },
     Versions { program: "0.5.0", protocol: 7, export: 8, growing_export: 9 },
+    Versions { program: "0.6.0", protocol: 8, export: 10, growing_export: 11 },
 ];
 
 /// Returns the versions of a level, or those of the nearest one that this program knows.

@@ -1,10 +1,12 @@
 //! Orders: the one form in which the requests of a client's call reach the ledger.
 
 use super::cause::Deadline;
-use super::entry::{AccountState, EXPIRY_ID};
+use super::details::Details;
+use super::entry::{AccountState, Action, EXPIRY_ID, Operation};
 use super::exclusions::{Exclusion, LegOptions};
 use super::extras::TOGETHER_MAX;
-use super::home::{Described, Home, HomeAction};
+use super::home::{Described, Home, HomeAction, Past};
+use super::keys::ReferenceKind;
 use super::leg::Leg;
 use super::released::UpTo;
 use super::request::{Opening, Request, Ticket, Wait};
@@ -54,6 +56,47 @@ pub enum Order {
         /// True if all legs are made, or none (L6).
         together: bool,
     },
+    /// Like [`Order::Open`] and [`Order::Set`], with a reference.
+    Account(Box<AccountOrder>),
+}
+
+/// An opening or a change of state, with its reference.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AccountOrder {
+    /// The entry to make.
+    pub operation: Operation,
+    /// The event that the client waits for.
+    pub wait: Wait,
+    /// The reference, if there is one.
+    pub details: Details,
+    /// The earlier use of the reference, from the index.
+    pub past: Past,
+}
+
+impl AccountOrder {
+    /// Returns the order that gives an account this state, or opens it if there is none.
+    pub fn new(
+        (id, account, state): (TransferId, AccountId, Option<AccountState>),
+        wait: Wait,
+        texts: Details,
+    ) -> Self {
+        let (action, kind) = match state {
+            Some(state) => (Action::Set { account, state }, ReferenceKind::State),
+            None => (Action::Open { account }, ReferenceKind::Opening),
+        };
+        let details = Details { reference: texts.reference, ..Details::default() }.naming(kind);
+        Self { operation: Operation { id, action }, wait, details, past: Past::default() }
+    }
+
+    pub(crate) fn account(&self) -> AccountId {
+        self.operation.account()
+    }
+
+    /// Returns the new state, or `None` for an opening.
+    pub(crate) fn state(&self) -> Option<AccountState> {
+        if let Action::Set { state, .. } = self.operation.action { Some(state) } else { None }
+    }
 }
 
 /// The reason why no home decides an order.
@@ -75,6 +118,8 @@ pub(crate) enum FormError {
         "the transfers of one payment are 1 to {PAYERS_MAX}, and differ only in their payers; those of a refund in their payees"
     )]
     List,
+    #[error("the reference names another kind of request")]
+    ReferenceKind,
 }
 
 impl Order {
@@ -86,7 +131,7 @@ impl Order {
                 let is_group_alone = *together && legs.iter().any(|leg| leg.manner.is_alone);
                 legs.iter().try_for_each(|leg| check_leg(leg, is_group_alone))
             }
-            Self::Set { id, .. } if *id == EXPIRY_ID.into() => Err(FormError::ReservedId),
+            _ if self.new_state().is_some() && self.ids() == [EXPIRY_ID.into()] => Err(FormError::ReservedId),
             _ => Ok(()),
         }
     }
@@ -103,7 +148,7 @@ impl Order {
             Self::Transfers(requests, _) => requests.len(),
             Self::Legs { legs, .. } => legs.len(),
             Self::Payments(payments) => payments.len(),
-            Self::UpTo(_) | Self::Open(_) | Self::Set { .. } | Self::Cancel { .. } => 1,
+            Self::UpTo(_) | Self::Open(_) | Self::Set { .. } | Self::Account(_) | Self::Cancel { .. } => 1,
         }
     }
 
@@ -123,6 +168,7 @@ impl Order {
             Self::Open(Opening { id, account, .. }) | Self::Set { id, account, .. } | Self::Cancel { id, account } => {
                 Some((id, account))
             }
+            Self::Account(ref order) => Some((order.operation.id, order.account())),
             _ => None,
         }
     }
@@ -135,7 +181,16 @@ impl Order {
 
     /// Returns true if the order only takes something back: it cancels an id, or reopens an account.
     pub(crate) fn is_withdrawal(&self) -> bool {
-        matches!(self, Self::Cancel { .. } | Self::Set { state: AccountState::Open, .. })
+        matches!(self, Self::Cancel { .. }) || self.new_state() == Some(AccountState::Open)
+    }
+
+    /// Returns the state that the order gives an account.
+    pub(crate) fn new_state(&self) -> Option<AccountState> {
+        match self {
+            Self::Set { state, .. } => Some(*state),
+            Self::Account(order) => order.state(),
+            _ => None,
+        }
     }
 
     /// Returns the ids of the requests, in their order.
@@ -179,6 +234,7 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
         _ if details.debt.is_some() => Err(FormError::DebtMark),
         _ if details.replaces.is_some() => Err(FormError::Replaces),
         _ if details.together > 0 => Err(FormError::Group),
+        _ if !details.has_reference_kind_of_leg(first.amount) => Err(FormError::ReferenceKind),
         _ if is_list && !is_well_formed() => Err(FormError::List),
         // A charge may release the holds of the payers that it does not need.
         _ if first.id == EXPIRY_ID.into() && (details.is_hold(first.amount) || is_list && details.has_terms()) => {
@@ -200,6 +256,7 @@ impl Home {
             Order::Payments(_) | Order::UpTo(_) => self.execute(batch, &order.clone().into_current()),
             Order::Open(opening) => self.open(ticket(0), opening),
             Order::Set { id, account, state, wait } => self.set(ticket(0), (id, account, state), wait),
+            Order::Account(ref order) => self.submit_account_order(ticket(0), order),
             Order::Cancel { id, account } => self.cancel(ticket(0), account, id),
         }
     }

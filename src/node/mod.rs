@@ -411,6 +411,7 @@ impl Node {
             log: self.ledger.clone().recipient(),
             trace: self.ledger.clone().recipient(),
             recall: self.ledger.clone().recipient(),
+            find_use: self.ledger.clone().recipient(),
             cannot_write: self.persistence.clone().recipient(),
             collect: self.ledger.clone().recipient(),
             change: self.ledger.clone().recipient(),

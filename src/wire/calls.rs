@@ -6,7 +6,7 @@ use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Transfer,
 };
 use super::version::LISTS_UNSETTLED;
-use crate::ledger::Details;
+use crate::ledger::{Details, LEVEL_SIXTH};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
 /// The properties of a call.
@@ -29,7 +29,7 @@ pub(crate) enum Right<'a> {
     Debit(&'a [Transfer], &'a [(u32, Details)]),
     /// Like `Debit`, for the transfers of these legs.
     Legs(&'a [CallLeg]),
-    /// Cancelling requests of this account.
+    /// Cancelling requests of this account, and looking up their keys.
     Cancel(AccountId),
     /// Opening this account.
     Open(AccountId),
@@ -101,6 +101,11 @@ impl CallBody {
             Self::Cancel { id, account } => ("cancel", 3, Right::Cancel(*account), About(account), Order(*id)),
             Self::Open { id, account, .. } => ("open", FIRST, Right::Open(*account), About(account), Order(*id)),
             Self::Set { id, account, .. } => ("set", 5, Right::Freeze(*account), About(account), Order(*id)),
+            Self::Account { id, account, state: None, .. } => {
+                ("open", ORDERS, Right::Open(*account), About(account), Order(*id))
+            }
+            Self::Account { id, account, .. } => ("set", ORDERS, Right::Freeze(*account), About(account), Order(*id)),
+            Self::Used { account, .. } => ("used", ORDERS, Right::Cancel(*account), Never, Lookup),
             Self::Holds { account } => ("holds", 5, Right::Read(*account), About(account), Question),
             Self::HoldPage { account, .. } => {
                 ("holds", KNOWS_ALL_SITES, Right::Read(*account), About(account), Question)
@@ -183,6 +188,7 @@ impl CallBody {
 fn version_of_pay(details: &[(u32, Details)]) -> u32 {
     match details {
         [] => 3,
+        _ if details.iter().any(|(_, details)| details.level() >= LEVEL_SIXTH) => ORDERS,
         _ if details.iter().any(|(_, details)| details.has_terms()) => 5,
         _ => 4,
     }

@@ -453,6 +453,29 @@ pub enum CallBody {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         balance: bool,
     },
+    /// Like [`CallBody::Set`], or without a state like [`CallBody::Open`], with a reference. Version 8.
+    Account {
+        /// Id of the request.
+        id: TransferId,
+        /// The account.
+        account: AccountId,
+        /// The new state.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        state: Option<AccountState>,
+        /// A name of the request, which the account uses once.
+        reference: Box<str>,
+        /// Event to wait for.
+        wait: Wait,
+        /// Waiting time in milliseconds, as for transfers.
+        within_ms: u64,
+    },
+    /// Asks whether an account of this home has used a key. Answered by [`ReplyBody::Used`]. Version 8.
+    Used {
+        /// The account, or its share at this site.
+        account: AccountId,
+        /// A reference with its kind, or the key of an order.
+        key: Details,
+    },
 }
 
 /// A transfer in a call: an array, because a call has thousands.
@@ -538,6 +561,9 @@ pub enum ReplyBody {
         /// The node's memory of each id, in the order of the call. Empty if the node cannot tell.
         known: Vec<Known>,
     },
+    /// Answer to [`CallBody::Used`]: the id and the amount of the entry. For the key of an order, the hash of its legs
+    /// replaces the amount.
+    Used(Option<(TransferId, Amount)>),
     /// Answer to [`CallBody::Balance`].
     Balance(Balance),
     /// Answer to [`CallBody::WholeBalance`].

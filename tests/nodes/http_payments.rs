@@ -36,8 +36,7 @@ async fn a_refusal_blames_only_what_was_sent_and_no_healthy_node() {
     let at_site = json!({ "from": "A", "to": "C", "amount": 1, "at": "B", "from_hold": bank.client().new_id() });
     let key = "Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8";
     let (status, reply) = http.post_with("/v1/transfers", &at_site, &[key]).await;
-    let message = reply["reason"]["message"].as_str().unwrap();
-    assert!(status == 409 && message.contains("Idempotency-Key") && !message.contains("reference"), "{reply}");
+    assert_eq!((status, &reply["reason"]["code"]), (409, &json!("not_held")), "{reply}");
     let (_, paid) = http.post("/v1/transfers?wait=settled", &transfer("B", "A", 5)).await;
     let refund = json!({ "from": "A", "to": "B", "amount": 6, "refund_of": paid["id"] });
     let (_, reply) = http.post("/v1/transfers", &refund).await;

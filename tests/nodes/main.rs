@@ -44,6 +44,8 @@ mod http_clients;
 mod http_holds;
 #[cfg(feature = "http")]
 mod http_payments;
+#[cfg(feature = "http")]
+mod keys;
 mod lost_approvals;
 mod lost_disks;
 mod lost_holds;

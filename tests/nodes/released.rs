@@ -17,7 +17,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use paxos_banking::client::{Client, ClientOptions, Outcome, ReadLevel, Transfer};
+use paxos_banking::client::{Client, ClientOptions, Order, Outcome, ReadLevel, Transfer};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 
@@ -154,4 +154,22 @@ async fn a_redis_with_an_archive_of_0_1_0_opens_whole() {
     let archive = directory.path().join("archive");
     assert_continued(directory.path(), &[&server.address_tcp(), "--archive", archive.to_str().unwrap()]).await;
     assert_intact(&["--store", &server.address_tcp(), "--archive", archive.to_str().unwrap()]).await;
+}
+
+#[tokio::test]
+async fn k5_an_older_bank_takes_requests_without_their_keys_until_it_is_upgraded() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack("0.1.0-embedded", directory.path());
+    let (_node, client) = start(&["--store", &format!("redb:{}", directory.path().display())]).await;
+    let opening = |name| Order::open(account(name)).reference("sign-up").settled();
+    let hold = Order::hold(account("A"), account("bob@A"), Amount::new(5)).reference("order-1");
+    assert_eq!(client.send(&opening("eve@A")).await.unwrap().code(), None);
+    assert_eq!(client.send(&opening("eve@A")).await.unwrap().code(), Some("account_exists"));
+    let error = client.send(&hold).await.unwrap_err().to_string();
+    assert!(error.contains("no room for references of holds") && error.contains("paxbank upgrade"), "{error}");
+
+    client.upgrade(&[].into(), PATIENCE).await.unwrap();
+    let first = [client.send(&opening("fay@A")).await.unwrap().id, client.send(&hold).await.unwrap().id];
+    assert!(first.iter().all(Option::is_some), "{first:?}");
+    assert_eq!([client.send(&opening("fay@A")).await.unwrap().id, client.send(&hold).await.unwrap().id], first);
 }

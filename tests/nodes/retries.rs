@@ -215,15 +215,16 @@ async fn the_outcome_of_a_refusal_at_any_site_is_final_if_all_sites_respond() {
     // No retry helps with a node that the bank lacks, or with an id that is centuries ahead.
     let (far, release) = ("40000000000000000000000000", format!("/v1/holds/{}/release", ids[1]));
     assert_eq!(http.post(&format!("/v1/transfers/{far}/cancel"), &json!({ "from": "card@A" })).await.0, 400);
-    for (from, key, expected) in [("card@Z", bank.client().new_id().to_string(), 404), ("card@A", far.to_owned(), 409)]
-    {
-        for (path, body) in [
-            (release.clone(), json!({ "from": from, "to": "B" })),
+    let unknown = http.post(&release, &json!({ "from": "card@Z", "to": "B" })).await;
+    assert_eq!(unknown.0, 404, "{unknown:?}");
+    for (from, id, expected) in [("card@Z", bank.client().new_id().to_string(), 404), ("card@A", far.to_owned(), 409)] {
+        for (path, mut body) in [
             ("/v1/holds".to_owned(), json!({ "from": from, "to": "B", "amount": 1, "instead_of": ids[1] })),
             (format!("/v1/accounts/{from}/state"), json!({ "state": "frozen" })),
             (format!("/v1/accounts/{from}/state"), json!({ "state": "open" })),
         ] {
-            let (status, answer) = http.post_with(&path, &body, &[&format!("Idempotency-Key: {key}")]).await;
+            body["id"] = json!(id);
+            let (status, answer) = http.post(&path, &body).await;
             assert_eq!(status, expected, "{path} {body}: {answer}");
         }
     }

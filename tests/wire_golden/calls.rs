@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use paxos_banking::codec;
 use paxos_banking::ledger::{
-    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, LEVEL_FIRST, Operation, PartBalance, PaymentPart,
-    Price, Reason, Split, Trace, Verdict, Wait, WholeBalance,
+    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, LEVEL_FIRST, Operation, OrderKey, PartBalance,
+    PaymentPart, Price, Reason, ReferenceKind, Split, Trace, Verdict, Wait, WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
@@ -94,6 +94,11 @@ fn asks() -> Vec<Example> {
         Order: "call.order" => CallBody::Order {
             wait: Wait::Local, within_ms: 5_000, until_ms: 17_000, legs: vec![leg], together: false, balance: true,
         },
+        Account: "call.account" => CallBody::Account {
+            id: id('V'), account: account("x@A"), state: Some(AccountState::Frozen), reference: "lost-1".into(),
+            wait: Wait::Settled, within_ms: 5_000,
+        },
+        Used: "call.used" => CallBody::Used { account: account("A"), key: keyed() },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => CallBody::Open {
             id: id('V'), account: account("x@A"), wait: Wait::Settled, within_ms: 5_000,
@@ -337,6 +342,7 @@ fn replies() -> Vec<Example> {
         Recalled: "reply.recalled" => ReplyBody::Recalled {
             condition: Condition::Ready, peers_up: [node("B")].into(), voters: [].into(), known: vec![Known::Approved],
         },
+        Used: "reply.used" => ReplyBody::Used(Some((id('V'), Amount::new(40)))),
         Balance: "reply.balance" => ReplyBody::Balance(balance),
         WholeBalance: "reply.whole_balance" => ReplyBody::WholeBalance {
             balance: whole_balance(), peers_up: [node("B")].into(),
@@ -427,8 +433,15 @@ fn outcomes() -> Vec<Example> {
     let parts = vec![PaymentPart::new(account("A"), account("B"), Amount::new(40))];
     split.set_split(Split { parts, out_of_reach: [(account("C").home(), Amount::new(5))].into(), ..Split::default() });
     replacing.replaces = Some(account("x@A").into());
+    examples.push(Example::value("details.keys", keyed()));
     examples.extend([Example::value("outcome.split", split), Example::value("details.replaces", replacing)]);
     examples
+}
+
+fn keyed() -> Details {
+    let mut details = Details::new("R-1042", "", None).unwrap().held_until(17_000).naming(ReferenceKind::Hold);
+    details.order_key = Some(OrderKey(7, 300));
+    details
 }
 
 fn reasons() -> Vec<Example> {

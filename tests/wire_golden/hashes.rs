@@ -292,3 +292,22 @@ fn checksum() -> Vec<u8> {
     assert_eq!(hashed.finish()[..16], bytes[..16], "the rules of the document and the code differ about checksums");
     hashed.0
 }
+
+#[test]
+fn the_keys_of_an_entry_are_hashed_as_the_document_says() {
+    use paxos_banking::ledger::{Block, Details, Extras, OrderKey, ReferenceKind};
+
+    let mut details = Details::new("R-1042", "", None).unwrap().naming(ReferenceKind::State);
+    details.order_key = Some(OrderKey(7, 300));
+    let (plain, mut extras) = (described(), Extras::default());
+    extras.put(plain.runs()[0].first, details);
+    let block = Block::with_extras(plain.height(), plain.parent(), plain.state(), plain.runs().to_vec(), vec![extras]);
+
+    let mut hashed = Hashed::new("paxos-banking block 2");
+    hashed.number(2).hash(&raising_block(2).finish()).hash(&raised_state(2).finish()).number(1);
+    hashed.text("A").number(1).number(1);
+    hashed.bytes(&id('V').to_bytes()).number(0).text("A").text("A").text("B").text("B").number(60);
+    hashed.number(0).number(1).number(1).text("R-1042").text("").bytes(&[2]).number(0).bytes(&[]).number(0);
+    hashed.text("state").number(1).number(7).number(300);
+    assert_eq!(block.map(|block| (block.level(), *block.hash().as_bytes())), Ok((6, hashed.finish())));
+}

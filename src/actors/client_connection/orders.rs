@@ -14,7 +14,9 @@ use super::preparing::Prepared;
 use super::{ClientConnection, WITHIN_MAX, failure, request_number, stopped, within};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::SubmitOrder;
-use crate::ledger::{Allowance, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price, Request, Wait};
+use crate::ledger::{
+    AccountOrder, Allowance, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price, Request, Wait,
+};
 use crate::types::{Amount, PAYERS_MAX};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, FailureCode, Transfer};
 
@@ -43,6 +45,11 @@ pub(super) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
         }
         CallBody::Set { id, account, state, wait, within_ms } => {
             (Ok(Order::Set { id, account, state, wait }), within(within_ms))
+        }
+        CallBody::Account { id, account, state, reference, wait, within_ms } => {
+            let texts = Details::new(&reference, "", None).map_err(|error| bad_call(error.to_string()));
+            let order = texts.map(|texts| AccountOrder::new((id, account, state), wait, texts));
+            (order.map(|order| Order::Account(order.into())), within(within_ms))
         }
         CallBody::Cancel { id, account } => (Ok(Order::Cancel { id, account }), WITHIN_MAX),
         _ => (Err(bad_call("a query is not an order")), WITHIN_MAX),

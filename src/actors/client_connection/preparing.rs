@@ -10,11 +10,11 @@ use super::questions::await_reply;
 use super::{Service, stopped};
 use crate::actors::index::{ReadPast, Statements};
 use crate::ledger::{
-    AccountState, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_EXTRAS,
+    AccountState, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS,
     LEVEL_WITH_UNIT, Leg, Order, Past,
 };
 use crate::store::index::{PastQuery, Question};
-use crate::types::Height;
+use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, ORDERS, STANDS_IN};
 use crate::wire::wall_clock_ms;
 
@@ -48,7 +48,7 @@ impl Service {
     pub(super) fn needs_preparation(&self, order: &Order) -> bool {
         let is_plain = match order {
             Order::Legs { legs, together } => !together && legs.iter().all(|leg| leg.level() == LEVEL_FIRST),
-            order => !matches!(order, Order::Set { .. }),
+            order => !matches!(order, Order::Set { .. } | Order::Account(_)),
         };
         !is_plain || !self.has_room_for_names(order)
     }
@@ -64,17 +64,24 @@ impl Service {
         if !self.has_room_for_names(&order) {
             self.allow_level(LEVEL_FIFTH, EXTENDED_NAMES).await?;
         }
-        let settlement = match &mut order {
-            Order::Legs { legs, together } => {
+        if let Order::Account(order) = &mut order {
+            self.prepare_reference(index, order).await?;
+        }
+        let settlement = match (order.new_state(), &mut order) {
+            (_, Order::Legs { legs, together }) => {
+                self.allow_keys(legs).await?;
                 self.allow_levels_for(legs, *together, version).await?;
                 self.look_up(index, legs).await?;
-                self.settlement_for_refunds(legs).await?
+                match self.settlement_for_refunds(legs).await? {
+                    None => self.settlement_for_holds(legs).await?,
+                    settlement => settlement,
+                }
             }
-            Order::Set { state, .. } => {
+            (Some(state), _) => {
                 self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
                 // Payments from other homes must arrive before the account is closed.
                 let settlement = AwaitedSettlement { within: SETTLED_WITHIN, optional_from: Deadline::NEVER };
-                (*state == AccountState::Closed).then_some(settlement)
+                (state == AccountState::Closed).then_some(settlement)
             }
             _ => None,
         };
@@ -122,6 +129,7 @@ impl Service {
             LEVEL_FIRST | LEVEL_WITH_EXTRAS => "references, notes and refunds",
             LEVEL_WITH_UNIT if leg.others.is_empty() => "holds, and payments that are made together",
             LEVEL_WITH_UNIT => SEVERAL_PAYERS,
+            LEVEL_SIXTH => "references of holds",
             _ if leg.is_record => "references without a payment",
             _ => "payments that fill an account, or empty one",
         };
@@ -146,13 +154,33 @@ impl Service {
         let at_site = parts().find(|part| part.details.reference.is_some() && part.request.from.is_share());
         let at_site = at_site.map(|part| part.request.from);
         let durable = match at_site {
-            // The home of the account may have used the reference in the last block that the Ledger knows (S10).
-            Some(share) => Some(self.status().await?.height.max(self.account(share).await?.height)),
+            Some(share) => Some(self.height_for_share(share).await?),
             // The payment to refund may be in the last block.
             None if parts().any(|part| part.details.refund_of.is_some()) => Some(self.status().await?.height),
             None => None,
         };
         self.look_up_at(index, legs, durable).await
+    }
+
+    /// Returns the height that the index needs for the references of a share. The home of its account may have used one
+    /// in the last block that the Ledger knows (S10).
+    pub(super) async fn height_for_share(&self, share: AccountId) -> Result<Height, Failure> {
+        Ok(self.status().await?.height.max(self.account(share).await?.height))
+    }
+
+    /// Asks the index, after it has the blocks up to `durable`.
+    pub(super) async fn ask_past(
+        &self,
+        index: &Statements,
+        queries: Vec<PastQuery>,
+        durable: Option<Height>,
+    ) -> Result<Vec<Past>, Failure> {
+        let index = index
+            .as_ref()
+            .map_err(|why| bad_call(format!("references and refunds need the index of the payer's home: {why}")))?;
+        let (reply_to, past) = oneshot::channel();
+        index.send(ReadPast { question: Question::Past(queries, reply_to), durable }).await.map_err(|_| stopped())?;
+        await_reply(past, INDEX_WITHIN).await?
     }
 
     /// Fills in `past` for the requests that have a reference or are refunds. With `durable`, the answer of the index
@@ -164,17 +192,12 @@ impl Service {
         if asked.is_empty() {
             return Ok(());
         }
-        let index = index
-            .as_ref()
-            .map_err(|why| bad_call(format!("references and refunds need the index of the payer's home: {why}")))?;
         let query = |transfer: &&mut Described| {
             let Described { request, details, .. } = &**transfer;
             PastQuery { id: request.id, from: request.from, to: request.to, details: details.clone() }
         };
         let queries = asked.iter().map(query).collect();
-        let (reply_to, past) = oneshot::channel();
-        index.send(ReadPast { question: Question::Past(queries, reply_to), durable }).await.map_err(|_| stopped())?;
-        let past: Vec<Past> = await_reply(past, INDEX_WITHIN).await??;
+        let past = self.ask_past(index, queries, durable).await?;
         for (transfer, past) in asked.into_iter().zip(past) {
             // The payment to refund may be one of a frozen account that the payee has replaced (L18).
             transfer.details.replaces =

@@ -103,6 +103,7 @@ impl Answerer {
                 CallBody::Payments(query) => self.payments(query, reads.clone()).await,
                 CallBody::Trace { id } => self.trace(id, &reads, client_version).await,
                 CallBody::Recall { ids } => self.service.recall(ids, &reads).await,
+                CallBody::Used { account, key } => self.used(account, key).await,
                 ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
                     self.service.answer_if_readable(ask, client_version).await
                 }
@@ -265,9 +266,11 @@ impl Service {
             CallBody::Remove { node, heir, within_ms } => {
                 self.remove(node, heir, within(within_ms), client_version).await
             }
-            CallBody::Statement(_) | CallBody::Refer { .. } | CallBody::Accounts(_) | CallBody::Payments(_) => {
-                Err(failure(FailureCode::Store, NO_INDEX))
-            }
+            CallBody::Statement(_)
+            | CallBody::Refer { .. }
+            | CallBody::Used { .. }
+            | CallBody::Accounts(_)
+            | CallBody::Payments(_) => Err(failure(FailureCode::Store, NO_INDEX)),
             // The other calls are orders, which the connection sends to the Ledger.
             _ => Err(failure(FailureCode::BadCall, "transfers and openings are not queries")),
         }

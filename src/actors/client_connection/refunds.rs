@@ -52,7 +52,7 @@ impl Service {
     }
 
     /// Returns true if this node and the peers that it has a link with are no majority.
-    async fn is_cut_off(&self) -> Result<bool, Failure> {
+    pub(super) async fn is_cut_off(&self) -> Result<bool, Failure> {
         let status = self.status().await?;
         Ok(!status.are_a_majority(status.peers_up.iter().chain([&status.node])))
     }

@@ -9,8 +9,8 @@ use super::ChainSearches;
 use crate::actors::board::ReadStatus;
 use crate::actors::ledger::{AddUnit, ProposeChange, ReadDebts, SubmitChecked, UseLevel};
 use crate::actors::message::{
-    ChangeBank, Collect, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog,
-    ReadMembers, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
+    ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed,
+    ReadLog, ReadMembers, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
 };
 use crate::actors::network::{ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
@@ -32,6 +32,7 @@ pub struct ClientPorts {
     pub log: Recipient<ReadLog>,
     pub trace: Recipient<ReadTrace>,
     pub(crate) recall: Recipient<Recall>,
+    pub(crate) find_use: Recipient<FindUse>,
     /// Persistence, which knows whether the store accepts writes.
     pub(crate) cannot_write: Recipient<IsHindered>,
     pub collect: Recipient<Collect>,

@@ -100,15 +100,15 @@ impl Service {
     }
 
     /// Like [`Service::allow_level`], for an order that also works without the level. Leaves the level as it is unless
-    /// it can rise at once.
-    pub(super) async fn allow_level_if_possible(&self, level: u8, what: &str) -> Result<(), Failure> {
+    /// it can rise at once. Returns true if the home may use the level.
+    pub(super) async fn allow_level_if_possible(&self, level: u8, what: &str) -> Result<bool, Failure> {
         if self.ports.ordinary.level() >= level || self.ports.rises_to < level {
-            return Ok(());
+            return Ok(self.ports.ordinary.level() >= level);
         }
         let (nodes, status) = (self.nodes(&self.read_members().await?), self.status().await?);
         match self.check_nodes_read(level, &nodes, levels(&status)?, &BTreeSet::new()) {
-            Ok(()) => self.allow_level(level, what).await,
-            Err(_) => Ok(()),
+            Ok(()) => self.allow_level(level, what).await.map(|()| true),
+            Err(_) => Ok(false),
         }
     }
 

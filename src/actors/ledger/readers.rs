@@ -1,5 +1,5 @@
 //! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3),
-//! except for [`Recall`], whose answer is no outcome.
+//! except for [`Recall`] and [`FindUse`], whose answers are no outcomes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -9,8 +9,8 @@ use tokio::sync::oneshot;
 
 use super::{HeldAction, LedgerActor};
 use crate::actors::message::{
-    AccountView, AdminCommand, ChangeBank, Collect, Collected, ReadAccount, ReadHolds, ReadHoldsAfter, ReadListed,
-    ReadLog, ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance, Recall,
+    AccountView, AdminCommand, ChangeBank, Collect, Collected, FindUse, ReadAccount, ReadHolds, ReadHoldsAfter,
+    ReadListed, ReadLog, ReadMembers, ReadTrace, ReadUnsettled, ReadWholeBalance, Recall,
 };
 use crate::actors::task::next_turn;
 use crate::ledger::effect::Effect;
@@ -187,6 +187,14 @@ impl Handler<Recall> for LedgerActor {
             (false, false) => Condition::Ready,
         };
         MessageResult((condition, ids.into_iter().map(|(id, account)| home.recall(id, account)).collect()))
+    }
+}
+
+impl Handler<FindUse> for LedgerActor {
+    type Result = MessageResult<FindUse>;
+
+    fn handle(&mut self, FindUse { account, key, past }: FindUse, _: &mut Context<Self>) -> Self::Result {
+        MessageResult(self.core.find_use(account, &key, &past))
     }
 }
 

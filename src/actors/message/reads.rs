@@ -7,7 +7,9 @@ use std::time::Duration;
 use actix::Message as ActixMessage;
 use tokio::sync::oneshot;
 
-use crate::ledger::{AccountState, Block, Entry, Extras, Found, Held, HoldId, Members, WholeBalance};
+use crate::ledger::{
+    AccountState, Answer, Block, Details, Entry, Extras, Found, Held, HoldId, Members, Past, Used, WholeBalance,
+};
 use crate::paxos::{BlocksRequest, SentBlock};
 use crate::store::{Head, StoreError};
 use crate::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit};
@@ -163,6 +165,15 @@ pub(crate) struct IsHindered;
 #[derive(Clone, Debug, ActixMessage)]
 #[rtype(result = "(Condition, Vec<Option<Found>>)")]
 pub(crate) struct Recall(pub(crate) Vec<(TransferId, AccountId)>);
+
+/// Asks the Ledger for the entry for which an account has used a key. The entry may not be durable yet.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "Result<Option<Used>, Answer>")]
+pub(crate) struct FindUse {
+    pub(crate) account: AccountId,
+    pub(crate) key: Details,
+    pub(crate) past: Past,
+}
 
 /// Asks the Ledger for a new collection. A busy Ledger drops the sender.
 #[derive(Debug, ActixMessage)]

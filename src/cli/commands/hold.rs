@@ -85,6 +85,10 @@ pub(in crate::cli) struct HoldMoney {
     /// The id of a hold for the same payee that this one replaces.
     #[arg(long, value_name = "ULID")]
     instead_of: Option<TransferId>,
+    /// A name for the hold, such as an order number, up to 64 bytes. A retry with the same one gets the first answer.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    reference: String,
     /// The purpose of the hold, up to 140 bytes.
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     #[arg(allow_hyphen_values = true, value_parser = parse_text)]
@@ -102,8 +106,11 @@ impl HoldMoney {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
         let until_ms = self.until.as_ref().map(|until| self.zone.end(until));
-        // A hold with an id may be a retry. Its home knows the first answer.
-        if self.id.is_none() && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms()) {
+        // A hold with an id or a reference may be a retry. Its home knows the first answer.
+        if self.id.is_none()
+            && self.reference.is_empty()
+            && until_ms.is_some_and(|until_ms| until_ms <= wall_clock_ms())
+        {
             return Err(Failure::usage("--until is in the past; give a later day"));
         }
         let mut signals = Signals::new()?;
@@ -116,7 +123,7 @@ impl HoldMoney {
         let details = until_ms.map(|until_ms| Details::default().held_until(until_ms)).unwrap_or_default();
         let hold = OneLeg::new(self.from, self.to.into(), amount);
         let mut hold = OneLeg { id, site, manner, details, is_hold: true, instead_of, ..hold };
-        hold.add_texts(Details::new("", &self.note, None));
+        hold.add_texts(Details::new(&self.reference, &self.note, None));
         transfer::ask(&client, (hold, self.wait.into()), self.deadline.deadline, signals.next(), Typed::CommandLine)
             .await
     }
@@ -133,6 +140,10 @@ pub(in crate::cli) struct Release {
     /// The id of the release, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long = "id", value_name = "ULID")]
     release: Option<TransferId>,
+    /// A name for the release, up to 64 bytes. A retry with the same one gets the first answer.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    reference: String,
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -141,12 +152,13 @@ pub(in crate::cli) struct Release {
 
 impl Release {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let Self { id, account: accounts, release, .. } = self;
+        let Self { id, account: accounts, release, ref reference, .. } = self;
+        let may_be_retry = release.is_some() || !reference.is_empty();
         let (client, within, account) = (self.nodes.client()?, self.deadline.deadline, accounts.first());
         let mut signals = Signals::new()?;
         let mut parties = None;
         for account in accounts.iter() {
-            parties = parties_of(&client, (id, account), release.is_some(), within).await?;
+            parties = parties_of(&client, (id, account), may_be_retry, within).await?;
             if parties.is_some() {
                 break;
             }
@@ -158,7 +170,8 @@ impl Release {
         let (from, to) = parties.ok_or_else(not_held)?;
         let from = if accounts.others().is_empty() { from.into() } else { accounts };
         let details = Details::default().out_of(id);
-        let leg = OneLeg { id: release, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
+        let mut leg = OneLeg { id: release, details, ..OneLeg::new(from, to.into(), Amount::ZERO) };
+        leg.add_texts(Details::new(reference, "", None));
         let ended = transfer::ask(&client, (leg, Wait::Local), within, signals.next(), Typed::CommandLine).await?;
         let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
         if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use super::sending::{Sending, Typed};
-use super::transfer::finished;
+use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::files::table::TableOptions;
 use crate::cli::signals::Signals;
@@ -70,6 +70,10 @@ pub(in crate::cli) struct OpenAccount {
     /// The id of the opening, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
+    /// A name for the opening, up to 64 bytes. A retry with the same one gets the first answer.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    reference: String,
     /// The event to wait for. If an approval is not settled in time, the exit status is 4.
     #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
     wait: WaitArg,
@@ -97,7 +101,8 @@ fn account_or_table(text: &str) -> Result<AccountOrTable, NameError> {
 
 impl OpenAccount {
     pub(super) async fn run(self) -> Result<Finished, Failure> {
-        let Self { target, from, home, dry_run, same_customers, table, id, wait, deadline, nodes } = self;
+        let Self { target, from, home, dry_run, same_customers, table, id, reference, wait, deadline, nodes } = self;
+        let reference = checked_reference(&reference)?;
         let within = deadline.deadline;
         match target {
             AccountOrTable::Account(_) if from.is_some() || home.is_some() => {
@@ -110,10 +115,21 @@ impl OpenAccount {
             }
             AccountOrTable::Account(account) => {
                 let (client, mut signals) = (nodes.client()?, Signals::new()?);
-                ask(&client, (id, account, wait.into()), within, signals.next(), Typed::CommandLine).await
+                ask(
+                    &client,
+                    (id, account, wait.into()),
+                    reference.as_deref(),
+                    within,
+                    signals.next(),
+                    Typed::CommandLine,
+                )
+                .await
             }
             AccountOrTable::Table(_) if id.is_some() => {
                 Err(Failure::usage("--id is for one account; a FILE can be repeated without it"))
+            }
+            AccountOrTable::Table(_) if reference.is_some() => {
+                Err(Failure::usage("--reference is for one account; a FILE can be repeated without it"))
             }
             AccountOrTable::Table(file) => {
                 let (client, silent_homes) = (nodes.client()?, RefCell::default());
@@ -132,13 +148,14 @@ impl OpenAccount {
 pub(super) async fn ask<T>(
     client: &Client,
     (id, account, wait): (Option<TransferId>, AccountId, Wait),
+    reference: Option<&str>,
     within: Duration,
     stop: impl Future<Output = T>,
     typed: Typed,
 ) -> Result<Finished, Failure> {
     let what = opening_text(account);
     let sending = Sending { client, what: &what, action: Action::Open { account }, id, within, typed };
-    let send = |id, within| client.open_account(Opening { id, account, wait }, within);
+    let send = |id, within| client.open_account(Opening { id, account, wait }, reference, within);
     let (id, result) = sending.run(send, stop).await?;
     let mut finished = finished(&what, (id, account, None), wait, result, typed)?;
     if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")

@@ -100,7 +100,7 @@ impl Executor for BankExecutor {
             }
             Command::Open(account) => {
                 let opening = (None, account, Wait::Settled);
-                open::ask(&self.client, opening, self.within, stop.notified(), self.typed).await
+                open::ask(&self.client, opening, None, self.within, stop.notified(), self.typed).await
             }
             // All other commands change nothing that a user would have to look up after an interruption.
             command => tokio::select! {

@@ -3,14 +3,16 @@
 use clap::Args;
 
 use super::sending::{Sending, Typed};
-use super::transfer::finished;
+use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{Failure, Finished};
+use crate::client::ClientError;
 use crate::client::json::{OutcomeJson, ReachJson};
 use crate::client::render::action_text_of;
 use crate::ledger::{AccountState, Action};
 use crate::types::shell::paxbank;
+use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, TransferId, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -43,6 +45,10 @@ pub(in crate::cli) struct SetState {
     /// The id of the change, a ULID. To repeat an earlier request safely, give its id [default: a new one].
     #[arg(long, value_name = "ULID")]
     id: Option<TransferId>,
+    /// A name for the change, up to 64 bytes. A retry with the same one gets the first answer.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    reference: String,
     /// The event to wait for.
     #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
     wait: WaitArg,
@@ -57,16 +63,25 @@ impl SetState {
         let (client, account, within) = (self.nodes.client()?, self.account, self.deadline.deadline);
         let part =
             self.at.map(|site| account.at(site)).transpose().map_err(|error| Failure::usage(error.to_string()))?;
+        let reference = checked_reference(&self.reference)?;
         let mut signals = Signals::new()?;
         let action = Action::Set { account, state };
         let what = action_text_of(&action);
         let wait = self.wait.into();
         let sending = Sending { client: &client, what: &what, action, id: self.id, within, typed: Typed::CommandLine };
-        let send = |id, within| client.set_state_of(id, (account, part), state, wait, within);
+        let send = |id, within| client.set_state_of((id, reference.as_deref()), (account, part), state, wait, within);
         let (id, result) = sending.run(send, signals.next()).await?;
         let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
+        if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, self.id) {
+            let message = format!("{account} has used the reference {} for another state", printable(reference));
+            return Err(Failure { message, ..error.clone().into() });
+        }
+        let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
         let mut finished = finished(&what, (id, account, None), wait, result, Typed::CommandLine)?;
-        if let (Some(report), Some(remark)) = (&mut finished.report, reach_text(&reach, account, state)) {
+        let remark = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
+        let remark =
+            reach_text(&reach, account, state).filter(|_| remark.is_none() || reach.is_incomplete()).or(remark);
+        if let (Some(report), Some(remark)) = (&mut finished.report, remark) {
             report.human.push_str(&format!("\n{remark}"));
         }
         Ok(if reach.is_incomplete() { Finished { status: 4, ..finished } } else { finished })

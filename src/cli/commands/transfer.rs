@@ -159,6 +159,11 @@ impl MakeTransfer {
     }
 }
 
+/// Returns the reference of an opening or a change of state, unless it is blank.
+pub(super) fn checked_reference(text: &str) -> Result<Option<Box<str>>, Failure> {
+    Details::new(text, "", None).map(|texts| texts.reference).map_err(|error| Failure::usage(error.to_string()))
+}
+
 /// Converts the error of an order that was not sent.
 pub(super) fn unsent(error: OrderError) -> Failure {
     match error {
@@ -212,6 +217,10 @@ pub(super) async fn ask<T>(
         Ok(_) => other_site.map(stand_in_warning).unwrap_or_default(),
     };
     let mut finished = match (result, details.reference.as_deref()) {
+        (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() && asked.is_hold => {
+            let message = format!("{from} has used the reference {} for another hold", printable(reference));
+            return Err(Failure { message, ..ClientError::Conflict(id).into() });
+        }
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() => {
             let (find, reference) = (paxbank("find").option("reference", reference), printable(reference));
             let message = format!("{from} has used the reference {reference} for another payment; to see it: {find}");

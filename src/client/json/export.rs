@@ -8,7 +8,7 @@ use super::fields::ActionFields;
 use crate::ledger::level::{LEVELS, versions_of};
 use crate::ledger::{
     AccountState, Addition, Block, BlockError, Change, DebtMark, Details, Election, Entry, Extras, Genesis,
-    LEVEL_NEWEST, Operation, Removal, Replacement, Restoration, Run, Supply,
+    LEVEL_NEWEST, Operation, OrderKey, ReferenceKind, Removal, Replacement, Restoration, Run, Supply,
 };
 use crate::types::{
     AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit, UnitTable,
@@ -162,6 +162,11 @@ struct EntryLine {
     debt: Option<DebtMark>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     replaces: Option<Box<AccountId>>,
+    #[serde(default, skip_serializing_if = "ReferenceKind::is_payment")]
+    reference_kind: ReferenceKind,
+    /// Written like the ids of stores, because many programs round long numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    order_key: Option<[StoreId; 2]>,
     /// An account and its new state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     set: Option<(AccountId, AccountState)>,
@@ -243,8 +248,18 @@ impl EntryLine {
     fn of(entry: &Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
         let Entry { origin, seq, operation: Operation { id, action } } = *entry;
         let ActionFields { from, to, amount, open, hold, set } = (&action).into();
-        let Details { reference, note, refund_of, until_ms, from_hold, together, debt, replaces } =
-            details.cloned().unwrap_or_default();
+        let Details {
+            reference,
+            note,
+            refund_of,
+            until_ms,
+            from_hold,
+            together,
+            debt,
+            replaces,
+            reference_kind,
+            order_key,
+        } = details.cloned().unwrap_or_default();
         let together = (together > 0).then_some(together);
         Self {
             origin,
@@ -264,6 +279,8 @@ impl EntryLine {
             together,
             debt,
             replaces,
+            reference_kind,
+            order_key: order_key.map(|OrderKey(key, legs)| [key, legs].map(|hash| StoreId(Incarnation(hash)))),
             set,
         }
     }
@@ -276,6 +293,11 @@ impl EntryLine {
             return Err("an entry has `debt` or `replaces`, and not both".to_owned());
         }
         let (debt, replaces) = (self.debt, self.replaces.clone());
+        if reference.is_empty() && !self.reference_kind.is_payment() {
+            return Err("an entry has `reference_kind` without a `reference`".to_owned());
+        }
+        let order_key = self.order_key.map(|[StoreId(key), StoreId(legs)]| OrderKey(key.0, legs.0));
+        let details = Details { order_key, ..details.naming(self.reference_kind) };
         Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt, replaces, ..details })
     }
 

@@ -4,6 +4,7 @@
 use serde::Serialize;
 
 use super::{Digits, UnitJson};
+use crate::client::Receipt;
 use crate::ledger::{AccountState, Action, DebtMark, Details};
 use crate::types::{AccountId, Amount, TransferId};
 
@@ -74,7 +75,16 @@ impl DetailsJson {
     pub(super) fn with(&self, terms: &TermsJson) -> Details {
         let Self { reference, note, refund_of } = self.clone();
         let TermsJson { until_ms, from_hold, debt, replaces, .. } = *terms;
-        Details { reference, note, refund_of, until_ms, from_hold, together: 0, debt, replaces: replaces.map(Box::new) }
+        Details {
+            reference,
+            note,
+            refund_of,
+            until_ms,
+            from_hold,
+            debt,
+            replaces: replaces.map(Box::new),
+            ..Details::default()
+        }
     }
 }
 
@@ -106,7 +116,7 @@ pub(crate) struct TermsJson {
     /// The account whose state changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     account: Option<AccountId>,
-    /// The new state of that account.
+    /// The new state of that account. If the request is repeated, its present state.
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<AccountState>,
     /// The unit of the amounts. Absent for the bank's own unit.
@@ -129,6 +139,16 @@ impl TermsJson {
     pub(super) fn holding(self, held: Option<Amount>) -> Self {
         let hold = self.hold.map(|asked| held.unwrap_or(asked));
         Self { hold, hold_text: hold.map(Digits), ..self }
+    }
+
+    /// Returns the terms of a repeated request that may differ from those that were asked for.
+    pub(super) fn of_repeated(receipt: &Receipt) -> Self {
+        Self { until_ms: receipt.until_ms, state: receipt.state, ..Self::default() }
+    }
+
+    /// Replaces the terms that were asked for by those of a repeated request.
+    pub(super) fn corrected_by(self, repeated: &Self) -> Self {
+        Self { until_ms: repeated.until_ms.or(self.until_ms), state: repeated.state.or(self.state), ..self }
     }
 
     /// Names the unit of an account, unless that is the bank's own.

@@ -59,7 +59,7 @@ pub(crate) struct OutcomeJson {
     /// The reason why the request is not approved, or not settled in time.
     #[cfg_attr(feature = "http", schema(required))]
     pub(crate) reason: Option<ReasonJson>,
-    /// The earlier payment with the same reference. Nothing was paid now.
+    /// The earlier request with the same reference or key. Nothing was paid, held or changed now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) paid_before: Option<TransferId>,
     /// The account that pays. With `parts`, a look-up has the first of those that paid.
@@ -91,6 +91,9 @@ pub(crate) struct OutcomeJson {
     /// True if the home has chosen `amount`.
     #[serde(skip)]
     pub(crate) is_chosen: bool,
+    /// False if `paid_before` is a hold, a release, an opening or a change of state.
+    #[serde(skip)]
+    pub(crate) is_payment: bool,
     /// Time of approval, in milliseconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) time_ms: Option<u64>,
@@ -159,6 +162,7 @@ impl OutcomeJson {
             rest_text,
             split: SplitJson::default(),
             is_chosen: false,
+            is_payment: true,
             time_ms,
             details,
             refunded,
@@ -188,6 +192,8 @@ impl OutcomeJson {
                     _ => None,
                 },
                 reach: ReachJson::of(receipt),
+                terms: TermsJson::of_repeated(receipt),
+                is_payment: receipt.is_payment,
                 is_chosen: receipt.paid.is_some(),
                 amount: receipt.amount.or(receipt.paid),
                 amount_text: receipt.amount.or(receipt.paid).map(Digits),
@@ -252,7 +258,8 @@ impl OutcomeJson {
     /// Adds the content of the request.
     pub(crate) fn asked(self, action: &Action, details: Option<&Details>) -> Self {
         let ActionFields { from, to, amount, open, .. } = action.into();
-        let (amount, terms) = (self.amount.or(amount), TermsJson::of(action, details).holding(self.amount));
+        let (amount, terms) =
+            (self.amount.or(amount), TermsJson::of(action, details).holding(self.amount).corrected_by(&self.terms));
         let amount_text = amount.map(Digits);
         Self { to, amount, amount_text, open, terms, ..self }.paid_by(from)
     }

@@ -1,7 +1,7 @@
 //! The kinds of requests that a home decides, and their calls.
 
 use crate::client::leg::CheckedLeg;
-use crate::ledger::{AccountState, Manner, Wait};
+use crate::ledger::{AccountState, Details, LEVEL_FIFTH, LEVEL_NEWEST, Manner, ReferenceKind, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
@@ -104,8 +104,11 @@ impl ClientOrder for LegRequest<'_> {
     const PER_CALL_MAX: usize = TRANSFERS_MAX;
 
     fn version_of_call(&self) -> (u32, &'static str) {
-        let (leg, details) = (self.leg, &self.leg.payment.details);
+        let (leg, details) = (self.leg, &details_for(CLIENT_PROTOCOL_VERSION, self.leg));
         match leg.manner {
+            _ if leg.payment.details.reference_kind == ReferenceKind::Hold => {
+                (ORDERS, "it does not support references of holds; run a later version of paxbank there")
+            }
             _ if leg.is_ordinary() => match (self.is_together(), details) {
                 (true, _) => (5, "it cannot make payments together; run a later version of paxbank there"),
                 (_, details) if details.has_terms() => {
@@ -165,13 +168,12 @@ impl ClientOrder for LegRequest<'_> {
             let legs = legs().map(CheckedLeg::for_call).collect();
             return match version {
                 ORDERS.. => CallBody::Order { wait, within_ms, until_ms, legs, together, balance },
-                _ => call_of_older_home(orders[0].leg.for_call(), terms),
+                _ => call_of_older_home(orders[0].leg, terms),
             };
         }
         let transfers: Vec<_> = legs().flat_map(CheckedLeg::transfers).collect();
-        let details =
-            (0..).zip(legs()).filter(|(index, leg)| together && *index == 0 || !leg.payment.details.is_empty());
-        let mut details: Vec<_> = details.map(|(index, leg)| (index, leg.payment.details.clone())).collect();
+        let details = (0..).zip(legs().map(|leg| details_for(version, leg)));
+        let mut details: Vec<_> = details.filter(|(index, one)| together && *index == 0 || !one.is_empty()).collect();
         match details.first_mut() {
             Some((_, first)) if together => first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX),
             Some(_) => {}
@@ -181,10 +183,18 @@ impl ClientOrder for LegRequest<'_> {
     }
 }
 
+/// Returns the details of a leg without the keys that a home of this version does not know (K5).
+fn details_for(version: u32, leg: &CheckedLeg) -> Details {
+    let mut details = leg.payment.details.clone();
+    details.leave_out_above(if version < ORDERS { LEVEL_FIFTH } else { LEVEL_NEWEST });
+    details
+}
+
 /// Returns the call for a leg to a home that lacks [`CallBody::Order`]. Such a home reports amounts only with an answer that
 /// does not wait for a block.
-fn call_of_older_home(leg: CallLeg, Terms { wait, within_ms, until_ms, version, are_approved }: Terms) -> CallBody {
-    let (CallLeg { transfers, details, price, up_to, alone, .. }, until_ms) = (leg, until_ms.unwrap_or(u64::MAX));
+fn call_of_older_home(leg: &CheckedLeg, Terms { wait, within_ms, until_ms, version, are_approved }: Terms) -> CallBody {
+    let CallLeg { transfers, price, up_to, alone, .. } = leg.for_call();
+    let (details, until_ms) = (details_for(version, leg), until_ms.unwrap_or(u64::MAX));
     if version < BALANCES {
         return CallBody::PayUpTo { within_ms, until_ms, transfer: transfers[0], details };
     }
@@ -192,59 +202,48 @@ fn call_of_older_home(leg: CallLeg, Terms { wait, within_ms, until_ms, version, 
     CallBody::PayBalancing { wait, within_ms, until_ms, transfers, details, price, up_to, alone }
 }
 
-/// A change of an account's state: frozen, closed, or open.
+/// The opening of an account, or a change of its state.
 #[derive(Clone, Copy)]
-pub(in crate::client) struct NewState(
-    pub(in crate::client) TransferId,
-    pub(in crate::client) AccountId,
-    pub(in crate::client) AccountState,
-);
-
-impl ClientOrder for NewState {
-    const PER_CALL_MAX: usize = 1;
-    const VERSION: u32 = 5;
-    const TOO_OLD: &'static str = "it does not support frozen accounts; run a later version of paxbank there";
-
-    fn id(&self) -> TransferId {
-        self.0
-    }
-
-    fn home(&self) -> NodeId {
-        self.1.home()
-    }
-
-    fn is_extended(&self) -> bool {
-        self.1.is_extended()
-    }
-
-    fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> CallBody {
-        let Self(id, account, state) = orders[0];
-        CallBody::Set { id, account, state, wait, within_ms }
-    }
+pub(in crate::client) struct AccountRequest<'a> {
+    pub(in crate::client) id: TransferId,
+    pub(in crate::client) account: AccountId,
+    /// The new state, or `None` for an opening.
+    pub(in crate::client) state: Option<AccountState>,
+    pub(in crate::client) reference: Option<&'a str>,
 }
 
-/// An account to open.
-#[derive(Clone, Copy)]
-pub(in crate::client) struct NewAccount(pub(in crate::client) TransferId, pub(in crate::client) AccountId);
-
-impl ClientOrder for NewAccount {
+impl ClientOrder for AccountRequest<'_> {
     const PER_CALL_MAX: usize = 1;
 
+    fn version_of_call(&self) -> (u32, &'static str) {
+        match self.state {
+            Some(_) => (5, "it does not support frozen accounts; run a later version of paxbank there"),
+            None => (Self::VERSION, Self::TOO_OLD),
+        }
+    }
+
     fn id(&self) -> TransferId {
-        self.0
+        self.id
     }
 
     fn home(&self) -> NodeId {
-        self.1.home()
+        self.account.home()
     }
 
     fn is_extended(&self) -> bool {
-        self.1.is_extended()
+        self.account.is_extended()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> CallBody {
-        let Self(id, account) = orders[0];
-        CallBody::Open { id, account, wait, within_ms }
+    fn ask(orders: &[Self], Terms { wait, within_ms, version, .. }: Terms) -> CallBody {
+        let Self { id, account, state, reference } = orders[0];
+        // An older home gets the request without its reference (K5).
+        match (reference.filter(|_| version >= ORDERS), state) {
+            (Some(reference), _) => {
+                CallBody::Account { id, account, state, reference: reference.into(), wait, within_ms }
+            }
+            (None, Some(state)) => CallBody::Set { id, account, state, wait, within_ms },
+            (None, None) => CallBody::Open { id, account, wait, within_ms },
+        }
     }
 }
 

@@ -236,7 +236,8 @@ impl Home {
         let is_shown = |(index, entry): &(usize, &PaymentPart)| entry.amount > Amount::ZERO || *index == 0;
         let parts = entries.iter().enumerate().filter(|_| !leg.others.is_empty()).filter(is_shown);
         let balance = waiter.gets_balance.then(|| self.balance_of_payers(leg));
-        let split = Split { parts: parts.map(|(_, entry)| *entry).collect(), out_of_reach, balance, refunded: None };
+        let split =
+            Split { parts: parts.map(|(_, entry)| *entry).collect(), out_of_reach, balance, ..Split::default() };
         Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
     }
 

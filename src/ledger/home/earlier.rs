@@ -10,7 +10,7 @@ use crate::ledger::answers::Facts;
 use crate::ledger::cause::Grounds;
 use crate::ledger::outcome::{Content, Lookup, Outcome};
 use crate::ledger::split::refund_part_id;
-use crate::ledger::{Answer, Approval, Details, Leg, PaymentPart, Price, Request, Ticket, Wait};
+use crate::ledger::{Answer, Approval, Details, Leg, PaymentPart, Price, Request, Split, Ticket, Wait};
 use crate::types::{AccountId, Amount, Seq, TransferId};
 
 /// The fate of an earlier request with the same id or reference.
@@ -98,7 +98,17 @@ impl Home {
             }
             Earlier::Refused(_) | Earlier::Undecided(_) => None,
         };
+        let facts =
+            if leg.payment.details.reference_kind.is_payment() { facts } else { self.add_site(facts, &earlier) };
         self.reply_earlier(step, (waiter.ticket, waiter.wait), earlier, facts);
+    }
+
+    /// Adds the part that has used a reference, if that is at another site. A search by reference finds only payments.
+    pub(super) fn add_site(&self, facts: Option<Facts>, earlier: &Earlier) -> Option<Facts> {
+        let Earlier::PaidBefore(Used { from, .. }) = earlier else { return facts };
+        let (paid, split) = facts.map_or((None, None), |facts| (facts.paid, facts.split));
+        let used_by = Some(*from).filter(|part| !self.is_home_of(*part));
+        Facts::new(paid, Split { used_by, ..split.map(|split| *split).unwrap_or_default() })
     }
 
     /// Answers a request that is decided, or that this home cannot decide.

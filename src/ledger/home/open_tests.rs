@@ -4,7 +4,7 @@ use super::super::tests::{
     answer, approved, block, home, home_with, node, reply, request, start, submit, ticket, traces,
 };
 use super::*;
-use crate::ledger::{Approval, Bank, Genesis, HomeLimits, HomeStart, Request, Run, Verdict};
+use crate::ledger::{Approval, Bank, Genesis, HomeLimits, HomeStart, Operation, Request, Run, Verdict, Wait};
 use crate::store::{Disk, Journal, MemoryStore, RecoverOptions, Recovered, Store, recover};
 use crate::types::{Amount, Hash, Height, Incarnation, Seq};
 

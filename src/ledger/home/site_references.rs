@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::pending::PendingOrder;
 use super::references::{KEPT, Past, Used};
 use super::{Described, Home, Step};
-use crate::ledger::{Action, Answer, Bank, Block};
+use crate::ledger::{Answer, Bank, Block};
 use crate::types::{AccountId, Height, NodeId};
 
 /// The account of a purse, and a canonical reference.
@@ -71,10 +71,10 @@ impl Home {
             let mut home_has_paid = false;
             for (seq, details) in referred {
                 let operation = usize::try_from(seq.0 - run.first.0).ok().and_then(|index| run.operations.get(index));
-                let Some((id, Action::Transfer { from, to, amount })) = operation.map(|one| (one.id, one.action))
-                else {
+                let Some((id, (from, to, amount))) = operation.map(|one| (one.id, one.parts())) else { continue };
+                if !details.uses_reference(amount) {
                     continue;
-                };
+                }
                 let (purse, used) =
                     (self.bank.purse_of(from), Used { id, from, to, amount, seq, height: Some(height) });
                 if purse == from {

@@ -1,9 +1,10 @@
 use super::super::Described;
-use super::super::sites::{Sites, outcomes, payment};
+use super::super::sites::{Sites, account, outcomes, payment};
 use super::super::tests::{answer, node, ticket};
 use super::*;
-use crate::ledger::Details;
-use crate::ledger::{Approval, Deadline};
+use crate::ledger::{
+    AccountOrder, AccountState, Approval, Change, Deadline, Details, LEVEL_SIXTH, ReferenceKind, Wait,
+};
 use crate::types::Seq;
 
 const SPREAD: &[(&str, u64)] = &[("card@A", 30), ("card..A@B", 30), ("card..A@C", 30)];
@@ -103,5 +104,56 @@ fn s1_ordinary_accounts_with_two_dots_have_references_of_their_own() {
         sites.settle(&["B"]);
         sites.catch_up("C");
         assert_eq!(sites.pay("C", &order(sites, (2, "tips..A@C", 5), 1)), "approved");
+    });
+}
+
+/// Returns a hold with the reference `order-1`, which names this kind of request.
+fn hold(id: u128, part: &str, kind: ReferenceKind) -> Described {
+    let mut hold = payment(id, part, 5, Details::new("order-1", "", None).unwrap().held_until(u64::MAX).naming(kind));
+    hold.past.reached = Height(1);
+    hold
+}
+
+#[test]
+fn k1_a_hold_and_its_charge_each_use_the_reference_once_at_all_sites() {
+    Sites::run(SPREAD, |sites| {
+        sites.change("B", Change::Level(LEVEL_SIXTH));
+        assert_eq!(sites.pay("B", &hold(1, "card..A@B", ReferenceKind::Hold)), "approved");
+        assert_eq!(sites.pay("B", &hold(2, "card..A@B", ReferenceKind::Hold)), "paid_before");
+        let mut charge = order(sites, (3, "card..A@B", 5), 1);
+        charge.details.from_hold = Some(1.into());
+        assert_eq!(sites.pay("B", &charge), "approved");
+        sites.settle(&["B"]);
+        sites.catch_up("C");
+        // The index lacks the last block.
+        let elsewhere = hold(4, "card..A@C", ReferenceKind::Hold);
+        assert_eq!(outcomes(&sites.running("C").submit_described([(ticket(0), &elsewhere)])), ["paid_before"]);
+    });
+}
+
+#[test]
+fn k2_the_reference_of_a_hold_of_an_earlier_release_counts_for_nothing() {
+    Sites::run(SPREAD, |sites| {
+        sites.change("A", Change::Level(LEVEL_SIXTH));
+        for (id, kind) in [(1, ReferenceKind::Payment), (2, ReferenceKind::Payment), (3, ReferenceKind::Hold)] {
+            assert_eq!(sites.pay("A", &hold(id, "card@A", kind)), "approved");
+        }
+    });
+}
+
+#[test]
+fn k1_a_freeze_does_not_wait_for_the_index_and_a_reopening_does() {
+    Sites::run(SPREAD, |sites| {
+        sites.change("A", Change::Level(LEVEL_SIXTH));
+        sites.restart("A");
+        let mut change = |id: u128, state, reference| {
+            let (subject, texts) = ((id.into(), account("card@A"), Some(state)), Details::new(reference, "", None));
+            let order = AccountOrder::new(subject, Wait::Local, texts.unwrap());
+            outcomes(&sites.at("A").submit_account_order(ticket(0), &order)).concat()
+        };
+        assert_eq!(change(1, AccountState::Frozen, "lost"), "approved");
+        assert_eq!(change(2, AccountState::Frozen, "lost"), "paid_before");
+        assert_eq!(change(3, AccountState::Open, "lost"), "Conflict");
+        assert_eq!(change(4, AccountState::Open, "found"), "NotReady");
     });
 }

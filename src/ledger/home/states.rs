@@ -9,7 +9,7 @@ use super::{Home, HomeAction, Step};
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::effect::Effect;
 use crate::ledger::entry::{AccountState, Action, Operation};
-use crate::ledger::{Answer, Block, LEVEL_WITH_UNIT, Reason, Ticket, Wait};
+use crate::ledger::{AccountOrder, Answer, Block, Details, LEVEL_WITH_UNIT, Reason, Ticket, Wait};
 use crate::types::{AccountId, Amount, TransferId};
 
 impl Home {
@@ -43,22 +43,22 @@ impl Home {
         (id, account, state): (TransferId, AccountId, AccountState),
         wait: Wait,
     ) -> Vec<Effect<HomeAction>> {
-        let mut step = Step::default();
-        if self.is_halted() {
-            return self.finish(step);
-        }
-        self.end_holds(&mut step);
-        match self.bank.share_of(account) {
+        self.submit_account_order(ticket, &AccountOrder::new((id, account, Some(state)), wait, Details::default()))
+    }
+
+    pub(super) fn decide_state(&mut self, step: &mut Step, ticket: Ticket, order: &AccountOrder) {
+        self.end_holds(step);
+        match self.bank.share_of(order.account()) {
             _ if !self.has_terms() => step.actions.reply(ticket, Answer::NotReady),
-            Some(whole) if state == AccountState::Closed => step.actions.reply(ticket, self.not_home(whole)),
+            Some(whole) if order.state() == Some(AccountState::Closed) => {
+                step.actions.reply(ticket, self.not_home(whole))
+            }
             _ => {
-                let operation = Operation { id, action: Action::Set { account, state } };
-                self.decide_account(&mut step, (ticket, wait), operation);
+                self.decide_account(step, ticket, order);
                 // Requests that wait for money of this account may be refused now.
-                self.decide_pending(&mut step, None);
+                self.decide_pending(step, None);
             }
         }
-        self.finish(step)
     }
 
     /// Remembers the freezes of this home that a node of release 0.3.0 forgets with this block (L9). Such a node gives

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::account::Account;
+use super::keys::KeyChains;
 use super::names::SortedAccounts;
 use super::references::{ChainEnds, PaidTwice};
 use super::row::{
@@ -38,6 +39,7 @@ pub(super) struct ChainIndex {
     pub(super) accounts: Accounts<Account>,
     /// The start of a search by reference or for refunds: the newest row of each hash chain.
     pub(super) chain_ends: ChainEnds,
+    pub(super) key_chains: KeyChains,
     pub(super) zones: ZoneMap,
     pub(super) sorted: SortedAccounts,
     /// The orders that were paid twice in added blocks, until they are reported.
@@ -65,9 +67,20 @@ impl ChainIndex {
         let nodes = genesis.nodes().iter().copied().chain(added).collect();
         let (accounts, begin) = (Accounts::new(), Height(0));
         let rows = Rows::open(path)?;
-        let (chain_ends, zones, sorted, paid_twice) = Default::default();
-        let mut index =
-            Self { rows, genesis, nodes, accounts, chain_ends, zones, sorted, paid_twice, height: begin, tip };
+        let (chain_ends, key_chains, zones, sorted, paid_twice) = Default::default();
+        let mut index = Self {
+            rows,
+            genesis,
+            nodes,
+            accounts,
+            chain_ends,
+            key_chains,
+            zones,
+            sorted,
+            paid_twice,
+            height: begin,
+            tip,
+        };
         // If a damaged end had changed the accounts, read the intact part again.
         while !index.load(height, &on_progress)? {}
         let matches_chain = index.height < height || index.tip == tip;
@@ -133,7 +146,7 @@ impl ChainIndex {
 
     /// Empties the tables in memory.
     fn forget_rows(&mut self) {
-        (self.accounts, self.chain_ends, self.zones, self.sorted) = Default::default();
+        (self.accounts, self.chain_ends, self.key_chains, self.zones, self.sorted) = Default::default();
         // A table that grows step by step leaves gaps in the heap.
         self.accounts = Accounts::with_room_for(self.genesis.balances().len());
     }
@@ -176,6 +189,7 @@ impl ChainIndex {
                 Some(account) => account.end_span(span.level),
                 None => return false,
             },
+            Row::Key(row) => self.key_chains.add(position, row),
             Row::Head { .. } | Row::Name(_) | Row::Seal { .. } | Row::Details(_) | Row::Text(_) => {}
         }
         true
@@ -221,7 +235,7 @@ impl ChainIndex {
         self.seal(Height(0), genesis.id())
     }
 
-    fn push(&mut self, row: &Row) -> u64 {
+    pub(super) fn push(&mut self, row: &Row) -> u64 {
         let position = self.rows.len();
         self.rows.push(&row.encode(&self.nodes));
         position
@@ -280,6 +294,9 @@ impl ChainIndex {
                             let operation = Operation { id, ..*operation };
                             self.add_operation(height, (&operation, time_ms), *places, (seq, Some(&details)), true)?;
                         }
+                    }
+                    if let Some(details) = details {
+                        self.add_keys((height, seq), operation, details);
                     }
                     seq = seq.next();
                 }

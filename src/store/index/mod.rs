@@ -10,12 +10,13 @@
 //! time, and a full disk affects only statements.
 //!
 //! [`row`] defines the content of the file, [`rows`] reads and writes it, and [`book`] adds blocks. [`past`],
-//! [`whole`], [`references`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away from the
-//! thread of the node. `actors::index` sends the blocks.
+//! [`whole`], [`references`], [`keys`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away
+//! from the thread of the node. `actors::index` sends the blocks.
 
 mod account;
 mod book;
 mod filter;
+mod keys;
 #[cfg(test)]
 mod lists_tests;
 mod names;

@@ -1,4 +1,4 @@
-//! The rows of an index: 72 bytes each, of nine kinds.
+//! The rows of an index: 72 bytes each, of ten kinds.
 
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
 use crate::ledger::{DebtMark, Details};
@@ -47,6 +47,8 @@ pub(super) enum Row {
     Details(DetailsRow),
     /// The continuation of the reference and the note in these details.
     Text([u8; TEXT_BYTES]),
+    /// The use of a key, after all rows of its entry.
+    Key(KeyRow),
     /// A span, which follows the last of its entries.
     Span(Span),
     /// The end of a batch of blocks, up to this height. The checksum covers this row and all since the previous seal.
@@ -80,6 +82,21 @@ impl Span {
     pub(super) fn entries(&self) -> u64 {
         SPAN.saturating_pow(self.level.into())
     }
+}
+
+/// The use of a key by an entry: see `keys`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct KeyRow {
+    /// The hash of the account and the key.
+    pub(super) hash: u128,
+    /// The position of the previous row in its hash chain.
+    pub(super) before: u64,
+    pub(super) id: TransferId,
+    pub(super) from: u32,
+    pub(super) to: u32,
+    pub(super) amount: Amount,
+    pub(super) seq: Seq,
+    pub(super) height: Height,
 }
 
 /// The first row of the details of a transfer.
@@ -167,6 +184,7 @@ const DETAILS: u64 = 6;
 const TEXT: u64 = 7;
 const SUPPLY: u64 = 8;
 const NAME: u64 = 9;
+const KEY: u64 = 10;
 
 // The flags in a row of details.
 const IS_REFUND: u64 = 1;
@@ -182,6 +200,7 @@ impl Row {
             Self::Account { height, .. }
             | Self::Transfer { height, .. }
             | Self::Supply { height, .. }
+            | Self::Key(KeyRow { height, .. })
             | Self::Seal { height, .. } => Some(height),
             Self::Head { .. } | Self::Name(_) | Self::Details(_) | Self::Text(_) | Self::Span(_) => None,
         }
@@ -232,6 +251,17 @@ impl Row {
             Self::Text(text) => {
                 to.number::<1>(TEXT);
                 to.bytes(text);
+            }
+            Self::Key(row) => {
+                to.number::<1>(KEY);
+                to.bytes(&row.hash.to_be_bytes());
+                to.number::<5>(row.before);
+                to.bytes(&row.id.to_bytes());
+                to.number::<4>(row.from.into());
+                to.number::<4>(row.to.into());
+                to.number::<8>(row.amount.units());
+                to.number::<8>(row.seq.0);
+                to.number::<5>(row.height.0);
             }
             Self::Span(span) => {
                 to.number::<1>(SPAN_KIND);
@@ -300,6 +330,16 @@ impl Row {
                 })
             }
             TEXT => Self::Text(from.bytes()),
+            KEY => Self::Key(KeyRow {
+                hash: u128::from_be_bytes(from.bytes()),
+                before: from.number::<5>(),
+                id: from.id(),
+                from: u32::try_from(from.number::<4>()).ok()?,
+                to: u32::try_from(from.number::<4>()).ok()?,
+                amount: from.amount(),
+                seq: Seq(from.number::<8>()),
+                height: Height(from.number::<5>()),
+            }),
             SPAN_KIND => Self::Span(Span {
                 account: u32::try_from(from.number::<4>()).ok()?,
                 level: u8::try_from(from.number::<1>()).ok()?,
@@ -429,6 +469,16 @@ mod tests {
             Row::Transfer { id, height, amount, sides: [side, Side { account: 0, ..side }], time_ms: latest_ms },
             Row::Supply { id, height, amount, side, time_ms: latest_ms },
             Row::Span(Span { account: 7, level: 9, before: side.previous, earliest_ms: 1, latest_ms }),
+            Row::Key(KeyRow {
+                hash: u128::MAX,
+                before: side.previous,
+                id,
+                from: u32::MAX,
+                to: 1,
+                amount,
+                seq: Seq(u64::MAX),
+                height,
+            }),
             Row::Seal { height, tip, checksum: u64::MAX },
         ];
         for row in rows {

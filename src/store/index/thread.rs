@@ -301,7 +301,11 @@ impl Worker {
 
 /// Finds what a new payment depends on: an earlier use of its reference, and the payment that it refunds.
 fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery) -> io::Result<Past> {
-    let used = details.reference.as_deref().map(|reference| index.find_use(*from, reference)).transpose()?.flatten();
+    let used = match (&details.reference, details.keys(Amount::ZERO).next()) {
+        (Some(reference), _) if details.reference_kind.is_payment() => index.find_use(*from, reference)?,
+        (_, Some((key, _))) => index.find_key(*from, &key)?,
+        (_, None) => None,
+    };
     let paid = details.refund_of.map(|payment| index.find_payment(*from, (*to, payment), *id)).transpose()?.flatten();
     Ok(Past { reached: index.height, used, paid })
 }

@@ -176,7 +176,7 @@ impl TableOpener {
     async fn open(&self, card: &Card<'_>) -> Result<Done, Failure> {
         let account = card.account;
         // Only a settled account can receive money.
-        let send = |id, left| self.client.open_account(Opening { id, account, wait: Wait::Settled }, left);
+        let send = |id, left| self.client.open_account(Opening { id, account, wait: Wait::Settled }, None, left);
         let (id, receipt) = self.send(card, Action::Open { account }, send).await?;
         match receipt.outcome {
             Outcome::Refused(Reason::AccountExists { .. }) => Ok(Done::Before),

@@ -89,9 +89,14 @@ impl Replay<'_> {
 
     async fn send_row(&self, row: &Row, id: TransferId) -> RowEnd {
         let (client, within, account) = (self.client, self.within, row.approval.from());
+        let reference = row.approval.details.reference.as_deref();
         let answer = match row.approval.kind {
-            ApprovalKind::Open => client.open_account(Opening { id, account, wait: Wait::Local }, within).await,
-            ApprovalKind::Set(state) => client.set_state_at(id, account, state, Wait::Local, within).await,
+            ApprovalKind::Open => {
+                client.open_account(Opening { id, account, wait: Wait::Local }, reference, within).await
+            }
+            ApprovalKind::Set(state) => {
+                client.set_state_of((id, reference), (account, Some(account)), state, Wait::Local, within).await
+            }
             ApprovalKind::Supply => {
                 // Only an account that a block has opened gets new money.
                 self.settle_at(account).await;
@@ -114,8 +119,17 @@ impl Replay<'_> {
 
     /// Makes all of these payments or none, and returns an answer for each.
     async fn pay(&self, payments: &[Payment]) -> Vec<Answer> {
-        let legs: Vec<_> = payments.iter().cloned().map(CheckedLeg::from).collect();
-        self.client.deliver(&legs, self.delivery().together(legs.len() > 1)).await
+        let (legs, together): (Vec<_>, _) =
+            (payments.iter().cloned().map(CheckedLeg::from).collect(), payments.len() > 1);
+        let named: Vec<_> = legs.iter().cloned().map(CheckedLeg::with_reference_kind).collect();
+        let answers = self.client.deliver(&named, self.delivery().together(together)).await;
+        match answers.first() {
+            // Below format level 6, the reference of a hold is only a text (K2).
+            Some(Err(error)) if error.code() == "version" && named != legs => {
+                self.client.deliver(&legs, self.delivery().together(together)).await
+            }
+            _ => answers,
+        }
     }
 
     async fn balance(&self, row: &Row, id: TransferId, price: Price) -> Answer {

@@ -1,0 +1,85 @@
+//! Prepares the requests whose keys need format level 6, and answers the question whether a key is used (K1 to K5).
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::preparing::AwaitedSettlement;
+use super::questions::Answerer;
+use super::{Service, failure, stopped};
+use crate::actors::index::Statements;
+use crate::actors::message::FindUse;
+use crate::ledger::home::PATIENCE_MS;
+use crate::ledger::{AccountOrder, Deadline, Described, Details, LEVEL_FIFTH, LEVEL_SIXTH, Leg, Past, ReferenceKind};
+use crate::store::index::PastQuery;
+use crate::types::{AccountId, Height};
+use crate::wire::client::{Failure, FailureCode, ReadLevel, ReplyBody};
+
+/// Time limit for the look-up of an opening or a change of state. A freeze is urgent.
+const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
+
+impl Service {
+    /// Raises the format level for the keys of these legs. If it cannot rise, removes the keys that a leg can do
+    /// without: all but the reference of a hold (K5).
+    pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
+        let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_SIXTH);
+        if has_keys && !self.allow_level_if_possible(LEVEL_SIXTH, "keys of orders").await? {
+            let details = legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details);
+            details
+                .filter(|one| one.reference_kind != ReferenceKind::Hold)
+                .for_each(|one| one.leave_out_above(LEVEL_FIFTH));
+        }
+        Ok(())
+    }
+
+    /// Looks up the reference of an opening or a change of state, or removes it if it cannot count (K5).
+    pub(super) async fn prepare_reference(&self, index: &Statements, order: &mut AccountOrder) -> Result<(), Failure> {
+        if index.is_err() || !self.allow_level_if_possible(LEVEL_SIXTH, "references of accounts").await? {
+            order.details = Details::default();
+        } else if let Ok(Ok(past)) = timeout(LOOKUP_WITHIN, self.past_of(index, order.account(), &order.details)).await
+        {
+            order.past = past;
+        }
+        Ok(())
+    }
+
+    /// Returns the settlement to wait for, if the log of another site may have the reference of a new hold (K3).
+    pub(super) async fn settlement_for_holds(&self, legs: &[Leg]) -> Result<Option<AwaitedSettlement>, Failure> {
+        let is_new = |part: &Described| part.details.reference_kind == ReferenceKind::Hold && part.past.used.is_none();
+        for leg in legs.iter().filter(|leg| !leg.manner.is_alone && leg.parts().all(is_new)) {
+            for part in leg.parts() {
+                if self.has_other_sites(part.request.from).await {
+                    let left_ms = part.until.0.saturating_sub(self.ports.steady.now().0);
+                    let within = Duration::from_millis(PATIENCE_MS.min(left_ms / 3));
+                    let settlement = AwaitedSettlement { within, optional_from: Deadline(0) };
+                    return Ok((!self.is_cut_off().await?).then_some(settlement));
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    async fn has_other_sites(&self, part: AccountId) -> bool {
+        part.is_share()
+            || matches!(self.whole_balance(part, ReadLevel::Settled, Height(0), Duration::ZERO).await,
+                Ok(ReplyBody::WholeBalance { balance, .. }) if balance.parts.len() > 1)
+    }
+
+    /// Returns what the index knows of the first key in these details.
+    async fn past_of(&self, index: &Statements, account: AccountId, details: &Details) -> Result<Past, Failure> {
+        let durable = if account.is_share() { Some(self.height_for_share(account).await?) } else { None };
+        let query = PastQuery { id: 0.into(), from: account, to: account, details: details.clone() };
+        Ok(self.ask_past(index, vec![query], durable).await?.pop().unwrap_or_default())
+    }
+}
+
+impl Answerer {
+    /// Finds the entry for which an account has used a key, in the log of this node or in its chain.
+    pub(super) async fn used(&self, account: AccountId, key: Details) -> Result<ReplyBody, Failure> {
+        let past = self.service.past_of(&self.statements, account, &key).await?;
+        match self.service.ports.find_use.send(FindUse { account, key, past }).await.map_err(|_| stopped())? {
+            Ok(used) => Ok(ReplyBody::Used(used.map(|used| (used.id, used.amount)))),
+            Err(_) => Err(failure(FailureCode::NotReady, "the index is behind the chain; ask again")),
+        }
+    }
+}

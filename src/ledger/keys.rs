@@ -1,0 +1,118 @@
+//! The keys by which a home recognizes a request that is sent again under a new id (K1 to K5).
+//!
+//! An entry uses up to two keys: its reference, and the key of the order that it belongs to. All but the references of
+//! payments need format level 6.
+
+use serde::{Deserialize, Serialize};
+
+use super::details::{Details, canonical};
+use crate::types::{Amount, Hasher};
+
+/// The kind of request that a reference names. Each kind has references of its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ReferenceKind {
+    /// A payment, a charge or a refund. On any other entry, such a reference is only a text.
+    #[default]
+    Payment,
+    /// A hold.
+    Hold,
+    /// The release of one hold.
+    Release,
+    /// The opening of an account.
+    Opening,
+    /// A change of an account's state.
+    State,
+}
+
+impl ReferenceKind {
+    /// Returns true for the default, which is not stored.
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
+    pub(crate) fn is_payment(&self) -> bool {
+        *self == Self::Payment
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Payment => "payment",
+            Self::Hold => "hold",
+            Self::Release => "release",
+            Self::Opening => "opening",
+            Self::State => "state",
+        }
+    }
+}
+
+/// The key of a whole order, such as a batch, as its first entries record it (K4).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct OrderKey(
+    /// A hash of the key.
+    pub u64,
+    /// A hash of all legs of the order.
+    pub u64,
+);
+
+/// The stored form of the details that need format level 6.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StoredKeys(
+    pub(super) ReferenceKind,
+    #[serde(default, skip_serializing_if = "Option::is_none")] pub(super) Option<OrderKey>,
+);
+
+impl StoredKeys {
+    pub(super) const BYTES_MAX: usize = 32;
+
+    pub(super) fn of(details: &Details) -> Option<Self> {
+        Some(Self(details.reference_kind, details.order_key)).filter(|keys| *keys != Self::default())
+    }
+
+    pub(super) fn hash_into(self, hasher: &mut Hasher) {
+        hasher.text(self.0.name()).number(self.1.is_some().into());
+        if let Some(OrderKey(key, legs)) = self.1 {
+            hasher.number(key).number(legs);
+        }
+    }
+}
+
+impl Details {
+    /// Returns the same details, whose reference names this kind of request. Without a reference, nothing changes.
+    #[must_use]
+    pub fn naming(self, kind: ReferenceKind) -> Self {
+        Self { reference_kind: if self.reference.is_some() { kind } else { ReferenceKind::Payment }, ..self }
+    }
+
+    /// Returns the form in which the reference is compared: the [`canonical`] one for a payment. Any other kind begins
+    /// with its name and a line break, which no reference has.
+    pub(crate) fn reference_key(&self) -> Option<Box<str>> {
+        let text = self.reference.as_deref().map(canonical).filter(|text| !text.is_empty())?;
+        Some(match (self.reference_kind, self.from_hold) {
+            (ReferenceKind::Payment, _) => text.into(),
+            (kind @ ReferenceKind::Release, Some(hold)) => format!("{}\n{hold}\n{text}", kind.name()).into(),
+            (kind, _) => format!("{}\n{text}", kind.name()).into(),
+        })
+    }
+
+    /// Returns false if the reference is only a text, because it is that of a payment, and the entry is none (K2).
+    pub(crate) fn uses_reference(&self, amount: Amount) -> bool {
+        self.reference.is_some() && !(self.reference_kind.is_payment() && self.is_hold(amount))
+    }
+
+    /// Returns the keys that an entry of this amount uses, each with the number that a retry must have, too: the amount
+    /// for the reference, and the hash of the legs for the key of an order.
+    pub(crate) fn keys(&self, amount: Amount) -> impl Iterator<Item = (Box<str>, Amount)> + use<> {
+        let reference = self.reference_key().filter(|_| self.uses_reference(amount)).map(|key| (key, amount));
+        let order = self.order_key.map(|OrderKey(key, legs)| (format!("order\n{key:x}").into(), Amount::new(legs)));
+        reference.into_iter().chain(order)
+    }
+
+    /// Returns true if the kind of the reference is that of a leg with these details and this amount.
+    pub(super) fn has_reference_kind_of_leg(&self, amount: Amount) -> bool {
+        match self.reference_kind {
+            ReferenceKind::Payment => true,
+            ReferenceKind::Hold => self.until_ms.is_some(),
+            ReferenceKind::Release => self.from_hold.is_some() && amount == Amount::ZERO,
+            ReferenceKind::Opening | ReferenceKind::State => false,
+        }
+    }
+}
