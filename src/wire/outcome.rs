@@ -28,7 +28,7 @@ enum More {
     },
     /// The parts of a balancing payment, or money that was out of its reach, besides the facts of the other variants.
     Split {
-        split: Split,
+        split: Box<Split>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         sum: Option<Amount>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -131,7 +131,7 @@ impl Outcome {
             Some(More::InPart { paid, id }) => (Some(paid), id, None),
             Some(More::Split { sum, id, grounds, .. }) => (sum, id, grounds),
         };
-        self.4 = Some(More::Split { split, sum, id, grounds }.into());
+        self.4 = Some(More::Split { split: split.into(), sum, id, grounds }.into());
     }
 
     /// Takes the parts of a balancing payment, and the money that was out of its reach.

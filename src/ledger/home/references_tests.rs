@@ -69,7 +69,7 @@ impl Site {
             let by_this = refunds().any(|(entry, _)| entry.operation.id == id);
             Paid { by: parts(&entry).0, amount: parts(&entry).2, refunded, by_this }
         });
-        Past { reached, used, paid, ..Past::default() }
+        Past { reached, used, paid }
     }
 
     fn pay(&mut self, request: Request, details: Details) {

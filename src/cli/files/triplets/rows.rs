@@ -9,8 +9,11 @@ use crate::cli::files::table::{
 use crate::ledger::{Details, DetailsError};
 use crate::types::{AccountList, Amount, ListError, Unit};
 
+/// The payers and the payees of a row.
+type Lists = Box<[AccountList; 2]>;
+
 /// A transfer, its details, and its lists of accounts if it has any.
-type Row = (Triplet, Result<Details, DetailsError>, Option<Box<[AccountList; 2]>>);
+type Row = (Triplet, Result<Details, DetailsError>, Option<Lists>);
 
 /// The facts about a file that its earlier rows have shown.
 #[derive(Debug)]
@@ -120,7 +123,7 @@ impl Table {
         line: u64,
         [from, to, amount]: [&str; 3],
         currency: &str,
-    ) -> Result<(Triplet, Option<Box<[AccountList; 2]>>), TripletFault> {
+    ) -> Result<(Triplet, Option<Lists>), TripletFault> {
         let has_lists = self.options.allows_lists && (from.contains(',') || to.contains(','));
         let names =
             [from, to].map(|list| if has_lists { list.split(',').next().unwrap_or_default().trim() } else { list });

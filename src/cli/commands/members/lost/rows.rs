@@ -9,6 +9,7 @@ use crate::ledger::{AccountState, Action, Details, Entry, PaymentPart, Supply};
 use crate::types::{AccountId, Amount, Height};
 
 /// An entry or a block that the bank lacks.
+#[expect(clippy::large_enum_variant, reason = "nearly all losses are entries")]
 pub(super) enum Loss {
     Entry(Entry, Details),
     Supply(Supply),
