@@ -138,12 +138,14 @@ pub(crate) struct CheckedLeg {
     pub(crate) instead_of: Option<TransferId>,
     /// True if the leg pays 0, and only records its reference.
     pub(crate) is_record: bool,
+    /// True if the leg goes to the site that it names, whichever site has its id or its hold.
+    pub(crate) is_pinned: bool,
 }
 
 impl From<Payment> for CheckedLeg {
     fn from(payment: Payment) -> Self {
-        let (others, price, manner, instead_of, is_record) = Default::default();
-        Self { payment, others, price, manner, instead_of, is_record }
+        let (others, price, manner, instead_of, is_record, is_pinned) = Default::default();
+        Self { payment, others, price, manner, instead_of, is_record, is_pinned }
     }
 }
 

@@ -25,7 +25,7 @@ impl CheckedLeg {
     fn site_request_kind(&self) -> Option<SiteRequestKind> {
         let Payment { from, details, .. } = &self.payment;
         match (self.instead_of, details.from_hold) {
-            _ if self.manner.is_alone => None,
+            _ if self.manner.is_alone || self.is_pinned => None,
             (Some(hold), _) => Some(SiteRequestKind::EndOfHold(hold)),
             (None, Some(hold)) => (!from.is_share()).then_some(SiteRequestKind::EndOfHold(hold)),
             _ if details.until_ms.is_some() => Some(SiteRequestKind::Hold),

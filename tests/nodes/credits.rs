@@ -76,7 +76,8 @@ async fn l15_l16_several_payers_pay_in_order_once_and_are_refunded_from_the_last
     let key = ["Idempotency-Key: 919108f7-52d1-4320-9bac-f847db4148a8"];
     let (status, some) = http.post_with("/v1/transfers", &body, &key).await;
     assert_eq!((status, parts(&some, "from"), &some["rest"]), (200, "line@A 5".into(), &json!(3)), "{some}");
-    assert_eq!(http.post("/v1/batches", &json!({ "transfers": [body] })).await.0, 400);
+    let (_, batch) = http.post("/v1/batches", &json!({ "transfers": [body] })).await;
+    assert_eq!(batch["outcomes"][0]["reason"]["code"], "insufficient_funds", "{batch}");
     assert_eq!(http.post("/v1/transfers", &json!({ "from": [], "to": "B", "amount": 1 })).await.0, 400);
 
     ends(&bank, 0, "transfer A promo@A 70").await;

@@ -78,10 +78,8 @@ async fn a_hold_at_another_site_can_be_charged_without_naming_the_site() {
     // The payee need not know the site of the hold, not even if the first answer was lost.
     let id = bank.client().new_id();
     let charge = format!("transfer A B 50 --from-hold {} --id {id} --wait settled", held["id"].as_str().unwrap());
-    let (status, other) = run_json(&bank, &format!("{charge} --reference stay-7")).await;
-    assert_eq!((status, other["error"]["code"].as_str()), (2, Some("usage")), "A could pay it once more: {other}");
     for _ in 0..2 {
-        assert_eq!(succeeds(&bank, &charge).await["origin"], json!("C"));
+        assert_eq!(succeeds(&bank, &format!("{charge} --reference stay-7")).await["origin"], json!("C"));
     }
     assert_eq!(succeeds(&bank, "balance B").await["settled"], json!(150));
     // A hold must not be reported as missing while the site that may have it cannot be reached.

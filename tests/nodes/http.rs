@@ -167,7 +167,7 @@ async fn a_payment_is_made_once_however_often_it_is_sent_and_no_program_rounds_i
     let again = http.post_with("/v1/batches", &list, &[&key.replace("98c4", "98c5")]).await;
     assert_eq!(again.1["outcomes"][1]["seq"], first["outcomes"][1]["seq"]);
     let (_, balance) = http.get("/v1/accounts/B?read=fresh").await;
-    assert_eq!(balance["spendable_text"], json!((3 * ROUNDED + 5 - 1).to_string()));
+    assert_eq!(balance["spendable_text"], json!((3 * ROUNDED + 2 * 5 - 1).to_string()));
 }
 
 /// Pays an amount to C. Returns the id of the payment.

@@ -76,10 +76,10 @@ async fn s11_after_the_refund_of_a_duplicate_an_order_is_answered_with_the_payme
     bank.settled().await;
 
     for (order, remaining, amount, rest) in [
-        ("--up-to 50 --reference unequal", ids[0], Some(30), Some(20)),
-        ("30 --reference unequal", ids[0], None, None),
-        ("20 --reference partly", ids[2], None, None),
-        ("10 --reference same-id", ids[4], None, None),
+        ("--up-to 50 --reference unequal", ids[0], 30, Some(20)),
+        ("30 --reference unequal", ids[0], 30, None),
+        ("20 --reference partly", ids[2], 20, None),
+        ("10 --reference same-id", ids[4], 10, None),
     ] {
         let again = ends(&bank, 0, &format!("transfer card@A shop@C {order}")).await;
         let fields = ["paid_before", "origin", "amount", "rest", "refunded"].map(|field| &again[field]);

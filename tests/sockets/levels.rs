@@ -81,7 +81,7 @@ async fn the_level_is_not_raised_while_a_node_runs_an_old_version() {
     let address = sockets.peer_address();
     let nowhere = || "127.0.0.1:1".to_owned();
     let server = Plan::new("C", &["A", "B", "C"]).start(sockets, &[("A", nowhere()), ("B", nowhere())]).await;
-    for (name, newest) in [("A", 7), ("B", 3)] {
+    for (name, newest) in [("A", paxos_banking::paxos::message::PROTOCOL_NEWEST), ("B", 3)] {
         actix_rt::spawn(play_peer(address.clone(), name, newest));
     }
     let mut client = greeted(server.client_address()).await;

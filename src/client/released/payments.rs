@@ -31,7 +31,7 @@ impl Client {
 
     /// Sends one leg.
     pub async fn pay(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        self.send_leg(&payment.clone().into(), Delivery::new(wait, deadline)).await
+        self.send_leg(&leg_of(payment), Delivery::new(wait, deadline)).await
     }
 
     /// Sends a batch.
@@ -92,12 +92,12 @@ impl Client {
 
     /// Sends the charge or the release of a hold.
     pub async fn charge(&self, payment: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        self.pay(payment, wait, deadline).await
+        self.send_leg(&payment.clone().into(), Delivery::new(wait, deadline)).await
     }
 
     /// Sends a hold.
     pub async fn hold(&self, hold: &Payment, wait: Wait, deadline: Duration) -> Result<Receipt, ClientError> {
-        self.pay(hold, wait, deadline).await
+        self.send_leg(&hold.clone().into(), Delivery::new(wait, deadline)).await
     }
 
     /// Sends a hold that replaces the hold `old`. Without an end time, it gets the end time and the note of that one.
@@ -116,6 +116,11 @@ impl Client {
     }
 }
 
+/// Returns the leg of a payment. Only [`Client::hold`] and [`Client::charge`] look for the site of a hold.
+fn leg_of(payment: &Payment) -> CheckedLeg {
+    CheckedLeg { is_pinned: !payment.details.is_invoice(), ..payment.clone().into() }
+}
+
 fn legs_of(payments: &[Payment]) -> Vec<CheckedLeg> {
-    payments.iter().cloned().map(CheckedLeg::from).collect()
+    payments.iter().map(leg_of).collect()
 }
