@@ -76,7 +76,7 @@ pub struct Split {
     /// The sum of the refunds of a payment whose approval is repeated, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,
-    /// The part that has used the reference of a request which is no payment, if that is at another site.
+    /// The part that has used the reference of the request, if that is at another site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used_by: Option<AccountId>,
 }

@@ -3,11 +3,12 @@
 //! Entries are ordinary transfers, so logs and blocks have neither the price of a leg nor its list. A leg with several
 //! payers, or with a price that the home chooses, is recognized by the entries that it has made (L14, L15).
 
+use super::attempt::OutOfReach;
 use super::decide::Waiter;
 use super::purse::sum;
 use super::{ArrivalNumber, Described, Home, Step, TransferAccounts, Used};
 use crate::ledger::answers::Facts;
-use crate::ledger::cause::Grounds;
+use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::outcome::{Content, Lookup, Outcome};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{Answer, Approval, Details, Leg, PaymentPart, Price, Request, Split, Ticket, Wait};
@@ -52,7 +53,9 @@ impl Home {
         if known.iter().all(Option::is_none) {
             return false;
         }
-        if let Some(answer) = self.disagreement(&known) {
+        if known.iter().flatten().all(|known| known.earlier.is_cancelled()) && !self.is_paused() {
+            self.refuse_new_legs(step, legs, waiters.iter().filter(|waiter| known[waiter.leg].is_none()));
+        } else if let Some(answer) = self.disagreement(&known) {
             step.actions.reply_all(waiters, &answer);
             return true;
         }
@@ -60,6 +63,15 @@ impl Home {
             self.repeat(step, &legs[waiter.leg], *waiter, known);
         }
         true
+    }
+
+    /// Refuses the other legs of a group of which an id was cancelled before it arrived (L7).
+    fn refuse_new_legs<'a>(&mut self, step: &mut Step, legs: &[Leg], waiters: impl Iterator<Item = &'a Waiter>) {
+        for waiter in waiters {
+            let (leg, waiter) = (&legs[waiter.leg], Waiter { leg: 0, ..*waiter });
+            let grounds = self.grounds_for(&leg.payment.request, Cause::Together);
+            self.refuse_order(step, (std::slice::from_ref(leg), &[waiter]), (0, grounds), &OutOfReach::new());
+        }
     }
 
     /// Returns the answer to all legs of a group, unless they are pending as this group, or all decided (L7).
@@ -98,12 +110,11 @@ impl Home {
             }
             Earlier::Refused(_) | Earlier::Undecided(_) => None,
         };
-        let facts =
-            if leg.payment.details.reference_kind.is_payment() { facts } else { self.add_site(facts, &earlier) };
+        let facts = self.add_site(facts, &earlier);
         self.reply_earlier(step, (waiter.ticket, waiter.wait), earlier, facts);
     }
 
-    /// Adds the part that has used a reference, if that is at another site. A search by reference finds only payments.
+    /// Adds the part that has used a reference, if that is at another site. The entry has a number of that site.
     pub(super) fn add_site(&self, facts: Option<Facts>, earlier: &Earlier) -> Option<Facts> {
         let Earlier::PaidBefore(Used { from, .. }) = earlier else { return facts };
         let (paid, split) = facts.map_or((None, None), |facts| (facts.paid, facts.split));
@@ -320,6 +331,10 @@ impl Home {
 }
 
 impl Earlier {
+    fn is_cancelled(&self) -> bool {
+        matches!(self, Self::Refused(Grounds { cause: Some(Cause::Cancelled), .. }))
+    }
+
     fn undecided(&self) -> Option<&Answer> {
         if let Self::Undecided(answer) = self { Some(answer) } else { None }
     }
