@@ -42,6 +42,7 @@ use crate::ledger::answers::Facts;
 use crate::ledger::{Answers, Split};
 use crate::wire::access::Access;
 use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, Outcome, ReplyBody, TRANSFERS_MAX};
+use crate::wire::socket::Socket;
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
 use orders::QueuedOrder;
@@ -128,7 +129,7 @@ pub struct ClientConnection {
     clock: Option<Recipient<ReadClock>>,
     statements: Statements,
     /// The socket, until the actor starts and splits it between reader and writer.
-    stream: Option<TcpStream>,
+    stream: Option<Socket>,
     access: Option<Access>,
     /// One permit for each connection that the node may still forward.
     forwards: Arc<Semaphore>,
@@ -197,6 +198,11 @@ struct Written;
 impl ClientConnection {
     /// Returns the connection of a client over `stream`. When it ends, `listener` is notified with its `number`.
     pub fn new(service: Service, stream: TcpStream, number: u64, listener: Recipient<Gone>) -> Self {
+        Self::over(service, stream.into(), number, listener)
+    }
+
+    /// Like [`ClientConnection::new`], over any kind of socket.
+    pub(crate) fn over(service: Service, stream: Socket, number: u64, listener: Recipient<Gone>) -> Self {
         Self {
             encoder: units::ReplyEncoder::new(&service.ports),
             service,

@@ -4,7 +4,6 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use tokio::io::BufReader;
-use tokio::net::TcpStream;
 
 use super::connection::{REPLY_LIMITS, locked};
 use super::error::NodeError;
@@ -68,16 +67,15 @@ impl Greeter {
     pub(super) async fn greet(
         &self,
         address: &str,
-        stream: TcpStream,
+        socket: Socket,
         forward_to: Option<NodeId>,
     ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let version = |why| NodeError::Version { address: address.to_owned(), why };
-        stream.set_nodelay(true).map_err(|error| unreachable(error.to_string()))?;
         let tls_identity = self.current_identity();
-        let (socket, shown) = match &tls_identity {
-            None => (Socket::from(stream), None),
-            Some((identity, config)) => {
+        let (socket, shown) = match (&tls_identity, socket) {
+            (None, socket) => (socket, None),
+            (Some((identity, config)), Socket::Plain(stream)) => {
                 let config = config.as_ref().map_err(|why| version(why.clone()))?;
                 let secured = tls::dial(config.clone(), stream).await;
                 let (stream, shown) = secured.map_err(|error| match is_tls_error(&error) {
@@ -87,6 +85,7 @@ impl Greeter {
                 })?;
                 (Socket::from(stream), Some(shown))
             }
+            (Some(_), _) => return Err(unreachable("TLS needs a TCP connection".to_owned())),
         };
         let (reader, mut writer) = socket.into_split();
         let mut reader = BufReader::with_capacity(1 << 16, reader);
@@ -106,7 +105,7 @@ impl Greeter {
         })?;
         if forward_to.is_some() && codec::decode::<Forwarded>(&frame).is_ok() {
             let stream = reader.into_inner().into_tcp(writer).map_err(|error| unreachable(error.to_string()))?;
-            return Box::pin(self.greet(address, stream, None)).await;
+            return Box::pin(self.greet(address, stream.into(), None)).await;
         }
         let reply: ReplyFrame =
             codec::decode(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;

@@ -238,6 +238,13 @@ impl Client {
         })
     }
 
+    /// Replaces the source of ids and pauses, so that a simulation can repeat them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_entropy(self, entropy: Entropy) -> Self {
+        Self { entropy: Arc::new(Mutex::new(entropy)), ..self }
+    }
+
     /// Generates an id for a new transfer. Uses the clocks of the nodes if they are known, and otherwise that of this
     /// machine.
     pub fn new_id(&self) -> TransferId {

@@ -14,6 +14,8 @@ pub(crate) mod demo;
 pub mod monitor;
 mod root;
 pub mod server;
+#[doc(hidden)]
+pub mod simulated;
 pub(crate) mod start;
 pub mod testing;
 mod wiring;

@@ -12,6 +12,9 @@ use futures_util::stream::FuturesUnordered;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
 
+use super::simulated::SimulatedMachine;
+use super::socket::Socket;
+
 /// Time limit for a lookup. Resolvers commonly turn to their second server after five seconds, and ask for each name
 /// twice.
 pub const LOOKUP_WITHIN: Duration = Duration::from_secs(15);
@@ -38,11 +41,22 @@ pub async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
     Ok(found)
 }
 
-/// Connects with the first of `addresses` that answers. Each may take as long as `each`.
+/// Connects a client with the first of `addresses` that answers. Each may take as long as `each`.
 ///
 /// # Errors
 /// The error of the last address that failed.
-pub async fn connect_any(addresses: &[SocketAddr], each: Duration) -> io::Result<TcpStream> {
+pub async fn connect_any(addresses: &[SocketAddr], each: Duration) -> io::Result<Socket> {
+    if let Some(stream) =
+        addresses.first().and_then(|first| SimulatedMachine::with(|machine| (machine.connect)(*first)))
+    {
+        return stream.map(Socket::Simulated);
+    }
+    let stream = first_to_answer(addresses, each).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream.into())
+}
+
+async fn first_to_answer(addresses: &[SocketAddr], each: Duration) -> io::Result<TcpStream> {
     let (mut waiting, mut attempts) = (addresses.iter().copied(), FuturesUnordered::new());
     let mut last = io::Error::new(ErrorKind::NotFound, "no address is left to try");
     loop {
@@ -75,7 +89,7 @@ async fn connect_one(address: SocketAddr, within: Duration) -> io::Result<TcpStr
 /// # Errors
 /// As those of the two functions.
 pub async fn connect(address: &str, each: Duration) -> io::Result<TcpStream> {
-    connect_any(&look_up(address).await?, each).await
+    first_to_answer(&look_up(address).await?, each).await
 }
 
 #[cfg(test)]
@@ -103,7 +117,7 @@ mod tests {
         let addresses = [dead.local_addr().unwrap(), alive.local_addr().unwrap()];
         // A client gives each address two seconds, and also two seconds in all.
         let each = Duration::from_secs(2);
-        let stream = timeout(each, connect_any(&addresses, each)).await.unwrap().unwrap();
+        let stream = timeout(each, first_to_answer(&addresses, each)).await.unwrap().unwrap();
         assert_eq!(stream.peer_addr().unwrap(), addresses[1]);
     }
 
@@ -111,7 +125,7 @@ mod tests {
     async fn the_error_is_that_of_an_address_or_says_that_there_is_none() {
         let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
         let each = Duration::from_secs(2);
-        assert_eq!(connect_any(&[gone, gone], each).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
-        assert_eq!(connect_any(&[], each).await.unwrap_err().kind(), ErrorKind::NotFound);
+        assert_eq!(first_to_answer(&[gone, gone], each).await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+        assert_eq!(first_to_answer(&[], each).await.unwrap_err().kind(), ErrorKind::NotFound);
     }
 }

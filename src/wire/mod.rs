@@ -30,6 +30,8 @@ mod outcome;
 mod recall;
 mod sent;
 #[doc(hidden)]
+pub mod simulated;
+#[doc(hidden)]
 pub mod socket;
 mod statement;
 mod status;
@@ -42,6 +44,9 @@ pub use frame::{FrameError, FrameLimits, read_frame, write_frame};
 /// new ids may be ahead. It never determines an order.
 #[allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a label at the edge")]
 pub fn wall_clock_ms() -> u64 {
+    if let Some(now_ms) = simulated::SimulatedMachine::with(|machine| (machine.wall_clock_ms)()) {
+        return now_ms;
+    }
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio_rustls::TlsStream;
@@ -17,6 +17,8 @@ pub enum Socket {
     Plain(TcpStream),
     /// An encrypted connection between parties that know each other.
     Secured(Box<TlsStream<TcpStream>>),
+    /// A connection in a simulation.
+    Simulated(DuplexStream),
 }
 
 impl From<TcpStream> for Socket {
@@ -43,6 +45,10 @@ impl Socket {
                 let (from, to) = tokio::io::split(*stream);
                 (ReadHalf::Secured(from), WriteHalf::Secured(RefCell::new(to)))
             }
+            Self::Simulated(stream) => {
+                let (from, to) = tokio::io::split(stream);
+                (ReadHalf::Simulated(from), WriteHalf::Simulated(RefCell::new(to)))
+            }
         }
     }
 }
@@ -53,6 +59,8 @@ pub enum ReadHalf {
     Plain(OwnedReadHalf),
     /// Half of an encrypted connection.
     Secured(tokio::io::ReadHalf<TlsStream<TcpStream>>),
+    /// Half of a connection in a simulation.
+    Simulated(tokio::io::ReadHalf<DuplexStream>),
 }
 
 impl ReadHalf {
@@ -73,6 +81,7 @@ impl AsyncRead for ReadHalf {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(from) => Pin::new(from).poll_read(cx, buffer),
+            Self::Simulated(from) => Pin::new(from).poll_read(cx, buffer),
             // A process that is killed sends no "close notify". Frames show whether bytes are missing, and answers
             // whether a call arrived.
             Self::Secured(from) => match ready!(Pin::new(from).poll_read(cx, buffer)) {
@@ -89,6 +98,8 @@ pub enum WriteHalf {
     Plain(OwnedWriteHalf),
     /// Half of an encrypted connection.
     Secured(RefCell<tokio::io::WriteHalf<TlsStream<TcpStream>>>),
+    /// Half of a connection in a simulation.
+    Simulated(RefCell<tokio::io::WriteHalf<DuplexStream>>),
 }
 
 impl WriteHalf {
@@ -101,6 +112,7 @@ impl WriteHalf {
     pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Self::Plain(to) => to.try_write(bytes),
+            Self::Simulated(_) => Err(io::ErrorKind::WouldBlock.into()),
             Self::Secured(to) => {
                 let mut to = to.borrow_mut();
                 match Pin::new(&mut *to).poll_write(&mut Context::from_waker(Waker::noop()), bytes) {
@@ -114,7 +126,7 @@ impl WriteHalf {
     /// Returns true if all written bytes have left this process.
     pub fn is_flushed(&self) -> bool {
         match self {
-            Self::Plain(_) => true,
+            Self::Plain(_) | Self::Simulated(_) => true,
             Self::Secured(to) => {
                 let mut to = to.borrow_mut();
                 Pin::new(&mut *to).poll_flush(&mut Context::from_waker(Waker::noop())).is_ready()
@@ -134,6 +146,7 @@ impl WriteHalf {
                     to.try_write(bytes)
                 }
                 Self::Secured(to) => poll_fn(|cx| Pin::new(&mut *to.borrow_mut()).poll_write(cx, bytes)).await,
+                Self::Simulated(to) => poll_fn(|cx| Pin::new(&mut *to.borrow_mut()).poll_write(cx, bytes)).await,
             };
             match written {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
@@ -143,7 +156,7 @@ impl WriteHalf {
             }
         }
         match self {
-            Self::Plain(_) => Ok(()),
+            Self::Plain(_) | Self::Simulated(_) => Ok(()),
             Self::Secured(to) => poll_fn(|cx| Pin::new(&mut *to.borrow_mut()).poll_flush(cx)).await,
         }
     }
@@ -154,6 +167,7 @@ impl AsyncWrite for WriteHalf {
         match self.get_mut() {
             Self::Plain(to) => Pin::new(to).poll_write(cx, bytes),
             Self::Secured(to) => Pin::new(to.get_mut()).poll_write(cx, bytes),
+            Self::Simulated(to) => Pin::new(to.get_mut()).poll_write(cx, bytes),
         }
     }
 
@@ -161,6 +175,7 @@ impl AsyncWrite for WriteHalf {
         match self.get_mut() {
             Self::Plain(to) => Pin::new(to).poll_flush(cx),
             Self::Secured(to) => Pin::new(to.get_mut()).poll_flush(cx),
+            Self::Simulated(to) => Pin::new(to.get_mut()).poll_flush(cx),
         }
     }
 
@@ -168,6 +183,7 @@ impl AsyncWrite for WriteHalf {
         match self.get_mut() {
             Self::Plain(to) => Pin::new(to).poll_shutdown(cx),
             Self::Secured(to) => Pin::new(to.get_mut()).poll_shutdown(cx),
+            Self::Simulated(to) => Pin::new(to.get_mut()).poll_shutdown(cx),
         }
     }
 }

@@ -38,6 +38,11 @@ thread_local! {
     static BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
 }
 
+/// Sets the time of all machines to that at which each run begins.
+pub fn start_clock() {
+    BEGAN.set(Some(Instant::now()));
+}
+
 /// Returns the time of all machines.
 pub fn now_ms() -> u64 {
     let passed = BEGAN.get().map_or(Duration::ZERO, |began| began.elapsed());
@@ -188,7 +193,7 @@ fn uncollected(bank: &Bank) -> Option<String> {
 }
 
 async fn run(seed: u64) -> Counts {
-    BEGAN.set(Some(Instant::now()));
+    start_clock();
     let plan = plan(seed);
     let mut world = start(&plan, seed).await;
     let context = Rc::new(ClientContext::new(&world, plan.workload, OPENING));

@@ -47,6 +47,7 @@ mod shares;
 mod shoppers;
 mod shown;
 mod sites;
+mod stories;
 mod summary;
 mod tills;
 mod voters;

@@ -13,6 +13,7 @@ use paxos_banking::actors::message::{BankView, NodeEvent};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Float, Genesis, HomeLimits};
+use paxos_banking::node::simulated::SimulatedListener;
 use paxos_banking::node::{Node, NodeConfig, Seams, Timing};
 use paxos_banking::store::StoreError;
 use paxos_banking::types::{AccountId, Amount, NodeId};
@@ -81,6 +82,8 @@ pub struct Access {
     pub process: Process,
     pub node: Node,
     pub service: Service,
+    /// Only set after [`World::start_for_clients`].
+    pub listener: Option<Addr<SimulatedListener>>,
 }
 
 struct Running {
@@ -110,6 +113,7 @@ pub struct World {
     /// Processes that were replaced by another one of the same node, and may not know it yet.
     replaced: BTreeMap<NodeId, Running>,
     last_process: Process,
+    has_listeners: bool,
     limits: HomeLimits,
     timing: Timing,
     /// Wall clocks of the nodes that have one.
@@ -148,6 +152,15 @@ impl Handler<NodeEvent> for Watcher {
 impl World {
     /// Starts a cluster. All nodes run then, but they may not be ready yet.
     pub async fn start(setup: Setup) -> Self {
+        Self::start_nodes(setup, false).await
+    }
+
+    /// Like [`World::start`]. Each process also has an index, and accepts connections of the client library.
+    pub async fn start_for_clients(setup: Setup) -> Self {
+        Self::start_nodes(setup, true).await
+    }
+
+    async fn start_nodes(setup: Setup, has_listeners: bool) -> Self {
         let Setup { seed, size, opening, more_accounts, network_quality, timing, limits } = setup;
         let mut entropy = Entropy::from_seed(seed);
         let names: Vec<NodeId> = ["A", "B", "C", "D", "E"][..size].iter().map(|name| name.parse().unwrap()).collect();
@@ -170,6 +183,7 @@ impl World {
             running: BTreeMap::new(),
             replaced: BTreeMap::new(),
             last_process: 0,
+            has_listeners,
             record,
             genesis,
             entropy,
@@ -307,7 +321,10 @@ impl World {
             entropy: self.entropy.split(),
             events: watcher.recipient(),
         };
-        let node = RunningNode::start(config, seams).await?;
+        let served = self.has_listeners.then(|| (Arc::new(self.genesis.clone()), board.clone()));
+        let listen =
+            |node: &Node| served.map(|(bank, board)| SimulatedListener::start_for(node, bank, &board).unwrap());
+        let (node, listener) = RunningNode::start_with(config, seams, listen).await?;
         self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
         self.floats.get(&id).into_iter().for_each(|floats| node.node().use_floats(floats.clone()));
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
@@ -325,7 +342,7 @@ impl World {
             ports: node.node().client_ports(board.recipient()),
             searches: Arc::default(),
         };
-        let access = Access { process, node: node.node().clone(), service };
+        let access = Access { process, node: node.node().clone(), service, listener };
         Ok(Running { process, node, access, paused: false })
     }
 

@@ -1,7 +1,6 @@
 //! Opens the connection of a client. With an access file, the connection may use TLS, and the client is identified.
 
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tracing::debug;
@@ -16,7 +15,8 @@ use crate::wire::access::served::Whose;
 use crate::wire::socket::{Socket, WriteHalf};
 
 impl ClientConnection {
-    pub(super) fn open_socket(&mut self, stream: TcpStream, ctx: &mut Context<Self>) {
+    pub(super) fn open_socket(&mut self, socket: Socket, ctx: &mut Context<Self>) {
+        let Socket::Plain(stream) = socket else { return self.begin(socket, ctx) };
         self.from = stream.peer_addr().ok();
         let Some(access) = self.access.clone() else { return self.begin(stream.into(), ctx) };
         let opened = async move { (timeout(HELLO_WITHIN, access.accept(stream, Whose::Client)).await, access) };
@@ -25,7 +25,7 @@ impl ClientConnection {
                 let authentication = match (&socket, shown.clone()) {
                     (_, Some(shown)) => Authentication::Shown(shown),
                     (Socket::Secured(_), None) => Authentication::Token(None),
-                    (Socket::Plain(_), None) => Authentication::Plain,
+                    (_, None) => Authentication::Plain,
                 };
                 actor.caller = Caller::Known(access.clone(), authentication);
                 // A client with a withdrawn certificate gets that answer to its `hello`.

@@ -2,7 +2,6 @@
 //! or a command.
 
 mod endpoint;
-mod event;
 mod headers;
 mod lines;
 mod outlet;

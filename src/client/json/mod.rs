@@ -13,6 +13,7 @@ mod account;
 mod chain;
 #[cfg(feature = "cli")]
 mod debts;
+pub(crate) mod event;
 #[cfg(feature = "cli")]
 pub(crate) mod export;
 mod fields;

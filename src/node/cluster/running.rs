@@ -59,8 +59,19 @@ impl RunningNode {
     /// # Errors
     /// Errors of the store.
     pub async fn start(config: NodeConfig, seams: Seams) -> Result<Self, StoreError> {
-        let (node, tasks) = Apart::start(Node::start(config, seams)).await?;
-        Ok(Self { node, tasks })
+        Ok(Self::start_with(config, seams, |_| ()).await?.0)
+    }
+
+    /// Like [`RunningNode::start`]. The actors that `more` starts crash and pause with the node.
+    #[doc(hidden)]
+    pub async fn start_with<T: 'static>(
+        config: NodeConfig,
+        seams: Seams,
+        more: impl FnOnce(&Node) -> T + 'static,
+    ) -> Result<(Self, T), StoreError> {
+        let start = async move { Node::start(config, seams).await.map(|node| (more(&node), node)) };
+        let ((more, node), tasks) = Apart::start(start).await?;
+        Ok((Self { node, tasks }, more))
     }
 
     /// Returns the node.

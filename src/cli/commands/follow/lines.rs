@@ -8,13 +8,13 @@ use std::path::Path;
 
 use clap::Args;
 
-use super::event::{entries_of, payment_event};
 use super::outlet::{BatchCommand, Outlet};
 use super::position::{ChainPosition, PositionFile};
 use super::stdout::OutputFile;
 use crate::cli::Failure;
 use crate::cli::commands::forks::beyond_fork;
 use crate::client::Client;
+use crate::client::json::event::{entries_of, payment_event};
 use crate::ledger::Block;
 use crate::types::{AccountId, Hash, Height};
 

@@ -13,12 +13,12 @@ use tokio::time::{Instant, sleep_until};
 use url::Url;
 
 use super::endpoint::{Endpoint, ResponseHead, parse_url};
-use super::event::{entries_of, payment_event};
 use super::headers::read_headers;
 use super::position::{ChainPosition, PositionFile, request_skip};
 use super::secrets::WebhookSecrets;
 use crate::cli::{Failure, Report, count, remark};
 use crate::client::Client;
+use crate::client::json::event::{entries_of, payment_event};
 use crate::client::render::{action_text, details_text};
 use crate::ledger::Block;
 use crate::types::entropy::Entropy;

@@ -11,7 +11,7 @@ use crate::types::{AccountId, Amount, Height};
 
 /// Returns the entries of a block. Each entry of a refund to several payers has the id and the reference of that
 /// refund.
-pub(super) fn entries_of(block: &Block) -> impl Iterator<Item = (Entry, Option<u64>, Option<Cow<'_, Details>>)> {
+pub(crate) fn entries_of(block: &Block) -> impl Iterator<Item = (Entry, Option<u64>, Option<Cow<'_, Details>>)> {
     let mut refunds = RefundRelabeler::default();
     block.entries().map(move |(mut entry, time_ms, details)| match refunds.relabel(&entry.operation, details) {
         Some((id, details)) => {
@@ -24,7 +24,7 @@ pub(super) fn entries_of(block: &Block) -> impl Iterator<Item = (Entry, Option<u
 
 /// Returns the event for an entry of the block at `height`, if that is a payment of one of these accounts. No accounts
 /// stand for all.
-pub(super) fn payment_event(
+pub(crate) fn payment_event(
     accounts: &[AccountId],
     height: Height,
     (entry, time_ms, details): (Entry, Option<u64>, Option<&Details>),

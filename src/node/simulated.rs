@@ -1,0 +1,160 @@
+//! Lets real clients reach a node in a simulation: without sockets, and with an index whose thread takes no virtual time.
+//! Also has the JSON of the command line and of HTTP, which the simulation compares with the chain.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{io, task, thread};
+
+use actix::{Actor, ActorFutureExt as _, Addr, AsyncContext as _, Context, Handler, WrapFuture as _};
+use serde_json::Value;
+use tempfile::TempDir;
+use tokio::io::DuplexStream;
+use tokio::sync::oneshot;
+
+use super::Node;
+use crate::actors::board::{Board, Halted, Serve};
+use crate::actors::client_connection::{ClientConnection, Gone, Service};
+use crate::actors::index::ReadPast;
+use crate::actors::ledger::KeepOrdinary;
+use crate::client::json::event::{entries_of, payment_event};
+use crate::client::json::{self, OutcomeJson};
+use crate::client::{Client, ClientError, Payer};
+use crate::ledger::{Block, Genesis};
+use crate::store::index::IndexThread;
+use crate::types::{AccountId, Height, TransferId};
+use crate::wire::client::{Failure, FailureCode};
+use crate::wire::socket::Socket;
+
+/// Number of bytes that can be under way in one direction of a connection.
+const BUFFER_BYTES: usize = 1 << 16;
+
+/// Accepts the clients of one process, and feeds its index. The index gets blocks only when a question demands them, so
+/// it is as far behind as the rules allow.
+pub struct SimulatedListener {
+    node: Node,
+    service: Service,
+    connections: Vec<Addr<ClientConnection>>,
+    index: IndexThread,
+    _folder: TempDir,
+}
+
+#[derive(actix::Message)]
+#[rtype(result = "()")]
+struct Accept(DuplexStream);
+
+impl SimulatedListener {
+    /// Starts the listener on the `LocalSet` of its node, with a new index.
+    ///
+    /// # Errors
+    /// The index cannot be created.
+    pub fn start_for(node: &Node, genesis: Arc<Genesis>, board: &Addr<Board>) -> io::Result<Addr<Self>> {
+        let folder = TempDir::new()?;
+        let index = IndexThread::spawn(folder.path().join("index"), genesis.clone())?;
+        block_on(index.open((Height(0), genesis.id()), Vec::new()))?;
+        let ports = node.client_ports(board.clone().recipient());
+        node.ledger.do_send(KeepOrdinary(ports.ordinary.clone()));
+        let service = Service { node: node.id, genesis, ports, searches: Arc::default() };
+        let listener = Self { node: node.clone(), service, connections: Vec::new(), index, _folder: folder }.start();
+        board.do_send(node.summary().clone());
+        board.do_send(Serve(listener.clone().recipient()));
+        Ok(listener)
+    }
+
+    /// Returns the client's end of a new connection.
+    pub fn connect(listener: &Addr<Self>) -> DuplexStream {
+        let (client, node) = tokio::io::duplex(BUFFER_BYTES);
+        listener.do_send(Accept(node));
+        client
+    }
+
+    /// Adds the blocks that the index lacks, and waits until it has done all its jobs. Returns its height.
+    fn feed(&self, mut blocks: Vec<Arc<Block>>) -> Height {
+        blocks.retain(|block| block.height() > self.index.reached());
+        block_on(self.index.add(blocks)).expect("the index takes the blocks of its node")
+    }
+}
+
+impl Actor for SimulatedListener {
+    type Context = Context<Self>;
+}
+
+impl Handler<Accept> for SimulatedListener {
+    type Result = ();
+
+    fn handle(&mut self, Accept(stream): Accept, ctx: &mut Context<Self>) {
+        let (socket, own) = (Socket::Simulated(stream), ctx.address());
+        let connection = ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient());
+        self.connections
+            .push(connection.with_clock(Some(self.node.clock())).with_statements(Ok(own.recipient())).start());
+    }
+}
+
+impl Handler<ReadPast> for SimulatedListener {
+    type Result = ();
+
+    fn handle(&mut self, ReadPast { question, durable }: ReadPast, ctx: &mut Context<Self>) {
+        let (node, indexed) = (self.node.clone(), self.index.reached());
+        let needed = durable.unwrap_or_default().max(question.seen());
+        let missing = async move {
+            // A new index is built up to the present.
+            let last = if indexed == Height(0) { node.bank().await.ok()?.height } else { needed };
+            if last <= indexed { None } else { node.blocks(indexed.next(), last, usize::MAX).await.ok()?.ok() }
+        };
+        ctx.spawn(missing.into_actor(self).map(move |blocks, actor, _| {
+            if blocks.map_or(indexed, |blocks| actor.feed(blocks)) < needed {
+                return question.fail(Failure { code: FailureCode::NotReady, message: "the index is behind".into() });
+            }
+            actor.index.answer(question);
+            actor.feed(Vec::new());
+        }));
+    }
+}
+
+impl Handler<Gone> for SimulatedListener {
+    type Result = ();
+
+    fn handle(&mut self, _: Gone, _: &mut Context<Self>) {
+        self.connections.retain(Addr::connected);
+    }
+}
+
+impl Handler<Halted> for SimulatedListener {
+    type Result = ();
+
+    fn handle(&mut self, halted: Halted, _: &mut Context<Self>) {
+        self.connections.iter().for_each(|connection| connection.do_send(halted.clone()));
+    }
+}
+
+/// Stops the thread, and with it the virtual time, until the index has answered.
+fn block_on(answer: oneshot::Receiver<Result<Height, String>>) -> io::Result<Height> {
+    struct Unpark(thread::Thread);
+    impl task::Wake for Unpark {
+        fn wake(self: Arc<Self>) {
+            self.0.unpark();
+        }
+    }
+    let (waker, mut answer) = (Arc::new(Unpark(thread::current())).into(), pin!(tokio::task::unconstrained(answer)));
+    loop {
+        match answer.as_mut().poll(&mut task::Context::from_waker(&waker)) {
+            task::Poll::Ready(answer) => return answer.map_err(io::Error::other)?.map_err(io::Error::other),
+            task::Poll::Pending => thread::park(),
+        }
+    }
+}
+
+/// Returns the JSON of `paxbank outcome`.
+///
+/// # Errors
+/// No node could be reached.
+pub async fn outcome(bank: &Client, id: TransferId, payer: AccountId, within: Duration) -> Result<Value, ClientError> {
+    Ok(json::value(&OutcomeJson::look_up(bank, id, &[Payer::from(payer)], within).await?))
+}
+
+/// Returns the events of `paxbank follow --payments` and of webhooks for a block.
+pub fn feed(block: &Block) -> impl Iterator<Item = Value> {
+    entries_of(block).filter_map(|(entry, time_ms, details)| {
+        payment_event(&[], block.height(), (entry, time_ms, details.as_deref()))
+    })
+}

@@ -1,0 +1,213 @@
+//! All ways of asking about an order tell the same story.
+//!
+//! Tills send orders through the client library, the connections and the indexes of real nodes, under all faults. They
+//! repeat them, cancel them, and take some to a second site. Afterwards each order is asked about in every way.
+//!
+//! - `draw`: random orders, with all options.
+//! - `chain`: the facts about each order, read from the entries alone.
+//! - `asking`: the questions, whose answers must agree with these facts.
+
+mod asking;
+mod chain;
+mod draw;
+
+use std::cell::RefCell;
+use std::io::ErrorKind;
+use std::rc::Rc;
+use std::time::Duration;
+
+use paxos_banking::client::{Client, ClientError, ClientOptions, Outcome, Receipt};
+use paxos_banking::entropy::Entropy;
+use paxos_banking::ledger::{Float, HomeLimits, LEVEL_NEWEST};
+use paxos_banking::node::simulated::SimulatedListener;
+use paxos_banking::types::{AccountId, Amount, NodeId};
+use paxos_banking::wire::simulated::SimulatedMachine;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::advances::{now_ms, start_clock};
+use crate::chaos::repair;
+use crate::clients::ClientContext;
+use crate::faults::{Fault, Nemesis};
+use crate::network::NetworkQuality;
+use crate::plan::Plan;
+use crate::summary::Counts;
+use crate::world::{Setup, World, simulate};
+use draw::{Dice, Leg, Story};
+
+const SITES: [&str; 3] = ["A", "B", "C"];
+const ACCOUNTS: &[&str] = &["promo", "bought", "line", "shop", "float"];
+const OPENING: u64 = 150;
+const TILLS: usize = 4;
+const WITHIN: Duration = Duration::from_secs(10);
+
+/// The orders of a run, and the answers that the tills got.
+#[derive(Default)]
+struct Diary {
+    stories: Vec<Story>,
+    answers: Vec<(Leg, Result<Receipt, ClientError>)>,
+}
+
+struct Till {
+    bank: Client,
+    dice: Dice,
+    diary: Rc<RefCell<Diary>>,
+}
+
+impl Till {
+    async fn run(mut self, context: Rc<ClientContext>) {
+        while !context.is_stopped.get() {
+            sleep(Duration::from_millis(self.dice.below(600))).await;
+            let earlier = self.dice.recent(&self.diary.borrow().stories);
+            match (self.dice.below(20), earlier) {
+                (0 | 1, Some(story)) => self.send(&story).await,
+                (2, Some(story)) => self.cancel(&story).await,
+                (3..7, Some(story)) => {
+                    if let Some(moved) = self.dice.at_another_site(&story) {
+                        self.send(&moved).await;
+                    }
+                }
+                (7, _) => drop(self.bank.send(&self.dice.change_of_state()).await),
+                _ => {
+                    let story = self.dice.story(&self.bank, &self.diary.borrow());
+                    self.diary.borrow_mut().stories.push(story.clone());
+                    self.send(&story).await;
+                }
+            }
+        }
+    }
+
+    async fn send(&self, story: &Story) {
+        let results = story.send(&self.bank, Duration::from_secs(3)).await;
+        self.diary.borrow_mut().answers.extend(story.legs.iter().cloned().zip(results));
+    }
+
+    async fn cancel(&mut self, story: &Story) {
+        let leg = self.dice.pick(&story.legs);
+        if let Some(id) = leg.id {
+            let result = self.bank.cancel(id, self.dice.pick(&leg.from), Duration::from_secs(2)).await;
+            self.diary.borrow_mut().answers.push((leg, result));
+        }
+    }
+}
+
+fn is_approved(receipt: &Receipt) -> bool {
+    matches!(receipt.outcome, Outcome::Approved(_))
+}
+
+fn sites() -> [NodeId; 3] {
+    SITES.map(|site| site.parse().unwrap())
+}
+
+/// Returns a new client. The port of a site is its position.
+fn client(world: &mut World) -> Client {
+    let addresses = (0..SITES.len()).map(|port| format!("127.0.0.1:{port}"));
+    Client::new(addresses, ClientOptions::default()).unwrap().with_entropy(world.entropy.split())
+}
+
+fn machine(context: Rc<ClientContext>, entropy: Entropy) -> SimulatedMachine {
+    let entropy = RefCell::new(entropy);
+    SimulatedMachine {
+        wall_clock_ms: now_ms,
+        connect: Box::new(move |address| {
+            let access = context.access(sites()[usize::from(address.port())], &mut entropy.borrow_mut());
+            let listener = access.and_then(|access| access.listener).ok_or(ErrorKind::ConnectionRefused)?;
+            Ok(SimulatedListener::connect(&listener))
+        }),
+    }
+}
+
+/// Returns the plan of a seed. A quarter of the runs lose stores, and in a third the sites soon forget their ids.
+fn plan(seed: u64) -> Plan {
+    let mut plan = Plan::of(seed);
+    (plan.size, plan.chaos) = (SITES.len(), plan.chaos / 2);
+    plan.faults.retain(|fault| seed % 4 == 3 || *fault != Fault::StoreLost);
+    plan.faults.extend([Fault::Partition, Fault::HealNetwork, Fault::Revive, Fault::Revive].repeat(2));
+    plan.timing.settle_age.get_or_insert(Duration::from_secs(2));
+    let HomeLimits { ids_remembered_max, checkpoint_entries, .. } = plan.limits;
+    plan.limits = HomeLimits { ids_remembered_max, checkpoint_entries, ..HomeLimits::default() };
+    plan
+}
+
+async fn start(plan: &Plan, seed: u64) -> World {
+    let Plan { size, limits, timing, .. } = *plan;
+    let (opening, more_accounts, network_quality) = (OPENING, ACCOUNTS, NetworkQuality::CALM);
+    let mut world =
+        World::start_for_clients(Setup { seed, size, opening, more_accounts, network_quality, timing, limits }).await;
+    for site in sites() {
+        world.set_clock(site, now_ms);
+        world.set_floats(site, vec![Float::new(AccountId::new("float", site).unwrap(), Amount::new(20))]);
+    }
+    world.wait_until_ready(Duration::from_secs(30)).await;
+    // In the other banks, the orders raise the level.
+    if seed % 4 != 2 {
+        world.node(sites()[0]).unwrap().raise(LEVEL_NEWEST, WITHIN).await.unwrap();
+    }
+    world
+}
+
+/// Runs the tills under faults, and repairs the bank. Returns `None` if that needs an operator.
+async fn sell(world: &mut World, plan: &Plan, context: &Rc<ClientContext>) -> Option<Diary> {
+    let diary = Rc::<RefCell<Diary>>::default();
+    let mut till = || Till { bank: client(world), dice: Dice(world.entropy.split()), diary: diary.clone() };
+    let tills: Vec<_> = (0..TILLS).map(|_| spawn_local(till().run(context.clone()))).collect();
+    let (mut nemesis, began) = (Nemesis::new(world, plan, context), Instant::now());
+    while began.elapsed() < plan.chaos {
+        let pause = Duration::from_millis(nemesis.below(2 * plan.fault_ms_max));
+        nemesis.wait(pause).await;
+        nemesis.inject_fault().await;
+        nemesis.world.assert_no_violation();
+    }
+    context.is_stopped.set(true);
+    nemesis.heal().await;
+    let is_repaired = repair(&mut nemesis).await;
+    for till in tills {
+        till.await.unwrap();
+    }
+    nemesis.restart_halted().await;
+    let is_whole = sites().iter().all(|site| !world.record.borrow().is_out(*site));
+    (is_repaired && is_whole).then(|| diary.take())
+}
+
+/// Settles all logs, and gives every node the time to apply the last block.
+async fn settle_all(world: &World) {
+    for node in sites().map(|site| world.node(site).unwrap()) {
+        timeout(6 * WITHIN, node.collect()).await.unwrap().unwrap();
+    }
+    sleep(Duration::from_secs(2)).await;
+    world.assert_no_violation();
+}
+
+/// Returns the statistics of a run, and the hash of its events.
+async fn run(seed: u64) -> (Counts, u64) {
+    start_clock();
+    let plan = plan(seed);
+    let mut world = start(&plan, seed).await;
+    let context = Rc::new(ClientContext::new(&world, plan.workload, OPENING));
+    context.update_accesses(&world);
+    let machine = machine(context.clone(), world.entropy.split());
+    let checked = async {
+        let diary = sell(&mut world, &plan, &context).await?;
+        settle_all(&world).await;
+        Some(asking::ask_about_all(&mut world, &diary).await)
+    };
+    let counts = machine.run(Box::pin(checked)).await.unwrap_or_default();
+    (counts, world.record.borrow().trace())
+}
+
+#[test]
+fn all_ways_of_asking_tell_the_same_story() {
+    let (mut seeds, mut counts) = (crate::seeds(100), Counts::default());
+    // A run takes about five times as long as one of the other campaigns.
+    seeds.truncate(seeds.len().div_ceil(5));
+    crate::campaign("the_same_story", &seeds, |seed| simulate(run(seed)).0, |run| counts.merge(&run));
+    println!("{} runs: {counts:?}", seeds.len());
+    for what in asking::COUNTED {
+        assert!(seeds.len() < 50 || counts.get(what) > 0, "no {what}");
+    }
+}
+
+#[test]
+fn a_seed_gives_the_same_trace_with_real_clients() {
+    assert_eq!(simulate(run(1)).1, simulate(run(1)).1);
+}

@@ -1,0 +1,253 @@
+//! Asks a repaired bank about each order in every way, and compares the answers with the chain.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+
+use paxos_banking::client::{Client, ClientError, Details, Outcome, PaymentsQuery, Receipt};
+use paxos_banking::node::simulated::{feed, outcome};
+use paxos_banking::types::{AccountId, Amount, Height, TransferId};
+
+use super::chain::{Execution, Facts, Row};
+use super::draw::{Dice, Form, Kind, Leg, Story};
+use super::{Diary, WITHIN, client, is_approved, settle_all};
+use crate::summary::Counts;
+use crate::world::World;
+
+/// The cases that a campaign must meet.
+pub const COUNTED: [&str; 8] =
+    ["made", "not made", "refunded", "split payments", "split refunds", "charges", "releases", "lists paid twice"];
+
+type Answer = Result<Receipt, ClientError>;
+
+struct Inquiry {
+    bank: Client,
+    dice: Dice,
+    facts: Facts,
+    counts: Counts,
+    contradictions: Vec<String>,
+}
+
+/// Fails the run if any answer contradicts the chain.
+pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
+    let legs: Vec<_> = diary.stories.iter().flat_map(|story| &story.legs).collect();
+    let facts = Facts::read(&world.record.borrow().chain, &legs);
+    let (bank, dice) = (client(world), Dice(world.entropy.split()));
+    let mut inquiry = Inquiry { bank, dice, facts, counts: Counts::default(), contradictions: Vec::new() };
+    // A lost store takes its refusals and its unsettled approvals with it (R16).
+    let has_lost_store = !world.record.borrow().exempt.destroyed.is_empty();
+    for (leg, answer) in diary.answers.iter().filter(|(_, answer)| !has_lost_store || is_settled(answer)) {
+        inquiry.check_earlier_answer(leg, answer);
+    }
+    for leg in &legs {
+        inquiry.check_executions(leg);
+        inquiry.find(leg).await;
+        inquiry.look_up_and_cancel(leg).await;
+    }
+    for story in &diary.stories {
+        inquiry.retry(story).await;
+    }
+    let rows: Vec<_> = legs.iter().flat_map(|leg| inquiry.payments_of(leg)).collect();
+    inquiry.list(&rows).await;
+    inquiry.follow(&rows).await;
+    for account in world.genesis.opening().keys() {
+        inquiry.read_statement(*account, &rows).await;
+    }
+    settle_all(world).await;
+    if Facts::read(&world.record.borrow().chain, &legs) != inquiry.facts {
+        inquiry.contradictions.push("a retry was executed".to_owned());
+    }
+    if !inquiry.contradictions.is_empty() {
+        world.fail(&inquiry.contradictions.join("\n"));
+    }
+    inquiry.counts
+}
+
+impl Inquiry {
+    fn expect(&mut self, holds: bool, way: &str, leg: &Leg, answer: &dyn Debug) {
+        if !holds {
+            let facts: Vec<_> = self.facts.of(leg).iter().map(|one| (one, self.facts.refunded(one.id))).collect();
+            self.contradictions.push(format!("{way}: {answer:?}\n  the chain has {facts:?}\n  for {leg:?}"));
+        }
+    }
+
+    fn expect_rows(&mut self, way: &str, mut shown: Vec<Row>, wanted: &[Row]) {
+        let mut take = |row: &Row| shown.iter().position(|one| one == row).map(|at| shown.swap_remove(at));
+        let missing: Vec<_> = wanted.iter().filter(|row| take(row).is_none()).collect();
+        if !missing.is_empty() || !shown.is_empty() {
+            self.contradictions.push(format!("{way} lacks {missing:?}, and adds {shown:?}"));
+        }
+    }
+
+    fn expect_refunds(&mut self, way: &str, rows: impl Iterator<Item = (TransferId, Option<Amount>)>) {
+        let mut sums = BTreeMap::<_, u64>::new();
+        rows.for_each(|(id, refunded)| *sums.entry(id).or_default() += units(refunded));
+        for (id, sum) in sums.into_iter().filter(|(id, sum)| *sum != self.facts.refunded(*id)) {
+            self.contradictions.push(format!("{way}: {sum} of {id} refunded, not {}", self.facts.refunded(id)));
+        }
+    }
+
+    fn payments_of(&self, leg: &Leg) -> Vec<Row> {
+        self.facts.of(leg).iter().filter(|_| leg.kind != Kind::Hold).flat_map(|one| one.rows.clone()).collect()
+    }
+
+    /// Returns the execution whose id, entry and amount a receipt has.
+    fn execution_in(&self, leg: &Leg, receipt: &Receipt) -> Option<&Execution> {
+        let Outcome::Approved(approval) = receipt.outcome else { return None };
+        let told = (receipt.id?, approval.origin, approval.seq, receipt.amount?.units());
+        self.facts.of(leg).iter().find(|one| (one.id, one.site, one.first, one.amount()) == told)
+    }
+
+    /// Checks an answer from the time of the faults. Refunds may have followed it.
+    fn check_earlier_answer(&mut self, leg: &Leg, answer: &Answer) {
+        let holds = match answer {
+            Ok(receipt) if is_approved(receipt) => self
+                .execution_in(leg, receipt)
+                .is_some_and(|one| units(receipt.refunded) <= self.facts.refunded(one.id)),
+            // A refusal does not use up a reference.
+            Ok(Receipt { outcome: Outcome::Refused(_), .. }) => leg.id.is_none() || self.facts.of(leg).is_empty(),
+            Err(ClientError::Conflict(_)) => self.facts.of(leg).is_empty(),
+            _ => true,
+        };
+        self.expect(holds, "a till's answer", leg, answer);
+    }
+
+    fn check_final_answer(&mut self, way: &str, leg: &Leg, answer: &Answer) {
+        let holds = answer.as_ref().is_ok_and(|receipt| match self.execution_in(leg, receipt) {
+            // The refunds of an id that two sites have paid count against the duplicate first.
+            Some(one) if ids(self.facts.of(leg)).len() < self.facts.of(leg).len() => {
+                units(receipt.refunded) <= self.facts.refunded(one.id)
+            }
+            Some(one) => units(receipt.refunded) == self.facts.refunded(one.id),
+            None => self.facts.of(leg).is_empty() && matches!(receipt.outcome, Outcome::Refused(_)),
+        });
+        self.expect(holds, way, leg, answer);
+    }
+
+    /// Checks that only two sites can pay an order twice (S11), and that no refunds exceed their payment (R15).
+    fn check_executions(&mut self, leg: &Leg) {
+        let all = self.facts.of(leg).to_vec();
+        let sites: BTreeSet<_> = all.iter().map(|one| one.site).collect();
+        let most = if leg.kind == Kind::Payment && leg.reference.is_some() { sites.len() } else { 1 };
+        self.expect(all.len() <= most, "executions", leg, &all.len());
+        let refunded: u64 = ids(&all).into_iter().map(|id| self.facts.refunded(id)).sum();
+        self.expect(refunded <= all.iter().map(Execution::amount).sum(), "refunds", leg, &refunded);
+        let (is_made, is_split) = (!all.is_empty(), all.iter().any(|one| one.rows.len() > 1));
+        let cases = [
+            is_made,
+            !is_made,
+            refunded > 0,
+            is_split && leg.kind == Kind::Payment,
+            is_split && leg.kind == Kind::Refund,
+            is_made && leg.kind == Kind::Charge,
+            is_made && leg.kind == Kind::Release,
+            all.len() > 1 && leg.from.len() > 1,
+        ];
+        COUNTED.into_iter().zip(cases).for_each(|(what, is_met)| self.counts.add_many(what, is_met.into()));
+    }
+
+    /// Searches for a reference. Of the payments that are not refunded in full, all but one must be duplicates.
+    async fn find(&mut self, leg: &Leg) {
+        let Some(reference) = &leg.reference else { return };
+        let findings = self.bank.find_referred(reference, WITHIN).await.unwrap();
+        let paid = || findings.found.iter().filter(|one| one.amount > Amount::ZERO);
+        let rows = paid().map(|one| row(one.id, [one.from, one.to], one.amount, &one.details));
+        self.expect_rows("find", rows.collect(), &self.payments_of(leg));
+        self.expect_refunds("find", paid().map(|one| (one.id, one.refunded)));
+        let kept = || paid().filter(|one| units(one.refunded) < one.amount.units());
+        let originals = kept().filter(|one| findings.duplicate_of(one).is_none());
+        let sites: BTreeSet<_> = originals.map(|one| one.from.home()).collect();
+        self.expect(sites.len() == kept().count().min(1), "duplicates", leg, &findings);
+    }
+
+    /// Asks for each id of a leg under any one of its payers.
+    async fn look_up_and_cancel(&mut self, leg: &Leg) {
+        let all = self.facts.of(leg).to_vec();
+        for id in if all.is_empty() { leg.id.into_iter().collect() } else { ids(&all) } {
+            let payer = self.dice.pick(&leg.from);
+            let json = outcome(&self.bank, id, payer, WITHIN).await.unwrap();
+            let number = |field: &str| json[field].as_u64().unwrap_or_default();
+            let told = [number("seq"), number("amount").max(number("hold")), number("refunded")];
+            let is_told = |one: &Execution| told == [one.first.0, one.amount(), self.facts.refunded(id)];
+            let holds = if json["outcome"] == "approved" { all.iter().any(is_told) } else { all.is_empty() };
+            self.expect(holds, "outcome", leg, &format_args!("{json}"));
+            let answer = self.bank.cancel(id, payer, WITHIN).await;
+            self.check_final_answer("cancel", leg, &answer);
+        }
+    }
+
+    /// Repeats an order as a whole, or else the legs of a batch whose answers are final.
+    async fn retry(&mut self, story: &Story) {
+        let made = story.legs.iter().filter(|leg| !self.facts.of(leg).is_empty()).count();
+        let is_whole = story.form != Form::Group || made == 0 || made == story.legs.len();
+        self.expect(is_whole, "legs of a group", &story.legs[0], &made);
+        let is_final = |leg: &&Leg| leg.id.is_some() || !self.facts.of(leg).is_empty();
+        let mut retries: Vec<_> = story.legs.iter().filter(is_final).map(Story::of).collect();
+        if retries.len() == story.legs.len() {
+            retries = vec![story.clone()];
+        } else if story.form == Form::Group {
+            return;
+        }
+        for retry in retries {
+            for (leg, answer) in retry.legs.iter().zip(retry.send(&self.bank, WITHIN).await) {
+                self.check_final_answer(&format!("retry of a {:?}", retry.form), leg, &answer);
+            }
+        }
+    }
+
+    async fn list(&mut self, wanted: &[Row]) {
+        let (mut query, mut listed) = (PaymentsQuery::default(), Vec::new());
+        loop {
+            let page = self.bank.list_payments(&query, WITHIN).await.unwrap().told;
+            listed.extend(page.payments);
+            let Some(next) = page.next else { break };
+            query.before = Some(next);
+        }
+        let rows = listed.iter().map(|one| row(one.id, [one.from, one.to], one.amount, &one.details));
+        self.expect_rows("the list", rows.collect(), wanted);
+        self.expect_refunds("the list", listed.iter().map(|one| (one.id, one.refunded)));
+    }
+
+    async fn follow(&mut self, wanted: &[Row]) {
+        let (mut pages, mut rows) = (self.bank.chain(None, Height(1), None, WITHIN), Vec::new());
+        while let Some(blocks) = pages.next().await.unwrap() {
+            for event in blocks.iter().flat_map(|block| feed(block)) {
+                let text = |field: &str| event["data"][field].as_str();
+                let [from, to] = ["from", "to"].map(|field| text(field).unwrap().parse().unwrap());
+                let (id, amount) = (text("id").unwrap().parse().unwrap(), event["data"]["amount"].as_u64().unwrap());
+                rows.push(Row { id, from, to, amount, reference: text("reference").map(str::to_owned) });
+            }
+        }
+        self.expect_rows("the feed", rows, wanted);
+    }
+
+    async fn read_statement(&mut self, account: AccountId, all: &[Row]) {
+        let mut statement = self.bank.whole_statement(account, 0..u64::MAX, WITHIN).await.unwrap();
+        let mut rows = Vec::new();
+        while let Some(entry) = statement.next().await.unwrap() {
+            let details = entry.details.unwrap_or_default();
+            if let (Some(id), Some(other), None) = (entry.id, entry.other, details.debt) {
+                let parties = if entry.debit > Amount::ZERO { [account, other] } else { [other, account] };
+                rows.push(row(id, parties, entry.debit.max(entry.credit), &details));
+            }
+        }
+        let wanted: Vec<_> = all.iter().filter(|row| [row.from, row.to].contains(&account)).cloned().collect();
+        self.expect_rows(&format!("the statement of {account}"), rows, &wanted);
+    }
+}
+
+fn row(id: TransferId, [from, to]: [AccountId; 2], amount: Amount, details: &Details) -> Row {
+    let reference = details.reference.as_deref().map(str::to_owned);
+    Row { id, from: from.purse(), to: to.purse(), amount: amount.units(), reference }
+}
+
+fn ids(executions: &[Execution]) -> BTreeSet<TransferId> {
+    executions.iter().map(|one| one.id).collect()
+}
+
+fn units(amount: Option<Amount>) -> u64 {
+    amount.unwrap_or_default().units()
+}
+
+fn is_settled(answer: &Answer) -> bool {
+    matches!(answer, Ok(Receipt { outcome: Outcome::Approved(approval), .. }) if approval.height.is_some())
+}

@@ -1,0 +1,243 @@
+//! Random orders. Each option is drawn by itself, and the client's own check rejects those that exclude each other.
+
+use std::time::Duration;
+
+use paxos_banking::client::{AccountChange, Client, ClientError, Order, OrderError, Outcome, Receipt};
+use paxos_banking::entropy::Entropy;
+use paxos_banking::ledger::AccountState;
+use paxos_banking::types::{AccountId, AccountList, Amount, NodeId, TransferId};
+
+use super::{ACCOUNTS, Diary, sites};
+use crate::advances::now_ms;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Payment,
+    Refund,
+    Hold,
+    Charge,
+    Release,
+}
+
+/// A leg, with what its sender knows about it.
+#[derive(Clone, Debug)]
+pub struct Leg {
+    pub order: Order,
+    pub kind: Kind,
+    pub from: Vec<AccountId>,
+    pub to: Vec<AccountId>,
+    /// A name that no other leg has. It is the note of the entries, unless the leg has only an id.
+    pub name: String,
+    pub id: Option<TransferId>,
+    /// The leg's own reference, or the one that it gets from the key of its order.
+    pub reference: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    Single,
+    Batch,
+    Group,
+}
+
+/// An order that can be sent again.
+#[derive(Clone, Debug)]
+pub struct Story {
+    pub legs: Vec<Leg>,
+    pub form: Form,
+    /// The text key of a batch or a group, or an empty text.
+    key: String,
+    waits_for_block: bool,
+}
+
+impl Story {
+    /// Returns an order of one leg, which may have been part of a larger one.
+    pub fn of(leg: &Leg) -> Self {
+        let order = leg.order.clone().reference(leg.reference.as_deref().unwrap_or_default());
+        Self {
+            legs: vec![Leg { order, ..leg.clone() }],
+            form: Form::Single,
+            key: String::new(),
+            waits_for_block: false,
+        }
+    }
+
+    /// Returns the result of each leg, or none if options exclude each other.
+    pub async fn send(&self, bank: &Client, within: Duration) -> Vec<Result<Receipt, ClientError>> {
+        let legs = self.legs.iter().map(|leg| leg.order.clone());
+        let result = if self.form == Form::Single {
+            Box::pin(bank.send(&self.timed(self.legs[0].order.clone(), within))).await.map(|receipt| vec![Ok(receipt)])
+        } else {
+            let order = if self.form == Form::Group { Order::group(legs) } else { Order::batch(legs) };
+            Box::pin(bank.send(&self.timed(order.reference(&self.key), within))).await
+        };
+        match result {
+            Err(OrderError::Client(error)) => vec![Err(error); self.legs.len()],
+            result => result.unwrap_or_default(),
+        }
+    }
+
+    fn timed<L>(&self, order: Order<L>, within: Duration) -> Order<L> {
+        if self.waits_for_block { order.settled().within(within) } else { order.within(within) }
+    }
+}
+
+/// The home of a customer, and the site at which she pays.
+#[derive(Clone, Copy)]
+struct Visit {
+    home: NodeId,
+    site: Option<NodeId>,
+    is_alone: bool,
+}
+
+/// An approval that a later leg refunds, charges, releases or replaces.
+#[derive(Clone)]
+struct Earlier<'a> {
+    leg: &'a Leg,
+    id: TransferId,
+    site: NodeId,
+    amount: u64,
+}
+
+pub struct Dice(pub Entropy);
+
+impl Dice {
+    pub fn below(&mut self, bound: u64) -> u64 {
+        self.0.below(bound)
+    }
+
+    fn one_in(&mut self, count: u64) -> bool {
+        self.below(count) == 0
+    }
+
+    pub fn pick<T: Clone>(&mut self, all: &[T]) -> T {
+        all[usize::try_from(self.below(all.len() as u64)).unwrap()].clone()
+    }
+
+    /// Returns one of the last values, whose orders may still be in progress.
+    pub fn recent<T: Clone>(&mut self, all: &[T]) -> Option<T> {
+        (!all.is_empty()).then(|| self.pick(&all[all.len().saturating_sub(6)..]))
+    }
+
+    pub fn story(&mut self, bank: &Client, diary: &Diary) -> Story {
+        let (form, number) = (self.pick(&[Form::Single, Form::Single, Form::Batch, Form::Group]), diary.stories.len());
+        let key = if form != Form::Single && self.one_in(2) { format!("key {number}") } else { String::new() };
+        let (mut visit, mut legs) = (self.visit(), Vec::new());
+        for position in 0..if form == Form::Single { 1 } else { 2 + self.below(2) } {
+            if form == Form::Batch {
+                visit = self.visit();
+            }
+            let mut leg = self.leg(format!("leg {number}.{position}"), visit, diary);
+            leg.reference = (!key.is_empty()).then(|| format!("{key}#{position}"));
+            legs.push(self.named(leg, bank));
+        }
+        Story { legs, form, key, waits_for_block: self.one_in(6) }
+    }
+
+    /// Returns a payment that has only a reference, as the till of any site would repeat it (S11).
+    pub fn at_another_site(&mut self, story: &Story) -> Option<Story> {
+        let mut legs = story.legs.iter().filter(|_| story.form != Form::Group);
+        let leg = legs.find(|leg| leg.kind == Kind::Payment && leg.id.is_none())?;
+        Some(Story::of(&Leg { order: leg.order.clone().at(self.pick(&sites())).alone(), ..leg.clone() }))
+    }
+
+    pub fn change_of_state(&mut self) -> Order<AccountChange> {
+        let account = AccountId::new(ACCOUNTS[0], self.pick(&sites())).unwrap();
+        let state = self.pick(&[AccountState::Frozen, AccountState::Closed, AccountState::Open]);
+        Order::set_state(account, state).within(Duration::from_secs(2))
+    }
+
+    fn visit(&mut self) -> Visit {
+        let site = (!self.one_in(4)).then(|| self.pick(&sites()));
+        Visit { home: self.pick(&sites()), site, is_alone: site.is_some() && self.one_in(2) }
+    }
+
+    /// Gives a leg an id, a reference, or both.
+    fn named(&mut self, mut leg: Leg, bank: &Client) -> Leg {
+        if self.one_in(2) {
+            (leg.order, leg.reference) = (leg.order.reference(&leg.name), Some(leg.name.clone()));
+        }
+        if leg.reference.is_none() || self.one_in(3) {
+            let ids = [bank.new_id_for(leg.from[0]), TransferId::from_parts(now_ms(), self.0.wide())];
+            let id = self.pick(&ids);
+            (leg.order, leg.id) = (leg.order.id(id), Some(id));
+        }
+        if leg.reference.is_some() || leg.kind != Kind::Payment {
+            leg.order = leg.order.note(&leg.name);
+        }
+        leg
+    }
+
+    fn earlier<'a>(&mut self, diary: &'a Diary, kinds: &[Kind]) -> Option<Earlier<'a>> {
+        let approvals =
+            diary.answers.iter().filter(|(leg, _)| kinds.contains(&leg.kind)).filter_map(|(leg, result)| {
+                let Ok(Receipt { outcome: Outcome::Approved(approval), id, amount, .. }) = result else { return None };
+                Some(Earlier { leg, id: (*id)?, site: approval.origin, amount: (*amount)?.units() })
+            });
+        self.recent(&approvals.collect::<Vec<_>>())
+    }
+
+    fn leg(&mut self, name: String, mut visit: Visit, diary: &Diary) -> Leg {
+        let wallet: Vec<_> = ACCOUNTS[..3].iter().map(|name| AccountId::new(name, visit.home).unwrap()).collect();
+        let mut from = if self.one_in(2) { vec![self.pick(&wallet)] } else { wallet };
+        let mut to = vec![AccountId::new("shop", visit.site.unwrap_or(visit.home)).unwrap()];
+        let most = self.pick(&[15, 15, 40, 200]);
+        let amount = Amount::new(1 + self.below(most));
+        let (sale, hold) = (self.earlier(diary, &[Kind::Payment, Kind::Charge]), self.earlier(diary, &[Kind::Hold]));
+        let (kind, order) = match (self.below(20), sale, hold) {
+            (0..4, Some(sale), _) => {
+                (from, to) = (sale.leg.to.clone(), sale.leg.from.clone());
+                visit.site = visit.site.map(|site| self.pick(&[site, from[0].home(), from[0].home()]));
+                let amounts = [sale.amount, self.below(sale.amount + 1)];
+                (Kind::Refund, Order::refund(sale.id, from[0], list(&to), Amount::new(self.pick(&amounts).max(1))))
+            }
+            (choice @ 4..8, _, Some(hold)) => {
+                (from, to, visit.site) = (hold.leg.from.clone(), hold.leg.to.clone(), visit.site.and(Some(hold.site)));
+                let used = Amount::new(1 + self.below(hold.amount + 1));
+                match choice {
+                    4 => (Kind::Release, Order::release(hold.id, list(&from), to[0])),
+                    5 => (Kind::Hold, Order::hold(list(&from), to[0], amount).instead_of(hold.id)),
+                    _ => (Kind::Charge, Order::charge(hold.id, list(&from), to[0], used)),
+                }
+            }
+            (8, ..) => (Kind::Hold, Order::hold(list(&from), to[0], amount)),
+            (choice, ..) => {
+                if matches!(choice, 9..12) {
+                    (from, to) = (to, vec![self.pick(&from)]);
+                }
+                let order = match choice {
+                    9 | 10 => Order::fill_to(list(&from), to[0], amount),
+                    12 => Order::all(list(&from), to[0]),
+                    _ => Order::pay(list(&from), to[0], amount),
+                };
+                if self.one_in(7) { (Kind::Hold, order.until(now_ms() + 3_600_000)) } else { (Kind::Payment, order) }
+            }
+        };
+        Leg { order: self.with_options(order, visit), kind, from, to, name, id: None, reference: None }
+    }
+
+    fn with_options(&mut self, mut order: Order, visit: Visit) -> Order {
+        if let Some(site) = visit.site {
+            order = if self.one_in(4) { order.at(site).to_at(site) } else { order.at(site) };
+        }
+        if visit.is_alone {
+            order = order.alone();
+        }
+        if self.one_in(4) { order.up_to() } else { order }
+    }
+}
+
+fn list(accounts: &[AccountId]) -> AccountList {
+    AccountList::new(accounts.iter().copied()).unwrap()
+}
+
+#[test]
+fn every_function_of_the_builder_is_drawn() {
+    let (builder, drawn) = (include_str!("../../../src/client/order.rs"), include_str!("draw.rs"));
+    let names = builder.split("pub fn ").skip(1).filter_map(|rest| rest.split('(').next());
+    // The campaign `tills` opens accounts.
+    for name in names.filter(|name| *name != "open") {
+        let is_drawn = [".", "Order::"].iter().any(|before| drawn.contains(&format!("{before}{name}(")));
+        assert!(is_drawn, "add Order::{name} to the orders that this file draws");
+    }
+}
