@@ -17,8 +17,15 @@ const INTERNAL_TERMS: [&str; 8] =
 const FILES_OF_CODES: [&str; 4] =
     ["src/ledger/cause.rs", "src/ledger/request.rs", "src/wire/failure.rs", "src/client/error.rs"];
 /// In other files, a code follows one of these, or a `StatusCode`.
-const BEFORE_A_CODE: [&str; 7] =
-    ["code:", "ReasonJson::new(", "..Self::new(", "not_found(", "forbidden(", "refused(id,", "NotSent,id,"];
+const BEFORE_A_CODE: [&str; 7] = [
+    "code:",
+    "ReasonJson::new(",
+    "..Self::new(",
+    "not_found(",
+    "forbidden(",
+    "OutcomeCode::Refused,",
+    "OutcomeCode::NotSent,",
+];
 
 fn read(path: impl AsRef<Path>) -> String {
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.as_ref().display()))

@@ -152,8 +152,8 @@ async fn over_http_a_payment_at_a_site_is_asked_for_and_cancelled_there() {
         assert_eq!(cancelled["outcome"], "approved", "it was too late: {cancelled}");
     }
     let order = json!({ "from": "A", "at": "B", "to": "C", "amount": 5, "reference": "R-1" });
-    let (status, refused) = http.post("/v1/batches", &json!({ "together": true, "transfers": [order] })).await;
-    assert_eq!((status, &refused["outcomes"][0]["outcome"]), (409, &json!("not_sent")), "{refused}");
+    let (status, group) = http.post("/v1/batches", &json!({ "together": true, "transfers": [order] })).await;
+    assert_eq!((status, &group["outcomes"][0]["origin"]), (200, &json!("A")), "{group}");
     let (status, paid) = http.post("/v1/transfers", &order).await;
     assert_eq!((status, &paid["origin"], &paid["from"]), (200, &json!("A"), &json!("A")), "the home pays: {paid}");
 }

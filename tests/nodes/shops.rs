@@ -51,7 +51,8 @@ async fn cards_pay_what_they_have_and_any_node_lists_accounts_and_payments() {
     let up_to = |from, id| json!({ "from": from, "to": "C", "amount": 80, "up_to": true, "id": id });
     let (status, empty) = pay(up_to("card-1@A", client.new_id())).await;
     assert_eq!((status, &empty["reason"]["code"], &empty["rest"]), (409, &json!("insufficient_funds"), &Value::Null));
-    assert_eq!(http.post("/v1/batches", &json!({ "transfers": [up_to("A", client.new_id())] })).await.0, 400);
+    let (_, batch) = http.post("/v1/batches", &json!({ "transfers": [up_to("card-1@A", client.new_id())] })).await;
+    assert_eq!(batch["outcomes"][0]["reason"]["code"], "insufficient_funds", "{batch}");
 
     let hold = json!({ "from": "card-2@A", "at": "B", "to": "B", "amount": 7 });
     assert_eq!(http.post("/v1/holds", &hold).await.0, 200);
