@@ -97,6 +97,7 @@ impl SiteRequest {
     fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
         let Verdict::Approved(approval) = found.verdict else { return None };
         let receipt = Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from);
+        let receipt = Receipt { refunded: found.refunded.filter(|sum| sum.units() > 0), ..receipt };
         let (_, to, amount) = self.action.parts();
         if self.may_pay_less && found.to == to && found.amount <= amount {
             return Some(Ok(Receipt { paid: Some(found.amount), ..receipt }));

@@ -21,7 +21,12 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
         let found = self.find_in_chain(&leg, receipt.id.unwrap_or(leg.id()), within).await?;
-        Ok(if found.is_approved() { Receipt { paid: found.paid, parts: found.parts, ..receipt } } else { found })
+        if !found.is_approved() {
+            return Ok(found);
+        }
+        // The receipt may be that of any one entry.
+        let Receipt { outcome, paid, parts, refunded, .. } = found;
+        Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), ..receipt })
     }
 
     /// Returns the receipt of a leg that is known to be made, and whose id has expired.
@@ -79,7 +84,7 @@ impl Client {
     }
 }
 
-/// Returns the approvals of an id for the debit accounts of a payment, in their leg. Another site than the named one
+/// Returns the approvals of an id for the debit accounts of a payment, in their order. Another site than the named one
 /// may have paid a reference.
 fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
     let is_order = leg.payment.details.is_invoice();
@@ -89,7 +94,7 @@ fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
         own.min_by_key(|found| found.from != payer).cloned()
     };
     let mut entries: Vec<_> = leg.payers().filter_map(approval_of).collect();
-    // The payers that paid nothing come last, as in the chain.
-    entries.sort_by_key(|found| found.amount == Amount::ZERO);
+    entries
+        .sort_by_key(|found| if let Verdict::Approved(approval) = found.verdict { Some(approval.seq) } else { None });
     entries
 }

@@ -85,7 +85,17 @@ impl Legs for ManyLegs {
         if *together {
             client.check_group(&legs, delivery.left()).await?;
         }
-        Ok(client.send_legs(&legs, Delivery { together: *together, ..delivery }).await)
+        let mut results = client.send_legs(&legs, Delivery { together: *together, ..delivery }).await;
+        for (leg, result) in legs.iter().zip(&mut results) {
+            // Each search may read the whole chain, so none begins after the deadline.
+            if let Ok(receipt) = result
+                && has_expired(receipt)
+                && !delivery.left().is_zero()
+            {
+                *result = client.resolve_request(receipt.clone(), leg.id(), leg.action(), delivery.left()).await;
+            }
+        }
+        Ok(results)
     }
 }
 

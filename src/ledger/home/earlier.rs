@@ -56,7 +56,15 @@ impl Home {
         if known.iter().flatten().all(|known| known.earlier.is_cancelled()) && !self.is_paused() {
             self.refuse_new_legs(step, legs, waiters.iter().filter(|waiter| known[waiter.leg].is_none()));
         } else if let Some(answer) = self.disagreement(&known) {
-            step.actions.reply_all(waiters, &answer);
+            for waiter in waiters {
+                match known[waiter.leg].clone() {
+                    // The client looks up forgotten ids in the chain, and would miss a leg that has another id there.
+                    Some(paid @ Recognized { earlier: Earlier::PaidBefore(_), .. }) if answer == Answer::Expired => {
+                        self.repeat(step, &legs[waiter.leg], *waiter, paid);
+                    }
+                    _ => step.actions.reply(waiter.ticket, answer.clone()),
+                }
+            }
             return true;
         }
         for (waiter, known) in waiters.iter().filter_map(|waiter| Some((waiter, known[waiter.leg].clone()?))) {

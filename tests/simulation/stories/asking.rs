@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 use paxos_banking::client::{Client, ClientError, Details, Outcome, PaymentsQuery, Receipt};
+use paxos_banking::ledger::HomeLimits;
 use paxos_banking::node::simulated::{feed, outcome};
 use paxos_banking::types::{AccountId, Amount, Height, TransferId};
 
@@ -23,6 +24,7 @@ struct Inquiry {
     bank: Client,
     dice: Dice,
     facts: Facts,
+    forgets_ids: bool,
     counts: Counts,
     contradictions: Vec<String>,
 }
@@ -32,7 +34,8 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
     let legs: Vec<_> = diary.stories.iter().flat_map(|story| &story.legs).collect();
     let facts = Facts::read(&world.record.borrow().chain, &legs);
     let (bank, dice) = (client(world), Dice(world.entropy.split()));
-    let mut inquiry = Inquiry { bank, dice, facts, counts: Counts::default(), contradictions: Vec::new() };
+    let forgets_ids = world.record.borrow().limits.ids_remembered_max < HomeLimits::default().ids_remembered_max;
+    let mut inquiry = Inquiry { bank, dice, facts, forgets_ids, counts: Counts::default(), contradictions: Vec::new() };
     // A lost store takes its refusals and its unsettled approvals with it (R16).
     let has_lost_store = !world.record.borrow().exempt.destroyed.is_empty();
     for (leg, answer) in diary.answers.iter().filter(|(_, answer)| !has_lost_store || is_settled(answer)) {
@@ -118,7 +121,9 @@ impl Inquiry {
                 units(receipt.refunded) <= self.facts.refunded(one.id)
             }
             Some(one) => units(receipt.refunded) == self.facts.refunded(one.id),
-            None => self.facts.of(leg).is_empty() && matches!(receipt.outcome, Outcome::Refused(_)),
+            // A site that has forgotten an id cannot always prove that it was never executed (R10).
+            None if matches!(receipt.outcome, Outcome::Unknown(_)) => self.forgets_ids && self.facts.of(leg).is_empty(),
+            None => self.facts.of(leg).is_empty() && !is_approved(receipt),
         });
         self.expect(holds, way, leg, answer);
     }
