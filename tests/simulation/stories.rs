@@ -29,7 +29,7 @@ use crate::advances::{now_ms, start_clock};
 use crate::chaos::repair;
 use crate::clients::ClientContext;
 use crate::faults::{Fault, Nemesis};
-use crate::network::NetworkQuality;
+use crate::network::{NetworkQuality, Set};
 use crate::plan::Plan;
 use crate::summary::Counts;
 use crate::world::{Setup, World, simulate};
@@ -75,6 +75,18 @@ impl Till {
                 }
             }
         }
+    }
+
+    /// Sells across a cut, because random faults rarely make two sites pay the same list.
+    async fn sell_twice(&self, world: &World) {
+        let [home, third, other] = sites();
+        sleep(Duration::from_secs(1)).await;
+        world.set(Set::Cut([home, third].iter().flat_map(|site| [(*site, other), (other, *site)]).collect())).await;
+        let [first, second] = Story::at_two_sites([home, other]);
+        self.send(&first).await;
+        self.send(&second).await;
+        self.diary.borrow_mut().stories.push(first);
+        world.set(Set::Cut([].into())).await;
     }
 
     async fn send(&self, story: &Story) {
@@ -149,8 +161,10 @@ async fn start(plan: &Plan, seed: u64) -> World {
 /// Runs the tills under faults, and repairs the bank. Returns `None` if that needs an operator.
 async fn sell(world: &mut World, plan: &Plan, context: &Rc<ClientContext>) -> Option<Diary> {
     let diary = Rc::<RefCell<Diary>>::default();
-    let mut till = || Till { bank: client(world), dice: Dice(world.entropy.split()), diary: diary.clone() };
-    let tills: Vec<_> = (0..TILLS).map(|_| spawn_local(till().run(context.clone()))).collect();
+    let till =
+        |world: &mut World| Till { bank: client(world), dice: Dice(world.entropy.split()), diary: diary.clone() };
+    till(world).sell_twice(world).await;
+    let tills: Vec<_> = (0..TILLS).map(|_| spawn_local(till(world).run(context.clone()))).collect();
     let (mut nemesis, began) = (Nemesis::new(world, plan, context), Instant::now());
     while began.elapsed() < plan.chaos {
         let pause = Duration::from_millis(nemesis.below(2 * plan.fault_ms_max));

@@ -62,6 +62,24 @@ impl Story {
         }
     }
 
+    /// Returns one sale as two sites get it. Different payers come first, so the two share no entry that moves money.
+    pub fn at_two_sites([home, other]: [NodeId; 2]) -> [Self; 2] {
+        let [promo, bought, shop] = ["promo", "bought", "shop"].map(|name| AccountId::new(name, home).unwrap());
+        [(home, vec![promo, bought]), (other, vec![bought, promo])].map(|(site, from)| {
+            let name = "at two sites".to_owned();
+            let order = Order::pay(list(&from), shop, Amount::new(10)).note(&name).at(site).alone();
+            Self::of(&Leg {
+                order,
+                kind: Kind::Payment,
+                from,
+                to: vec![shop],
+                id: None,
+                reference: Some(name.clone()),
+                name,
+            })
+        })
+    }
+
     /// Returns the result of each leg, or none if options exclude each other.
     pub async fn send(&self, bank: &Client, within: Duration) -> Vec<Result<Receipt, ClientError>> {
         let legs = self.legs.iter().map(|leg| leg.order.clone());
