@@ -12,6 +12,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use room::Room;
+pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
 pub use stores::StoreShown;
 use stores::Stores;
 
@@ -19,15 +20,18 @@ use super::index::IndexHealth;
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
 use crate::actors::advice::{halt_text, join_reasons};
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Totals, Voters};
+use crate::ledger::{Change, LEVEL_FIRST, LEVEL_NEWEST, Totals, Voters};
+use crate::paxos::liaison::SiteState;
 use crate::paxos::message::level_read_by;
 use crate::types::shell::{option, paxbank};
 use crate::types::text::brief;
 use crate::types::{Hash, Height, NodeId};
 use crate::wire::access::Access;
 use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
+use crate::wire::connect::is_dial_out;
 
 mod room;
+mod shops;
 mod stores;
 
 /// Asks for the node's status as the Board knows it, without log and ballot.
@@ -131,6 +135,11 @@ pub struct Board {
     troubles: BTreeMap<NodeId, String>,
     /// The peers to which this process ever had a link.
     linked: BTreeSet<NodeId>,
+    /// The peers to which it has one now.
+    links_up: BTreeSet<NodeId>,
+    /// The sites that a voter has described to this shop, each with that voter.
+    relayed: BTreeMap<NodeId, (NodeId, SiteState)>,
+    grown: Option<Recipient<BankGrown>>,
     /// The time since which each other peer has no link.
     down_since: BTreeMap<NodeId, Instant>,
     /// The peers that this node dials. The others dial it.
@@ -147,8 +156,10 @@ pub struct Board {
     access: Option<Access>,
     /// Other machines can reach the node's ports.
     is_reachable: bool,
-    /// The address at which this node accepts peers, if it is not in the genesis. Operators give it to the others.
+    /// The address at which this node accepts peers. Operators give it to the others.
     peers_at: Option<String>,
+    /// The node is in the genesis.
+    is_founder: bool,
     /// The node's settings name no peer, so with an empty store it would begin a new bank.
     begins_alone: bool,
     /// Only a block admits an empty store of this node (V7).
@@ -200,6 +211,9 @@ impl Board {
             confirmed_by: BTreeSet::new(),
             troubles: BTreeMap::new(),
             linked: BTreeSet::new(),
+            links_up: BTreeSet::new(),
+            relayed: BTreeMap::new(),
+            grown: None,
             down_since,
             dials,
             stores: Stores::default(),
@@ -211,6 +225,7 @@ impl Board {
             access: None,
             is_reachable: false,
             peers_at: None,
+            is_founder: nodes.contains(&node),
             begins_alone: false,
             no_new_bank: false,
             voters: BTreeSet::new(),
@@ -220,7 +235,7 @@ impl Board {
         }
     }
 
-    /// Sets the address at which a node that was added accepts peers, for the settings of the others. `begins_alone`
+    /// Sets the address at which the node accepts peers, for the settings of the others. `begins_alone`
     /// says that the node's own settings name no other node, so that it would begin a new bank with an empty store.
     #[must_use]
     pub(crate) fn with_settings(self, peers_at: Option<String>, begins_alone: bool) -> Self {
@@ -230,7 +245,7 @@ impl Board {
     /// Sets whether only a block admits an empty store of this node.
     #[must_use]
     pub(crate) fn with_no_new_bank(self, no_new_bank: bool) -> Self {
-        Self { no_new_bank, begins_alone: self.begins_alone && !no_new_bank, ..self }
+        Self { no_new_bank, ..self }
     }
 
     /// Adds a warning to the status if the disk of the store fills up.
@@ -253,7 +268,7 @@ impl Board {
             Some(access) => status = access.now().status(),
             None => status.open = self.is_reachable,
         }
-        status.peers_at.clone_from(&self.peers_at);
+        status.peers_at = self.peers_at.clone().filter(|_| !self.is_founder || self.voters.contains(&self.status.node));
         status.may_begin_anew = self.founds_alone && !self.no_new_bank;
         let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
         status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
@@ -276,6 +291,7 @@ impl Board {
             let mut seen = PeerStatus::default();
             let downtime = self.down_since.get(peer).map(Instant::elapsed);
             seen.away_ms = downtime.map(|downtime| u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX));
+            seen.through = self.way_to(*peer);
             self.stores.describe(peer, self.status.peers_up.contains(peer), &mut seen);
             (*peer, seen)
         };
@@ -297,8 +313,9 @@ impl Board {
         if let Some(heir) = self.status.heirs.get(&self.status.node) {
             return Some(format!("this node has left the bank, and {heir} serves its customers: stop it"));
         }
+        let has_vote = self.voters.is_empty() || self.voters.contains(&self.status.node);
         match state {
-            State::Baby if self.no_new_bank && self.peers_at.is_none() => Some(format!(
+            State::Baby if self.no_new_bank && self.is_founder => Some(format!(
                 "its store is new, and it begins no bank: if the bank exists, run {}; for its first start, leave out \
                  --no-new-bank",
                 paxbank("members replace").arg(self.status.node)
@@ -327,6 +344,9 @@ impl Board {
                     option("founders", node),
                     others.collect::<String>()
                 ))
+            }
+            State::Ready if has_vote && self.peers_at.as_deref().is_some_and(is_dial_out) => {
+                Some("it has a vote, and no node can dial it: leave out --dial-out, or name other voters".to_owned())
             }
             // The warning comes before the disk is full.
             _ => self.room.critical_space_warning(),
@@ -363,13 +383,12 @@ impl Board {
             Happened::Admitted | Happened::Ready | Happened::Voters(_) => {}
             Happened::Link(LinkChanged { peer, up, .. }) => {
                 if up {
-                    status.peers_up.insert(peer);
+                    self.links_up.insert(peer);
                     self.linked.insert(peer);
-                    self.down_since.remove(&peer);
                 } else {
-                    status.peers_up.remove(&peer);
-                    self.down_since.entry(peer).or_insert_with(Instant::now);
+                    self.links_up.remove(&peer);
                 }
+                self.update_peer(peer);
             }
             Happened::Heard(HelloHeard { peer, knows, height, client_address, newest, .. }) => {
                 self.peer_versions.insert(peer, newest);
@@ -388,6 +407,9 @@ impl Board {
                 if let (Some(totals), Some(change)) = (&mut self.money, block.change()) {
                     // The Ledger has checked the block.
                     let _ = totals.apply(change);
+                }
+                if let Some(addition) = block.change().and_then(Change::added_site) {
+                    self.add_site(addition.node);
                 }
                 if let Some(indexes) = &self.indexes {
                     drop(indexes.try_send(Applied(block)));

@@ -262,6 +262,13 @@ impl ClientConnection {
         self
     }
 
+    /// Sets the address of a client whose connection a voter forwards.
+    #[must_use]
+    pub(crate) fn forwarded_from(mut self, from: Option<SocketAddr>) -> Self {
+        self.from = from;
+        self
+    }
+
     /// Adds the client's payments to these metrics.
     #[must_use]
     pub(crate) fn with_counts(mut self, counts: Option<Arc<Counts>>) -> Self {

@@ -4,6 +4,7 @@
 //! out active ones. The Listener waits for no other actor.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use tokio::sync::{Semaphore, oneshot};
 use tracing::debug;
 
 use super::accept::{LogLimiter, accept};
-use super::board::Halted;
+use super::board::{BankGrown, Halted};
 use super::client_connection::{ClientConnection, Close, GiveWay, Gone, Pulse, Service};
 use super::counts::{CountWith, Counts};
 use super::index::{NO_INDEX, Statements};
@@ -33,8 +34,9 @@ pub const CLIENTS_MAX: usize = 512;
 /// beyond this share are disconnected before other idle clients.
 const STRANGERS_ONE_IN: usize = 8;
 
-/// One in this number of connections may be forwarded to a peer, for which it needs a second file.
-const FORWARDED_ONE_IN: usize = 4;
+/// Maximum number of connections that are forwarded to peers, besides those of the node's own clients. Each needs two
+/// files, and together they get at most a quarter of those that the process may open.
+const FORWARDED_MAX: usize = 4_096;
 
 struct ConnectedClient {
     connection: Addr<ClientConnection>,
@@ -53,6 +55,7 @@ pub struct ListenerActor {
     clients_max: usize,
     /// One permit for each connection that may still be forwarded.
     forwards: Arc<Semaphore>,
+    forwards_max: usize,
     /// The number of the newest connection. Numbers begin at 1, and are the keys of `clients`.
     last: u64,
     /// The task of each listener. Empty once the node accepts no more clients.
@@ -65,6 +68,8 @@ impl ListenerActor {
     /// Returns an actor that accepts clients of `service` on `listener`.
     pub fn new(listener: TcpListener, service: Service) -> Self {
         let clients_max = clients_max(files_max());
+        let eighth = files_max().and_then(|files| usize::try_from(files / 8).ok());
+        let forwards_max = eighth.map_or(FORWARDED_MAX, |eighth| eighth.min(FORWARDED_MAX));
         Self {
             listeners: vec![listener],
             service,
@@ -74,7 +79,8 @@ impl ListenerActor {
             counts: None,
             clients: BTreeMap::new(),
             clients_max,
-            forwards: Arc::new(Semaphore::new(clients_max / FORWARDED_ONE_IN)),
+            forwards: Arc::new(Semaphore::new(forwards_max)),
+            forwards_max,
             last: 0,
             accepting: Vec::new(),
             drained: None,
@@ -111,12 +117,30 @@ impl ListenerActor {
 }
 
 impl ListenerActor {
+    /// Returns the number of clients that are not forwarded.
+    fn served(&self) -> usize {
+        self.clients.len().saturating_sub(self.forwards_max - self.forwards.available_permits())
+    }
+
+    /// Ends the quietest forwarded connection if the next client could not have one.
+    fn make_room_to_forward(&mut self) {
+        if self.forwards.available_permits() > 0 {
+            return;
+        }
+        let forwarded = self.clients.iter().filter(|(_, client)| client.pulse.is_forwarded());
+        let quietest = forwarded.min_by_key(|(_, client)| client.pulse.quiet_since()).map(|(number, _)| *number);
+        if let Some(client) = quietest.and_then(|number| self.clients.remove(&number)) {
+            client.connection.do_send(GiveWay);
+        }
+    }
+
     /// Disconnects the client that has been idle longest. Returns false if all clients have open calls.
     fn make_room(&mut self) -> bool {
         let activity = |(number, client): (&u64, &ConnectedClient)| {
             Some((*number, client.pulse.greeted(), client.pulse.quiet_since()?))
         };
-        let longest_idle = longest_idle(self.clients.iter().filter_map(activity), self.clients_max);
+        let served = self.clients.iter().filter(|(_, client)| !client.pulse.is_forwarded());
+        let longest_idle = longest_idle(served.filter_map(activity), self.clients_max);
         let Some(client) = longest_idle.and_then(|number| self.clients.remove(&number)) else { return false };
         client.connection.do_send(GiveWay);
         true
@@ -139,9 +163,10 @@ fn longest_idle<T: Ord>(quiet: impl Iterator<Item = (u64, bool, T)>, clients_max
     }
 }
 
+/// The connection of a client, with the client's address if a voter forwards it.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
-struct AcceptedStream(TcpStream);
+pub(crate) struct AcceptedStream(pub(crate) TcpStream, pub(crate) Option<SocketAddr>);
 
 /// Asks the Listener to accept no more calls, to answer the open ones, and to close. The sender is notified afterwards.
 #[derive(Debug, ActixMessage)]
@@ -153,7 +178,7 @@ async fn serve(listener: TcpListener, actor: Addr<ListenerActor>) {
     loop {
         let (stream, _) = accept(&listener, "client", &mut lines).await;
         // Waits for the actor, so that the queue of the system fills up and clients slow down.
-        if actor.send(AcceptedStream(stream)).await.is_err() {
+        if actor.send(AcceptedStream(stream, None)).await.is_err() {
             return;
         }
     }
@@ -163,6 +188,18 @@ async fn serve(listener: TcpListener, actor: Addr<ListenerActor>) {
 fn clients_max(files: Option<u64>) -> usize {
     let half = files.and_then(|files| usize::try_from(files / 2).ok());
     half.map_or(CLIENTS_MAX, |half| half.clamp(1, CLIENTS_MAX))
+}
+
+/// Lets this process open the files for all its clients, shops and forwarded connections, as far as the system allows.
+pub(crate) fn allow_more_files() {
+    #[cfg(unix)]
+    {
+        use nix::sys::resource::{Resource, getrlimit, setrlimit};
+        if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+            // After a failure, the limits of the node follow the old number.
+            let _ = setrlimit(Resource::RLIMIT_NOFILE, soft.max(hard.min(8 * FORWARDED_MAX as u64)), hard);
+        }
+    }
 }
 
 /// Returns how many files this process may open.
@@ -190,13 +227,14 @@ impl Actor for ListenerActor {
 impl Handler<AcceptedStream> for ListenerActor {
     type Result = ();
 
-    fn handle(&mut self, AcceptedStream(stream): AcceptedStream, ctx: &mut Context<Self>) {
+    fn handle(&mut self, AcceptedStream(stream, from): AcceptedStream, ctx: &mut Context<Self>) {
         // `Drain` has already told all clients to close. Nothing would close this one.
         if self.accepting.is_empty() {
             return;
         }
         drop(stream.set_nodelay(true));
-        if self.clients.len() >= self.clients_max && !self.make_room() {
+        self.make_room_to_forward();
+        if self.served() >= self.clients_max && !self.make_room() {
             debug!("a client is turned away: too many are connected");
             let message = format!("{} clients wait for answers, which is the limit of this node", self.clients_max);
             let told = ReplyBody::Failed(Failure { code: FailureCode::Busy, message });
@@ -211,6 +249,7 @@ impl Handler<AcceptedStream> for ListenerActor {
             .with_statements(self.statements.clone())
             .with_access(self.access.clone())
             .with_forwards(self.forwards.clone())
+            .forwarded_from(from)
             .with_counts(self.counts.clone());
         let pulse = connection.pulse();
         self.clients.insert(self.last, ConnectedClient { connection: connection.start(), pulse });
@@ -234,7 +273,7 @@ impl Handler<ReadPlaces> for ListenerActor {
     type Result = MessageResult<ReadPlaces>;
 
     fn handle(&mut self, _: ReadPlaces, _: &mut Context<Self>) -> Self::Result {
-        MessageResult((self.clients.len(), self.clients_max))
+        MessageResult((self.served(), self.clients_max))
     }
 }
 
@@ -250,6 +289,17 @@ impl Handler<Gone> for ListenerActor {
             let _ = drained.send(());
             ctx.stop();
         }
+    }
+}
+
+impl Handler<BankGrown> for ListenerActor {
+    type Result = ();
+
+    /// Makes the clients connect again, because they learn the nodes of the bank from the welcome. One that missed a site
+    /// would not ask it for an id (S10).
+    fn handle(&mut self, _: BankGrown, _: &mut Context<Self>) {
+        let welcomed = self.clients.values().filter(|client| client.pulse.greeted() && !client.pulse.is_forwarded());
+        welcomed.for_each(|client| client.connection.do_send(Close));
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! - [`AcceptorActor`], [`LearnerActor`], [`ProposerActor`]: Paxos. [`LedgerActor`]: decides requests, applies blocks.
 //! - [`PersistenceActor`]: writes the store. [`ReconcileActor`]: fetches missing blocks. [`PeerLinkActor`]: one peer.
+//! - `liaison`: a shop asks the voters for settlements, and they serve it.
 //! - [`TcpNetwork`], [`ListenerActor`], [`Board`]: the sockets of peers and of clients, and the node's status.
 //! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::node::testing`] a single role.
 //!
@@ -23,6 +24,8 @@ pub mod distance;
 pub(crate) mod index;
 pub mod learner;
 pub mod ledger;
+#[doc(hidden)]
+pub mod liaison;
 pub mod links;
 pub mod listener;
 pub mod message;

@@ -2,10 +2,11 @@
 //!
 //! - [`TcpNetwork`] accepts and dials peers, after [`Attach`] has given it the links of its node.
 //! - It sends each [`Outgoing`] message, and passes what arrives to the peer's [`LinkPort`].
+//! - For shops, it forwards clients (`calls.rs`), and passes on settings (`settings.rs`) and the genesis (`genesis.rs`).
 //! - [`NetworkTiming`] has its timeouts. [`ReadSent`] returns the last messages, for people who watch.
 //!
 //! The node that joined the bank later dials. If both joined together, the node with the smaller name does. The other
-//! node dials only while it is connected to no peer.
+//! node dials only while it is connected to no peer, or if it is a shop that a voter does not reach (`peers.rs`).
 //!
 //! Both sides begin with a HELLO, which says who they are. Each peer has a link: an actor, PeerLink, that outlives the
 //! connections. It accepts or refuses each new connection ([`crate::paxos::handshake::Link::judge`]). So a wrong address,
@@ -15,35 +16,51 @@
 //! Three things are *shown* here. A peer's store is shown to operators, in the status (`StoreShown`). A block is shown
 //! to a peer when an ACCEPT carries it (`ShownBlocks`). A peer shows its certificate in the TLS handshake.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Context, Handler, Message as ActixMessage, Recipient};
-use tokio::net::TcpListener;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use actix::{Actor, Context, Handler, Message as ActixMessage, MessageResult, Recipient};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tracing::{debug, info, warn};
 
 use super::accept::LogLimiter;
-use super::board::{PeerTrouble, StoreShown};
+use super::board::{PeerTrouble, Relayed, StoreShown};
+use super::liaison::{IncomingShop, ToShopNetwork};
+use super::listener::AcceptedStream;
 use super::message::{Connected, Incoming, Outgoing};
 use super::task::Task;
 use crate::actors::links::LinkPort;
-use crate::paxos::{Commit, Hello, Message};
+use crate::ledger::block::NODES_MAX;
+use crate::paxos::liaison::SHOP_PROTOCOL;
+use crate::paxos::{Hello, Message};
 use crate::types::entropy::Entropy;
-use crate::types::{Hash, Height, Incarnation, NodeId};
+use crate::types::{Incarnation, NodeId};
 use crate::wire::FrameLimits;
 use crate::wire::access::Access;
+use crate::wire::connect::is_dial_out;
 
+mod calls;
 mod connection;
 mod dialler;
+mod frames;
+mod genesis;
 mod newcomers;
 mod openings;
+mod peers;
+mod queue;
 mod sent;
+pub(crate) mod settings;
 
+pub(crate) use calls::{CallShop, PlacedCall, ServeCalls};
+use frames::{CallTicket, Frame, Notice};
+pub(crate) use genesis::fetch_genesis;
 pub(crate) use newcomers::ReadNewcomer;
+pub(crate) use peers::{Acquainted, AttachTo, OwnBank};
+use queue::{Queued, SendQueue};
 pub use sent::ReadSent;
+use settings::{ToldSettings, VoterAddresses, VoterSettings};
 
 /// Timeouts and delays of the network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,18 +113,18 @@ impl NetworkTiming {
 pub struct TcpNetwork {
     me: NodeId,
     listeners: Vec<TcpListener>,
-    addresses: BTreeMap<NodeId, String>,
-    /// The address of this node, while it does not belong to the bank.
-    joins_at: Option<String>,
+    /// The addresses of peers in the node's own settings.
+    configured: BTreeMap<NodeId, String>,
+    bank: Option<OwnBank>,
     /// The addresses of nodes that want to join the bank.
     newcomers: BTreeMap<(NodeId, Incarnation), String>,
-    /// The nodes to which this one has links.
-    peers: BTreeSet<NodeId>,
+    /// The links of this node.
+    ports: BTreeMap<NodeId, LinkPort>,
+    shop_ports: BTreeMap<NodeId, Recipient<IncomingShop>>,
     timing: NetworkTiming,
     entropy: Entropy,
     connections: BTreeMap<NodeId, LinkConnection>,
-    /// The number of connections, shared with the tasks that dial peers.
-    connected: Arc<AtomicUsize>,
+
     /// The number of connections opened so far, from which each one gets its number.
     opened: u64,
     /// The last problem that was logged for each peer or address, so that a repetition is not logged.
@@ -123,6 +140,19 @@ pub struct TcpNetwork {
     /// Credentials to check peers. Without them, the name in a peer's HELLO is trusted.
     access: Option<Access>,
     sent: sent::Sent,
+    /// The clients that wait for a shop to dial.
+    calls: BTreeMap<CallTicket, oneshot::Sender<TcpStream>>,
+    /// One permit for each further connection that this shop may dial for a client now.
+    call_backs: Arc<Semaphore>,
+    client_listener: Option<Recipient<AcceptedStream>>,
+    /// The settings that this voter passes on.
+    settings: Arc<VoterSettings>,
+    told: ToldSettings,
+    told_addresses: VoterAddresses,
+    /// Keeps the settings of the voters on this node's disk.
+    keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
+    /// The encoded genesis, while it is being sent.
+    genesis_bytes: Weak<Vec<u8>>,
 }
 
 /// The connection that a link uses. Dropping the queue closes it.
@@ -131,64 +161,16 @@ struct LinkConnection {
     number: u64,
     /// The connection is encrypted.
     secured: bool,
-    queue: mpsc::Sender<Queued>,
-    bulky: BulkyPermits,
-    shown: ShownBlocks,
-}
-
-/// Hashes of the last blocks that this connection has brought to the peer in an ACCEPT. A later COMMIT need not contain
-/// these blocks again. If the peer was too busy to keep one, it notices at the next HELLO that it lacks a block.
-#[derive(Default)]
-struct ShownBlocks(VecDeque<Hash>);
-
-/// The number of remembered blocks: one at the current height, and one at the next.
-const SHOWN_MAX: usize = 2;
-
-impl ShownBlocks {
-    /// Removes the block from a COMMIT if the peer has already received it.
-    fn shorten(&self, message: Message) -> Message {
-        match message {
-            Message::Commit(commit) if self.0.contains(&commit.hash) => {
-                Message::Commit(Commit { block: None, ..commit })
-            }
-            message => message,
-        }
-    }
-
-    fn record(&mut self, hash: Hash) {
-        if !self.0.contains(&hash) {
-            self.0.truncate(SHOWN_MAX - 1);
-            self.0.push_front(hash);
-        }
-    }
-}
-
-/// A message in the queue. A bulky one holds its permit until it is sent.
-struct Queued(Message, Option<OwnedSemaphorePermit>);
-
-/// Permits for messages with logs and blocks: one of each kind may be in the queue. Senders repeat these messages until
-/// they are answered, so on a slow connection the repetitions would only delay the answers.
-struct BulkyPermits([Arc<Semaphore>; 4]);
-
-impl BulkyPermits {
-    fn new() -> Self {
-        Self([1; 4].map(|one| Arc::new(Semaphore::new(one))))
-    }
-
-    /// Returns the message for the queue, or `None` if a bulky message of the same kind is still there.
-    fn admit(&self, message: Message) -> Option<Queued> {
-        let [promise, accept, blocks, commit] = &self.0;
-        let kind = match &message {
-            Message::Promise(_) => promise,
-            Message::Accept(_) => accept,
-            Message::BlocksResponse(_) => blocks,
-            // A peer that misses a block learns the height from the next HELLO, and fetches the block.
-            Message::Commit(Commit { block: Some(_), .. }) => commit,
-            _ => return Some(Queued(message, None)),
-        };
-        let permit = kind.clone().try_acquire_owned().ok()?;
-        Some(Queued(message, Some(permit)))
-    }
+    queue: SendQueue,
+    /// The address of the peer, if this node has dialled.
+    dialled: Option<String>,
+    /// The peer's program knows the frames for shops.
+    knows_shops: bool,
+    /// The peer only dials out.
+    dials_out: bool,
+    has_settings: bool,
+    /// Tells forwarded connections of the end of this one.
+    line: watch::Sender<()>,
 }
 
 impl TcpNetwork {
@@ -205,14 +187,14 @@ impl TcpNetwork {
         Self {
             me,
             listeners: vec![listener],
-            addresses,
-            joins_at: None,
+            configured: addresses,
+            bank: None,
             newcomers: BTreeMap::new(),
-            peers: BTreeSet::new(),
+            ports: BTreeMap::new(),
+            shop_ports: BTreeMap::new(),
             timing,
             entropy,
             connections: BTreeMap::new(),
-            connected: Arc::default(),
             opened: 0,
             troubles: BTreeMap::new(),
             board,
@@ -221,6 +203,14 @@ impl TcpNetwork {
             tasks: Vec::new(),
             access: None,
             sent: sent::Sent::default(),
+            calls: BTreeMap::new(),
+            call_backs: Arc::new(Semaphore::new(calls::CALL_BACKS_MAX)),
+            client_listener: None,
+            settings: Arc::default(),
+            told: ToldSettings::default(),
+            told_addresses: VoterAddresses::new(),
+            keeper: None,
+            genesis_bytes: Weak::new(),
         }
     }
 
@@ -238,6 +228,21 @@ impl TcpNetwork {
         self
     }
 
+    /// Closes the listeners if the node only dials out.
+    pub(crate) fn dialling_out(mut self, dials_out: bool) -> Self {
+        self.listeners.retain(|_| !dials_out);
+        self
+    }
+
+    /// Sets the addresses that voters have told before, and the receiver of what they tell from now on.
+    pub(crate) fn keeping(
+        self,
+        told_addresses: VoterAddresses,
+        keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
+    ) -> Self {
+        Self { told_addresses, keeper, ..self }
+    }
+
     /// Adds listeners for peers.
     #[must_use]
     pub fn and_at(mut self, listeners: Vec<TcpListener>) -> Self {
@@ -247,9 +252,8 @@ impl TcpNetwork {
 }
 
 impl TcpNetwork {
-    /// Publishes the number of connections to the tasks that dial, and the number of encrypted ones to `access`.
+    /// Publishes the number of encrypted connections to `access`.
     fn publish_count(&self) {
-        self.connected.store(self.connections.len(), Ordering::Relaxed);
         if let Some(access) = &self.access {
             access.secured_peers().set(self.connections.values().filter(|connection| connection.secured).count());
         }
@@ -285,125 +289,40 @@ impl Actor for TcpNetwork {
 #[rtype(result = "()")]
 pub struct Attach(pub BTreeMap<NodeId, LinkPort>);
 
-impl Handler<Attach> for TcpNetwork {
-    type Result = ();
-
-    fn handle(&mut self, Attach(ports): Attach, ctx: &mut Context<Self>) {
-        let dials = ports.keys().filter(|peer| **peer > self.me).copied().collect();
-        self.attach(ports, &dials, None, ctx);
-    }
-}
-
-/// Like [`Attach`], for a bank whose nodes can change.
+/// Gives an open connection to the link of its peer, and closes the previous one. Returns the connection's number, and
+/// the link's receiver of messages between shops and voters.
 #[derive(ActixMessage)]
-#[rtype(result = "()")]
-pub(crate) struct AttachTo {
-    pub(crate) ports: BTreeMap<NodeId, LinkPort>,
-    /// The peers that this node dials.
-    pub(crate) dials: BTreeSet<NodeId>,
-    /// The addresses of peers that the chain has. Configured addresses override them (V6).
-    pub(crate) addresses: BTreeMap<NodeId, String>,
-    /// The address at which this node accepts peers, if it does not belong to the bank.
-    pub(crate) joins_at: Option<String>,
-    /// The cluster id. An unknown node with the same id belongs to this bank, or can be added to it.
-    pub(crate) cluster: Hash,
-    /// The incarnation of the node's store.
-    pub(crate) incarnation: Incarnation,
-    /// The height of the last block that changed the nodes, as far as this node knows.
-    pub(crate) changed: Height,
-    /// The actor that restarts this node if another node knows a newer state of the bank.
-    pub(crate) node: Recipient<Acquainted>,
-}
-
-/// Tells the root of this node that the named node, to which it has no link, knows more about the bank. Its HELLO knows
-/// this node with another store, or reports a later change of the bank's nodes.
-///
-/// Links are only created at the start. So the root asks for a restart, after which this node has a link to that one.
-#[derive(Clone, Copy, Debug, ActixMessage)]
-#[rtype(result = "()")]
-pub(crate) struct Acquainted(pub(crate) NodeId);
-
-/// The bank as this node knows it; see `AttachTo` for the fields. The HELLO of a node without a link is compared with
-/// it, to decide whether to send `Acquainted`.
-#[derive(Clone)]
-pub(super) struct OwnBank {
-    cluster: Hash,
-    incarnation: Incarnation,
-    changed: Height,
-    node: Recipient<Acquainted>,
-}
-
-impl Handler<AttachTo> for TcpNetwork {
-    type Result = ();
-
-    fn handle(
-        &mut self,
-        AttachTo { ports, dials, addresses, joins_at, cluster, incarnation, changed, node }: AttachTo,
-        ctx: &mut Context<Self>,
-    ) {
-        for (peer, address) in addresses {
-            self.addresses.entry(peer).or_insert(address);
-        }
-        self.joins_at = joins_at;
-        self.attach(ports, &dials, Some(OwnBank { cluster, incarnation, changed, node }), ctx);
-    }
-}
-
-impl TcpNetwork {
-    /// Starts a task that dials each peer with a known address, and a task that accepts peers on each listener. Peers
-    /// outside `dials` are dialled only while this node has no connection.
-    fn attach(
-        &mut self,
-        ports: BTreeMap<NodeId, LinkPort>,
-        dials: &BTreeSet<NodeId>,
-        own: Option<OwnBank>,
-        ctx: &mut Context<Self>,
-    ) {
-        let network = ctx.address();
-        self.peers = ports.keys().copied().collect();
-        for (peer, port) in &ports {
-            let Some(address) = self.addresses.get(peer) else { continue };
-            let dialler = dialler::Dialler {
-                only_alone: (!dials.contains(peer)).then(|| self.connected.clone()),
-                network: network.clone(),
-                peer: *peer,
-                address: address.clone(),
-                joins_at: self.joins_at.clone(),
-                port: port.clone(),
-                timing: self.timing,
-                entropy: self.entropy.split(),
-                access: self.access.clone(),
-            };
-            self.tasks.push(Task::spawn(dialler.run()));
-        }
-        for listener in self.listeners.drain(..) {
-            let bank = (ports.clone(), own.clone());
-            let served = connection::serve(network.clone(), listener, bank, self.access.clone(), self.timing);
-            self.tasks.push(Task::spawn(served));
-        }
-    }
-}
-
-/// Gives an open connection to the link of its peer, and closes the previous one. Returns the connection's number.
-#[derive(ActixMessage)]
-#[rtype(result = "u64")]
+#[rtype(result = "(u64, Option<Recipient<IncomingShop>>)")]
 struct Opened {
     peer: NodeId,
     port: LinkPort,
     hello: Box<Hello>,
     /// The connection is encrypted, and the peer has shown its certificate.
     secured: bool,
+    dialled: Option<String>,
     queue: mpsc::Sender<Queued>,
 }
 
 impl Handler<Opened> for TcpNetwork {
-    type Result = u64;
+    type Result = MessageResult<Opened>;
 
-    fn handle(&mut self, Opened { peer, port, hello, secured, queue }: Opened, _: &mut Context<Self>) -> u64 {
+    fn handle(
+        &mut self,
+        Opened { peer, port, hello, secured, dialled, queue }: Opened,
+        _: &mut Context<Self>,
+    ) -> Self::Result {
         self.opened += 1;
         let number = self.opened;
-        let connection =
-            LinkConnection { number, secured, queue, bulky: BulkyPermits::new(), shown: ShownBlocks::default() };
+        let connection = LinkConnection {
+            number,
+            secured,
+            queue: SendQueue::new(peer, queue),
+            dialled,
+            knows_shops: hello.newest >= SHOP_PROTOCOL,
+            dials_out: hello.client_address.as_deref().is_some_and(is_dial_out),
+            has_settings: false,
+            line: watch::Sender::new(()),
+        };
         let before = self.connections.insert(peer, connection);
         self.publish_count();
         if before.is_some()
@@ -414,7 +333,8 @@ impl Handler<Opened> for TcpNetwork {
         self.show(StoreShown { peer, incarnation: hello.incarnation, let_in: true, secured });
         port.connected.do_send(Connected(true));
         port.incoming.do_send(Incoming(Message::Hello(hello)));
-        number
+        self.pass_on_settings();
+        MessageResult((number, self.shop_ports.get(&peer).cloned()))
     }
 }
 
@@ -459,7 +379,7 @@ impl Handler<ConnectionReport> for TcpNetwork {
 
     fn handle(&mut self, ConnectionReport { who, what, serious, dialled }: ConnectionReport, _: &mut Context<Self>) {
         // While a connection works, failed attempts are not shown, because anybody can claim to be the peer.
-        let peer = who.parse().ok().filter(|peer| self.peers.contains(peer));
+        let peer = who.parse().ok().filter(|peer| self.ports.contains_key(peer));
         if let Some(peer) = peer.filter(|peer| what.is_none() || !self.connections.contains_key(peer)) {
             // A lost message does no harm: the next attempt repeats it.
             drop(self.board.try_send(PeerTrouble { peer, what: what.clone() }));
@@ -493,65 +413,47 @@ impl Handler<Outgoing> for TcpNetwork {
     type Result = ();
 
     fn handle(&mut self, Outgoing { to, message, .. }: Outgoing, _: &mut Context<Self>) {
-        let Some(LinkConnection { queue, bulky, shown, .. }) = self.connections.get_mut(&to) else { return };
+        let has_many_shops = self.connections.len() > NODES_MAX && !self.is_voter(to);
+        let Some(LinkConnection { queue, dials_out, .. }) = self.connections.get_mut(&to) else { return };
         let name = message.name();
-        let block = match &message {
-            Message::Accept(accept) => Some(accept.block.hash()),
-            _ => None,
-        };
-        // The message is dropped if the queue is full, or still has a bulky message of the same kind.
-        let queued = bulky.admit(shown.shorten(message)).and_then(|queued| Some((queue.try_reserve().ok()?, queued)));
-        if let Some((slot, queued)) = queued {
-            self.sent.record(to, &queued.0);
-            slot.send(queued);
-            block.into_iter().for_each(|hash| shown.record(hash));
-        } else {
+        if !queue.push_message(message, has_many_shops && *dials_out, |message| self.sent.record(to, message)) {
             debug!(peer = %to, message = name, "dropped: the send queue of the peer is full");
         }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::ledger::LogOffer;
-    use crate::paxos::{Promise, ReconcileRequest};
-    use crate::types::{Ballot, CollectionNumber, Height, Seq};
+impl Handler<ToShopNetwork> for TcpNetwork {
+    type Result = ();
 
-    #[test]
-    fn only_one_bulky_message_of_each_kind_is_queued() {
-        let ballot = Ballot { round: 1, node: "A".parse().unwrap() };
-        let log = LogOffer { first: Seq(1), operations: Vec::new(), ..LogOffer::default() };
-        let promise = |number| {
-            let collection = CollectionNumber(number);
-            Message::Promise(Promise { ballot, height: Height(1), collection, accepted: None, log: log.clone() })
-        };
-        let bulky = BulkyPermits::new();
-        let first = bulky.admit(promise(1));
-        assert!(first.is_some() && bulky.admit(promise(2)).is_none());
-        assert!(bulky.admit(Message::BlocksResponse(crate::paxos::BlocksResponse { blocks: Vec::new() })).is_some());
-        assert!(bulky.admit(Message::ReconcileRequest(ReconcileRequest {})).is_some());
-        drop(first);
-        assert!(bulky.admit(promise(3)).is_some());
+    fn handle(&mut self, message: ToShopNetwork, ctx: &mut Context<Self>) {
+        match message {
+            ToShopNetwork::Outgoing { to, message, .. } => {
+                if let Some(connection) = self.connections.get_mut(&to) {
+                    connection.queue.push(Frame::Shop(message));
+                }
+            }
+            ToShopNetwork::LinkAdded(link) => self.add_link(*link, ctx),
+            ToShopNetwork::Relayed(sites) => {
+                if let Some(bank) = &self.bank {
+                    bank.board.do_send(Relayed(sites));
+                }
+            }
+        }
     }
+}
 
-    #[test]
-    fn a_commit_brings_no_block_that_the_peer_was_shown_before() {
-        let blocks = crate::node::testing::chain(4);
-        let commit = |of: usize, has_block: bool| {
-            let block = has_block.then(|| blocks[of].clone());
-            Message::Commit(Commit { height: blocks[of].height(), hash: blocks[of].hash(), block })
-        };
-        let mut shown = ShownBlocks::default();
-        assert_eq!(shown.shorten(commit(0, true)), commit(0, true));
-        for of in [0, 0, 1, 1] {
-            shown.record(blocks[of].hash());
+/// A notice that this peer has sent.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+struct Noticed(NodeId, Notice);
+
+impl Handler<Noticed> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, Noticed(peer, notice): Noticed, ctx: &mut Context<Self>) {
+        match notice {
+            Notice::Call { ticket, client } => self.call_back(peer, ticket, client, ctx),
+            Notice::Settings(settings) => self.on_settings(peer, settings),
         }
-        for of in [0, 1] {
-            assert_eq!(shown.shorten(commit(of, true)), commit(of, false));
-        }
-        shown.record(blocks[2].hash());
-        assert_eq!(shown.shorten(commit(0, true)), commit(0, true), "what was shown long ago may be forgotten there");
-        assert_eq!(shown.shorten(commit(2, true)), commit(2, false));
     }
 }

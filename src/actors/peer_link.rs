@@ -10,6 +10,7 @@ use tracing::{info, warn};
 
 use super::accept::LogLimiter;
 use super::distance::{Arriving, Distance, ROUND_TRIP_MAX, RoundTripTimer};
+use super::liaison::{IncomingShop, ToShopNetwork};
 use super::message::{
     Connected, Durable, HelloHeard, Incoming, Introduce, Introduced, Introduction, LinkChanged, Outgoing, ROLE_MAILBOX,
     RoleMessage, Stop,
@@ -17,8 +18,9 @@ use super::message::{
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
 use crate::actors::advice::link_refusal_text;
+use crate::ledger::block::FIFTH_LEVEL_SITES_MAX;
 use crate::ledger::effect::Effect;
-use crate::ledger::{Block, Change};
+
 use crate::paxos::handshake::{Link, LinkAction, LinkRefusal};
 use crate::paxos::roles::ToLink;
 use crate::paxos::{Hello, Message, ReconcileRequest};
@@ -36,6 +38,7 @@ pub struct PeerLinkActor {
     core: Link,
     neighbours: Arc<dyn Neighbours>,
     network: Recipient<Outgoing>,
+    shop_network: Option<Recipient<ToShopNetwork>>,
     outbox: Outbox<LinkAction>,
     heartbeat: Duration,
     /// Limits the log lines about refused messages.
@@ -67,6 +70,7 @@ impl PeerLinkActor {
             core,
             neighbours,
             network,
+            shop_network: None,
             outbox,
             heartbeat,
             lines,
@@ -74,6 +78,11 @@ impl PeerLinkActor {
             probe_sent_at,
             outside,
         }
+    }
+
+    /// Sets the receiver of the messages between shops and voters.
+    pub(crate) fn with_shop_network(self, shop_network: Option<Recipient<ToShopNetwork>>) -> Self {
+        Self { shop_network, ..self }
     }
 
     fn run(&mut self, effects: Vec<Effect<LinkAction>>) {
@@ -108,6 +117,11 @@ impl PeerLinkActor {
                         self.neighbours.send(RoleMessage::Delivered(peer, message));
                     }
                 }
+                LinkAction::SendShop(message) => {
+                    let outgoing = ToShopNetwork::Outgoing { from: self.me, epoch: self.epoch, to: peer, message };
+                    drop(self.shop_network.as_ref().map(|network| network.try_send(outgoing)));
+                }
+                LinkAction::DeliverShop(message) => self.neighbours.send(RoleMessage::DeliveredShop(peer, message)),
                 LinkAction::Heard { knows, height, client_address, newest, members } => {
                     let heard = HelloHeard { peer, knows, height, client_address, newest, members };
                     self.neighbours.send(heard.into());
@@ -150,22 +164,14 @@ impl PeerLinkActor {
     /// would forget that (R11).
     fn introduction(&self) -> Hello {
         let mut hello = self.core.hello();
+        // The first frame is short. The clocks of a large bank follow with the next HELLO.
+        if hello.known.clocks.len() > FIFTH_LEVEL_SITES_MAX {
+            hello.known.clocks.retain(|node, _| *node == self.me);
+        }
         if !self.outbox.is_empty() {
             hello.known.incarnation = None;
         }
         hello
-    }
-
-    /// Tells the core of a durable block, whose height and changes go into the next HELLOs.
-    fn on_applied(&mut self, block: &Block) -> Vec<Effect<LinkAction>> {
-        self.core.set_height(block.height());
-        match block.change() {
-            Some(Change::Level(level)) => self.core.set_level(*level),
-            Some(Change::Replace(replacement)) => self.core.on_replaced(replacement, block.height()),
-            // All nodes restart after such a change.
-            Some(Change::Add(_) | Change::Remove(_) | Change::Voters(_) | Change::Restore(_)) => Vec::new(),
-            Some(Change::Unit(_) | Change::FurtherUnit(_) | Change::Supply(_)) | None => Vec::new(),
-        }
     }
 }
 
@@ -251,6 +257,17 @@ impl Handler<Incoming> for PeerLinkActor {
     }
 }
 
+impl Handler<IncomingShop> for PeerLinkActor {
+    type Result = ();
+
+    fn handle(&mut self, IncomingShop(message): IncomingShop, _: &mut Context<Self>) {
+        if self.outbox.len() < HELD_MAX {
+            let effects = self.core.receive_shop(message);
+            self.run(effects);
+        }
+    }
+}
+
 impl Handler<Arriving> for PeerLinkActor {
     type Result = ();
 
@@ -267,7 +284,8 @@ impl Handler<ToLink> for PeerLinkActor {
     fn handle(&mut self, message: ToLink, _: &mut Context<Self>) {
         let effects = match message {
             ToLink::Transmit(message) => self.core.send(message),
-            ToLink::Applied(block) => self.on_applied(&block),
+            ToLink::Applied(block) => self.core.on_applied(&block),
+            ToLink::TransmitShop(message) => self.core.send_shop(message),
             ToLink::Admitted => self.core.admit(),
             ToLink::Lacks(lacks) => self.core.pull(lacks),
             ToLink::Clocks(clocks) => return self.core.set_clocks(clocks),

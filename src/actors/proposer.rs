@@ -166,7 +166,7 @@ impl ProposerActor {
     /// that it usually takes. Other nodes do not wait for that peer.
     fn grace(&self) -> Option<Duration> {
         let grace = self.timing.grace?;
-        if !self.core.is_needed() {
+        if !self.core.is_awaited() {
             return Some(grace);
         }
         let awaited = self.core.awaited();

@@ -197,7 +197,8 @@ impl ReconcileActor {
                 match actor.core.standing() {
                     Standing::Baby => warn!(?peers, "not heard from yet: a new store votes once all its peers know it; one that never took part in this bank is excused by \
                          --force-admission=NAME"),
-                    _ => warn!(?peers, "not heard from; continuing without them"),
+                    Standing::Zombie => warn!(?peers, "not heard from; continuing without them"),
+Standing::Ready => {}
                 }
             }
             let effects = actor.core.on_timer(timer);

@@ -30,14 +30,15 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, ArgumentsErro
     // Required flags may be in the file.
     let lenient = arguments_command().mut_subcommand("node", |node| node.mut_args(|arg| arg.required(false)));
     let first = lenient.try_get_matches_from(&arguments)?;
-    let strict = || Ok(Arguments::from_arg_matches(&arguments_command().try_get_matches_from(&arguments)?)?);
-    let Some((name @ ("node" | "config"), given)) = first.subcommand() else { return strict() };
-    let Some(path) = given.get_one::<PathBuf>("config") else { return strict() };
+    let strict = |command: clap::Command| Ok(Arguments::from_arg_matches(&command.try_get_matches_from(&arguments)?)?);
+    let Some((name @ ("node" | "config"), given)) = first.subcommand() else { return strict(arguments_command()) };
+    let Some(path) = given.get_one::<PathBuf>("config") else { return strict(node_command(given, None)) };
     let flags = flags();
     let wrong = |error: TomlFileError| ArgumentsError::File(Failure::usage(error.to_string()));
     let file = TomlText::read(path).and_then(|text| ConfigFile::parse(&text, &flags)).map_err(wrong)?;
     check_genesis_or_opening(given, &file)?;
-    let command = arguments_command().mut_subcommand(name, |command| with_defaults(command, &file, &flags));
+    let command =
+        node_command(given, Some(&file)).mut_subcommand(name, |command| with_defaults(command, &file, &flags));
     let second = command.try_get_matches_from(&arguments).map_err(|error| locate_in_file(error, &file))?;
     let mut parsed = Arguments::from_arg_matches(&second)?;
     if let CliCommand::Config(config) = &mut parsed.command {
@@ -51,6 +52,16 @@ fn arguments_command() -> clap::Command {
     let is_empty = |arg: &Arg| arg.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
     let unnamed = |arg: Arg| if arg.get_id() == "nodes" && is_empty(&arg) { arg.env(None) } else { arg };
     super::help::grouped(Arguments::command()).mut_subcommands(|command| command.mut_args(unnamed))
+}
+
+/// Like [`arguments_command`]. A node that dials out needs no `--peer-listen`.
+fn node_command(given: &ArgMatches, file: Option<&ConfigFile>) -> clap::Command {
+    let dials_out = match (given.value_source("dial_out"), file.and_then(|file| file.settings.get("dial-out"))) {
+        (Some(ValueSource::DefaultValue), Some(setting)) => setting.values == ["true"],
+        _ => given.get_one("dial_out") == Some(&true),
+    };
+    let optional = |node: clap::Command| node.mut_arg("peer_listen", |arg| arg.required(false));
+    if dials_out { arguments_command().mut_subcommand("node", optional) } else { arguments_command() }
 }
 
 /// Changes an error about a wrong value in the environment, so that it names the variable. The parser always names the

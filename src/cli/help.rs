@@ -31,6 +31,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         &[
             "node",
             "members",
+            "invite",
             "upgrade",
             "certs",
             "config",

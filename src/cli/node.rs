@@ -3,6 +3,7 @@
 mod access;
 pub(super) mod flags;
 pub(super) mod http;
+pub(super) mod kept;
 mod origin;
 mod room;
 mod sockets;
@@ -21,6 +22,7 @@ use tracing::{Level, info, warn};
 pub(super) use self::flags::NodeFlags;
 use self::flags::{Excused, LogFormat, not_reachable};
 use self::http::Served;
+use self::kept::KeptSettings;
 use self::room::watch_free_space;
 use self::sockets::warn_if_exposed;
 pub(super) use self::sockets::{listen, local_address};
@@ -29,7 +31,9 @@ use super::check::files;
 use super::signals::Signals;
 use super::{Failure, Report, log};
 use crate::actors::advice::store_error_text;
+use crate::actors::listener::allow_more_files;
 use crate::actors::network::NetworkTiming;
+use crate::ledger::Genesis;
 use crate::node::server::{MoreListeners, Server, ServerConfig};
 use crate::node::{NodeConfig, Others, Timing, abort_on_panic};
 use crate::store::{Disk, STORE_WAIT, Store, StoreAddress, StoreError, patiently};
@@ -57,6 +61,7 @@ pub(super) struct RunNode {
 impl RunNode {
     pub(super) fn run(self) -> Result<Report, Failure> {
         abort_on_panic();
+        allow_more_files();
         let mut flags = self.flags;
         log::to_stderr(flags.log_format == LogFormat::Json, Level::INFO)?;
         let (mut previous, mut keep_alive) = (PreviousRun::default(), None);
@@ -75,7 +80,7 @@ impl RunNode {
                     previous.met.extend(met);
                     previous.was_running = true;
                     info!(node = %flags.id, "the bank has changed: starting again");
-                    flags.peer_listen = at_port(&flags.peer_listen, peers);
+                    flags.peer_listen = Some(at_port(flags.peer_listen(), peers));
                     flags.client_listen = at_port(&flags.client_listen, clients);
                     flags.http_listen = flags.http_listen.zip(http).map(|(at, port)| at_port(&at, port));
                 }
@@ -146,7 +151,7 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
     flags.check_addresses()?;
     let (peers, origin, store) = (flags.peers()?, flags.origin()?, flags.store()?);
     // Listen first. A second process of the same node fails here, before it takes the store from the first one.
-    let mut peer_listeners = listen(&flags.peer_listen, "--peer-listen").await?;
+    let mut peer_listeners = listen(flags.peer_listen(), "--peer-listen").await?;
     let mut client_listeners = listen(&flags.client_listen, "--client-listen").await?;
     let access = flags.load_access()?;
     let http = flags.http_sockets(access.as_ref()).await?;
@@ -155,20 +160,20 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
         warn_if_exposed(&client_listeners)?;
     }
     let (peer_listener, client_listener) = (peer_listeners.remove(0), client_listeners.remove(0));
-    let client_address = flags.advertised(&client_listener)?;
+    let client_address = (!flags.dial_out).then(|| flags.advertised(&client_listener)).transpose()?;
     let address = flags.redis.log_in(store).map_err(Failure::usage)?;
     let (id, cluster, configured_bank) = (flags.id, origin.cluster(), origin.describe());
     let cannot_start = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let disk = address.directory().cloned();
     let mut store =
         open_store(&address, &flags, cluster, previous.was_running).await.map_err(|error| cannot_start(&error))?;
-    let genesis = origin.prepare(&mut *store, id, cannot_start).await?;
+    let genesis = origin.prepare(&mut *store, &flags, access.as_ref(), cannot_start).await?;
     flags.check_floats(&genesis)?;
-    let has_no_address = |node: &&NodeId| **node != id && !peers.contains_key(node);
+    let has_no_address = |node: &&NodeId| !flags.dial_out && **node != id && !peers.contains_key(node);
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
-    let strangers = peers.keys().copied().filter(|peer| !genesis.nodes().contains(peer));
-    let mut others = Others::new(strangers.collect(), previous.met, LISTEN_FIRST);
-    (others.never_came, others.no_new_bank) = (flags.never_came(), flags.no_new_bank);
+    let kept = flags.kept_settings()?;
+    let voter_addresses = kept.as_ref().map(KeptSettings::addresses).unwrap_or_default();
+    let others = flags.others(&genesis, peers.keys().chain(voter_addresses.keys()), previous.met);
     let mut timing = Timing::default();
     if flags.wait_for_peers {
         timing.reconcile.give_up = NEVER;
@@ -177,7 +182,7 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
         node: NodeConfig {
             force_admission: flags.force_admission == Excused::Few,
             timing,
-            client_address: Some(client_address),
+            client_address,
             ..NodeConfig::new(id, genesis)
         },
         store,
@@ -193,6 +198,8 @@ async fn start(flags: NodeFlags, previous: PreviousRun) -> Result<(Server, Optio
         access: access.clone(),
         room: disk.clone().map(watch_free_space),
         floats: flags.floats,
+        voter_addresses,
+        keeper: kept.map(KeptSettings::start_keeper).transpose()?,
     };
     let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| cannot_start(&error))?;
     warn_of_missing_peers(&server, without_address);
@@ -240,6 +247,13 @@ fn warn_of_missing_peers(server: &Server, mut without_address: Vec<NodeId>) {
 }
 
 impl NodeFlags {
+    /// Returns the facts about the bank that these settings add to the genesis. `named` are the peers with an address.
+    fn others<'a>(&self, genesis: &Genesis, named: impl Iterator<Item = &'a NodeId>, met: BTreeSet<NodeId>) -> Others {
+        let names = named.copied().filter(|peer| self.dial_out || !genesis.nodes().contains(peer)).collect();
+        let (never_came, no_new_bank, dials_out) = (self.never_came(), self.no_new_bank, self.dial_out);
+        Others { never_came, no_new_bank, dials_out, ..Others::new(names, met, LISTEN_FIRST) }
+    }
+
     fn advertised(&self, listener: &TcpListener) -> Result<String, Failure> {
         if let Some(address) = &self.client_advertise {
             return Ok(address.clone());

@@ -22,7 +22,7 @@ use super::units::KnownUnits;
 use crate::ledger::{Fork, Lineage};
 use crate::types::{Hash, NodeId};
 use crate::wire::client::{Status, Welcome};
-use crate::wire::connect::look_up;
+use crate::wire::connect::{is_dial_out, look_up};
 
 /// Time for which the client remembers that a node was silent.
 const SILENT_FOR: Duration = Duration::from_secs(5);
@@ -42,6 +42,8 @@ pub(super) struct Directory {
     /// Locks that allow one search at a time for each node. Other callers wait, and use the connection that the search
     /// finds.
     searches: Mutex<BTreeMap<Option<NodeId>, Arc<tokio::sync::Mutex<()>>>>,
+    /// Like `searches`, for asking a gateway about its links.
+    link_queries: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 type Lookup = Shared<BoxFuture<'static, Result<Vec<SocketAddr>, String>>>;
@@ -58,13 +60,27 @@ struct KnownNodes {
     at_given: BTreeMap<String, NodeId>,
     /// True if one of these nodes advertises another address, so the client may be outside the bank's network.
     is_outside: bool,
-    /// The peers with a working link, by the node that has reported them.
-    links: BTreeMap<NodeId, BTreeSet<NodeId>>,
+    /// The peers with a working link, by the node that has reported them, with the time of the report.
+    links: BTreeMap<NodeId, (BTreeSet<NodeId>, Instant)>,
+    /// Empty unless a block has named the voters.
+    voters: BTreeSet<NodeId>,
     live: BTreeMap<NodeId, Arc<NodeConnection>>,
     /// The heir of each node that has left the bank: the node that serves its customers now.
     heirs: BTreeMap<NodeId, NodeId>,
     /// Nodes that the client has given up on since their last connection, and when.
     silent: BTreeMap<NodeId, Instant>,
+}
+
+impl KnownNodes {
+    /// Returns true if the client may ask this node what any node knows. Other sites are behind the lines of shops (D3).
+    fn is_central(&self, node: NodeId) -> bool {
+        self.voters.is_empty() || self.voters.contains(&node) || self.at_given.values().any(|given| *given == node)
+    }
+
+    /// Returns true if the client can dial this node, or needs it for a majority.
+    fn is_direct(&self, node: NodeId) -> bool {
+        self.is_central(node) || self.homes.get(&node).and_then(Option::as_deref).is_some_and(|at| !is_dial_out(at))
+    }
 }
 
 /// The error for a node that was not found.
@@ -78,8 +94,8 @@ impl Directory {
     pub(super) fn new(given: Vec<String>, cluster: Option<Hash>, connect_within: Duration, greeter: Greeter) -> Self {
         let known = KnownNodes { cluster, ..KnownNodes::default() };
         let (clocks, known) = (Clocks::default(), Mutex::new(known));
-        let (units, lookups, searches) = Default::default();
-        Self { given, connect_within, greeter, clocks, known, units, lookups, searches }
+        let (units, lookups, searches, link_queries) = Default::default();
+        Self { given, connect_within, greeter, clocks, known, units, lookups, searches, link_queries }
     }
 
     pub(super) fn given(&self) -> &[String] {
@@ -123,6 +139,25 @@ impl Directory {
         locked(&self.known).homes.clone()
     }
 
+    /// Returns the voters. Empty unless a block has named them.
+    pub(super) fn voters(&self) -> BTreeSet<NodeId> {
+        locked(&self.known).voters.clone()
+    }
+
+    /// Returns the voters and the nodes at the given addresses.
+    pub(super) fn central_nodes(&self) -> Vec<NodeId> {
+        let known = locked(&self.known);
+        known.homes.keys().copied().filter(|node| known.is_central(*node)).collect()
+    }
+
+    /// Returns the central nodes, and after them the other sites that have an address.
+    pub(super) fn direct_nodes(&self) -> Vec<NodeId> {
+        let known = locked(&self.known);
+        let mut nodes: Vec<_> = known.homes.keys().copied().filter(|node| known.is_direct(*node)).collect();
+        nodes.sort_by_key(|node| !known.is_central(*node));
+        nodes
+    }
+
     /// Returns the nodes that have left the bank, with the nodes that serve their customers now.
     pub(super) fn heirs(&self) -> BTreeMap<NodeId, NodeId> {
         locked(&self.known).heirs.clone()
@@ -139,7 +174,7 @@ impl Directory {
         known.live.retain(|_, connection| connection.is_live());
         match wanted {
             Some(node) => known.live.get(&node).cloned(),
-            None => known.live.values().next().cloned(),
+            None => known.live.iter().min_by_key(|(node, _)| !known.is_central(**node)).map(|(_, live)| live.clone()),
         }
     }
 
@@ -177,8 +212,8 @@ impl Directory {
     /// Returns the next node to ask if `node` did not answer. The order is circular.
     pub(super) fn next_node(&self, node: Option<NodeId>) -> Option<NodeId> {
         let known = locked(&self.known);
-        let next = node.and_then(|node| known.homes.keys().find(|other| **other > node));
-        next.or_else(|| known.homes.keys().next()).copied()
+        let nodes = || known.homes.keys().copied().filter(|other| known.is_direct(*other));
+        nodes().find(|other| Some(*other) > node).or_else(|| nodes().next())
     }
 
     /// Returns a connection with `wanted`, or with any node if it is `None`.
@@ -205,6 +240,13 @@ impl Directory {
         let homes = self.homes();
         let Some(node) = wanted else { return self.search(None, BTreeSet::new(), None, until).await };
         let found = match homes.get(&node) {
+            // All voters were asked, so a search would find nothing more.
+            Some(Some(address)) if is_dial_out(address) => {
+                self.open(address, Some(node), until).await.map_err(|error| NotFound {
+                    is_permanent: matches!(error, NodeError::Version { .. }),
+                    error: Arc::new(error),
+                })
+            }
             Some(Some(address)) => match self.open(address, Some(node), until).await {
                 Ok(connection) => Ok(connection),
                 Err(error) => self.search(wanted, [address.clone()].into(), Some(error), until).await,
@@ -269,7 +311,7 @@ impl Directory {
         let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
         let opened =
             timeout_at(until, NodeConnection::open(address, route, within, (&self.greeter, &self.units))).await;
-        let (connection, Greeting { welcome, further, earlier }) = opened.unwrap_or_else(|_| {
+        let (connection, Greeting { welcome, further, earlier, voters }) = opened.unwrap_or_else(|_| {
             let why = format!("no answer within {within:.1?}");
             Err(NodeError::Unreachable { address: address.to_owned(), why })
         })?;
@@ -287,6 +329,9 @@ impl Directory {
             // A node that is catching up does not know them yet.
             if !earlier.is_empty() {
                 known.earlier = earlier;
+            }
+            if !voters.is_empty() {
+                known.voters = voters;
             }
             if self.is_given(address) {
                 known.at_given.insert(address.to_owned(), node);
@@ -310,7 +355,7 @@ impl Directory {
     /// Records the clock and the links that a node has reported.
     pub(super) fn learn_status(&self, status: &Status) {
         self.clocks.learn(status);
-        locked(&self.known).links.insert(status.node, status.peers_up.clone());
+        locked(&self.known).links.insert(status.node, (status.peers_up.clone(), Instant::now()));
     }
 
     /// Adopts the addresses that `reporter` reported for other nodes. Keeps the addresses of connected nodes.
@@ -318,8 +363,11 @@ impl Directory {
         let mut known = locked(&self.known);
         for (node, address) in homes {
             let certain = node == reporter || known.live.get(&node).is_some_and(|connection| connection.is_live());
+            let is_given = known.at_given.values().any(|given| *given == node);
             let entry = known.homes.entry(node).or_default();
-            if !certain && address.is_some() {
+            // A shop that dials out is still at the address under which its own tills know it.
+            let is_worse = is_given && address.as_deref().is_some_and(is_dial_out);
+            if !certain && !is_worse && address.is_some() {
                 *entry = address;
             }
         }

@@ -1,5 +1,6 @@
 //! Opens a connection, and identifies both sides.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::{Arc, Mutex};
 
@@ -19,17 +20,21 @@ use crate::wire::forward::{ForwardCall, Forwarded};
 use crate::wire::frame::{FrameError, read_frame, write_frame};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 
+/// Number of nodes that may forward a connection: the client's own shop, and a voter.
+const HOPS_MAX: u8 = 2;
+
 /// Returns the first call of a client.
 pub(super) fn greeting(token: Option<&str>) -> CallBody {
     let token = token.map(str::to_owned);
     CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token }
 }
 
-/// The first answer of a node, with the further units and the earlier cluster ids of its bank.
+/// The first answer of a node, with the further units, the earlier cluster ids and the voters of its bank.
 pub(super) struct Greeting {
     pub(super) welcome: Welcome,
     pub(super) further: Vec<FurtherUnit>,
     pub(super) earlier: Vec<Fork>,
+    pub(super) voters: BTreeSet<NodeId>,
 }
 
 /// Opens connections. A client with an identity uses TLS only.
@@ -70,6 +75,16 @@ impl Greeter {
         socket: Socket,
         forward_to: Option<NodeId>,
     ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
+        self.greet_within(HOPS_MAX, address, socket, forward_to).await
+    }
+
+    async fn greet_within(
+        &self,
+        hops: u8,
+        address: &str,
+        socket: Socket,
+        forward_to: Option<NodeId>,
+    ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let version = |why| NodeError::Version { address: address.to_owned(), why };
         let tls_identity = self.current_identity();
@@ -103,9 +118,18 @@ impl Greeter {
             }
             (_, error) => unreachable(explain_missing_welcome(&error)),
         })?;
-        if forward_to.is_some() && codec::decode::<Forwarded>(&frame).is_ok() {
+        if let Some(wanted) = forward_to
+            && let Ok(Forwarded { forwarded, .. }) = codec::decode(&frame)
+            && hops > 0
+        {
             let stream = reader.into_inner().into_tcp(writer).map_err(|error| unreachable(error.to_string()))?;
-            return Box::pin(self.greet(address, stream.into(), None)).await;
+            return Box::pin(self.greet_within(
+                hops - 1,
+                address,
+                stream.into(),
+                (forwarded != wanted).then_some(wanted),
+            ))
+            .await;
         }
         let reply: ReplyFrame =
             codec::decode(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
@@ -123,7 +147,11 @@ impl Greeter {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
                 Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
             }
-            _ => Ok((reader, writer, Greeting { welcome, further: reply.further_units, earlier: reply.earlier })),
+            _ => Ok((
+                reader,
+                writer,
+                Greeting { welcome, further: reply.further_units, earlier: reply.earlier, voters: reply.voters },
+            )),
         }
     }
 }

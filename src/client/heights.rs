@@ -23,9 +23,11 @@ impl Heights {
         self.0.values().max_by_key(|status| status.height)
     }
 
-    /// Returns the node with the longest chain. Among equals, prefers one that is ready and has the most links.
+    /// Returns the node with the longest chain. Among equals, prefers one that is ready, votes, and has the most links.
     pub(super) fn longest(&self) -> Option<NodeId> {
-        let rank = |status: &&Status| (status.height, status.state == State::Ready, status.peers_up.len());
+        let rank = |status: &&Status| {
+            (status.height, status.state == State::Ready, !status.is_site(status.node), status.peers_up.len())
+        };
         let is_serving = |status: &&Status| matches!(status.state, State::Ready | State::Zombie);
         self.0.values().filter(is_serving).max_by_key(rank).map(|status| status.node)
     }
@@ -51,10 +53,11 @@ impl Heights {
 }
 
 impl Client {
-    /// Asks all nodes for their heights, in a third of `deadline` at most. No later answer is from a shorter chain.
+    /// Asks the voters and the given nodes for their heights, in a third of `deadline` at most.
+    /// No later answer is from a shorter chain.
     pub(crate) async fn learn_heights(&self, deadline: Duration) -> Heights {
         let (until, mut heights) = (Instant::now() + HEIGHTS_WITHIN.min(deadline / 3), Heights::default());
-        let nodes = self.nodes(deadline / 3).await.unwrap_or_default();
+        let nodes = self.nodes(deadline / 3).await.map(|_| self.directory.central_nodes()).unwrap_or_default();
         let ask = |node| self.try_once(node, until, CallBody::Status);
         let take = |node, response| {
             let ReplyBody::Status(status) = response else { return Err(self.unexpected_response(node, "its status")) };
@@ -66,7 +69,7 @@ impl Client {
                 MoreAnswers::Needed
             })
         };
-        self.ask_each(nodes.into_keys(), until, ask, take).await;
+        self.ask_each(nodes.into_iter(), until, ask, take).await;
         heights
     }
 

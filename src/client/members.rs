@@ -94,7 +94,7 @@ impl Client {
         let mut waits_for = None;
         loop {
             let is_last = left() <= POLL_INTERVAL;
-            let seen = async { self.member_seen_by_peer(node, &self.status().await?, left()).await };
+            let seen = async { self.member_seen_by_peer(node, &self.direct_status().await?, left()).await };
             match seen.await {
                 Ok((contact, member)) => match self.try_to_add(node, (contact, member), until).await? {
                     Addition::Done(height) => {
@@ -127,7 +127,7 @@ impl Client {
             self.check_objections(contact, CallBody::Add { node, store: NO_STORE, within_ms: 0 }).await?;
             return waits(format!(
                 "{node} has not connected to {contact}: start it with --founders, with {contact} among its --peer, and \
-                 with the --opening or --genesis of the others; its log shows what is wrong"
+                 with the --opening or --genesis of the others, or with the file of paxbank invite; its log shows what is wrong"
             ));
         };
         let exists = || {
@@ -211,12 +211,14 @@ impl Client {
         report: &StatusReport,
         within: Duration,
     ) -> Result<(NodeId, Option<MemberStatus>), ClientError> {
-        let survey = self.survey_all(Duration::MAX).await;
+        let survey = self.survey_of(report.nodes.values().flatten().map(|status| status.node)).await;
         let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Need::Log);
         // A new site connects to the voters, and may not know the other sites.
         let others = report.nodes.values().flatten().filter(ready);
         // A node that has a link with this one refuses to treat it as lost.
-        let rank = |status: &&Status| (!status.peers_up.contains(&node), status.is_site(status.node));
+        let rank = |status: &&Status| {
+            (!status.peers_up.contains(&node), status.is_site(status.node), !status.peers.contains_key(&node))
+        };
         let Some(other) = others.min_by_key(rank) else {
             return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));
         };
@@ -242,10 +244,10 @@ impl Client {
         Ok(())
     }
 
-    /// Waits until `node` serves clients, and all reachable nodes have this height.
+    /// Waits until `node` serves clients, and all nodes that this client can dial have this height.
     async fn wait_until_serving(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
         self.record_height(height);
-        let nodes = self.directory.homes().into_keys().chain([node]).collect::<BTreeSet<_>>();
+        let nodes = self.directory.direct_nodes().into_iter().chain([node]).collect::<BTreeSet<_>>();
         let check_node = |other| async move {
             let silent = || (ClientError::Late(Arc::new(NodeError::Silent { node: other })), Retry::Later);
             match self.try_once(other, until, CallBody::Status).await {
@@ -324,7 +326,8 @@ impl Client {
             if let Some(status) = others().find(|status| status.heirs.contains_key(&node)) {
                 return Err(failed(status.node, FailureCode::BadCall, name_is_used_up(node)));
             }
-            let contact = others().find(|status| status.state == State::Ready && shown(status).is_some());
+            let witnesses = others().filter(|status| status.state == State::Ready && shown(status).is_some());
+            let contact = witnesses.min_by_key(|status| status.is_site(status.node));
             // A connected node has a store that the bank accepts. If it got that store after it joined, the replacement
             // is done. Otherwise it has never lost its store.
             if let Some(status) = others().find(|status| status.peers_up.contains(&node)) {

@@ -136,7 +136,7 @@ impl ChainPages {
     async fn ask_any_node(&self, ask: CallBody) -> Result<(NodeId, ReplyBody), ClientError> {
         let mut found = self.client.ask(None, true, self.page_within, |_| ask.clone()).await?;
         let first = found.0;
-        for other in self.client.directory.homes().into_keys().filter(|node| *node != first) {
+        for other in self.client.directory.direct_nodes().into_iter().filter(|node| *node != first) {
             if height_of(&found.1) >= Some(self.client.seen()) {
                 break;
             }

@@ -285,8 +285,8 @@ impl Client {
     ) -> Result<FromNode<ReplyBody>, ClientError> {
         let until = moment_after(Instant::now(), within);
         let nodes = self.nodes(within).await?;
-        let mut order: Vec<NodeId> = nodes.into_keys().collect();
-        order.sort_by_key(|node| Some(*node) != home);
+        let others = self.directory.direct_nodes().into_iter().filter(|node| Some(*node) != home);
+        let order: Vec<_> = home.filter(|home| nodes.contains_key(home)).into_iter().chain(others).collect();
         let mut delays = self.delays();
         loop {
             let (mut permanent_error, mut temporary_error) = (None, None);

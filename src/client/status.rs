@@ -13,7 +13,7 @@ use super::Client;
 use super::error::{ClientError, NodeError};
 use crate::types::NodeId;
 use crate::wire::client::{CallBody, ReplyBody, SentMessage, State, Status};
-use crate::wire::connect::LOOKUP_WITHIN;
+use crate::wire::connect::{LOOKUP_WITHIN, is_dial_out};
 use crate::wire::members::name_is_used_up;
 use crate::wire::wall_clock_ms;
 
@@ -103,6 +103,15 @@ impl Client {
     /// # Errors
     /// [`ClientError`] if no node answers.
     pub async fn status(&self) -> Result<StatusReport, ClientError> {
+        self.status_where(|_| true).await
+    }
+
+    /// Like [`Client::status`], without asking the shops that only dial out.
+    pub(crate) async fn direct_status(&self) -> Result<StatusReport, ClientError> {
+        self.status_where(|address| !is_dial_out(address)).await
+    }
+
+    async fn status_where(&self, is_asked: fn(&str) -> bool) -> Result<StatusReport, ClientError> {
         let until = Instant::now() + LOOKUP_WITHIN + FAR_WITHIN;
         let mut report = StatusReport::default();
         let (mut asked, mut answered) = (BTreeSet::new(), BTreeSet::new());
@@ -129,7 +138,7 @@ impl Client {
             for (node, address) in &status.homes {
                 let has_answered = report.nodes.entry(*node).or_default().is_some();
                 let Some(address) = address.clone().filter(|_| !has_answered && *node != status.node) else { continue };
-                if asked.insert(address.clone()) {
+                if is_asked(&address) && asked.insert(address.clone()) {
                     asking.push(ask(address, Some(*node)));
                 }
             }

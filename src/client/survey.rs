@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -177,13 +178,26 @@ impl Client {
         self.survey(&questions, |_| false).await
     }
 
-    /// Returns a node that can decide now, for a request that any node takes. Prefers one that is connected.
+    /// Asks only these sites whether they can decide.
+    pub(super) async fn survey_of(&self, sites: impl Iterator<Item = NodeId>) -> Survey {
+        let (questions, mut survey) =
+            (&Questions::new(BTreeSet::new(), self.options.connect_within), Survey::default());
+        let answers = join_all(sites.map(|site| async move { (site, self.ask_site(site, questions).await) })).await;
+        answers.into_iter().for_each(|(site, answer)| survey.record(site, answer));
+        survey
+    }
+
+    /// Returns a node that can decide now, for a request that any node takes. Prefers a voter, or else a node
+    /// that is connected.
     pub(super) async fn able_node(&self, deadline: Duration) -> Option<NodeId> {
         let patience = self.patience(deadline);
         let connection = self.directory.connection(None, Instant::now() + patience).await.ok()?;
-        let questions = Questions::new([connection.node()].into(), patience);
-        let survey = self.survey(&questions, |survey| survey.able_sites().next().is_some()).await;
-        survey.able_sites().next().map(|site| self.directory.serving_node(site))
+        let voters = self.directory.voters();
+        let votes = |site: &NodeId| voters.is_empty() || voters.contains(site);
+        let preferred = if votes(&connection.node()) { [connection.node()].into() } else { voters.clone() };
+        let questions = Questions::new(preferred, patience);
+        let survey = self.survey(&questions, |survey| survey.able_sites().any(|site| votes(&site))).await;
+        survey.able_sites().min_by_key(|site| !votes(site)).map(|site| self.directory.serving_node(site))
     }
 
     /// Asks the sites until `is_enough`, or until all have answered or count as silent.
@@ -245,8 +259,17 @@ impl Client {
         self.directory.homes().into_keys().chain(self.heirs().into_keys()).chain(linked).collect()
     }
 
-    /// Asks one site. Asks again while it is busy, or while a preferred site is starting.
+    /// Asks one site. Asks once more if the connection breaks, because nodes close connections when a site is added.
     async fn ask_site(&self, site: NodeId, questions: &Questions) -> Result<SiteReport, ClientError> {
+        let answer = self.ask_site_once(site, questions).await;
+        match answer.as_ref().err().and_then(ClientError::node_error).as_deref() {
+            Some(NodeError::Broken { .. }) => Box::pin(self.ask_site_once(site, questions)).await,
+            _ => answer,
+        }
+    }
+
+    /// Asks one site over one connection. Asks again while it is busy, or while a preferred site is starting.
+    async fn ask_site_once(&self, site: NodeId, questions: &Questions) -> Result<SiteReport, ClientError> {
         let Questions { preferred, ids, patience, .. } = questions;
         let connection = self.directory.connection(Some(site), Instant::now() + *patience).await;
         let connection = connection.map_err(|missing| ClientError::of(missing.error))?;

@@ -102,6 +102,7 @@ impl Client {
         let is_serving =
             |status: &&Status| survey.can_decide(status.node, Need::Log) && !without.contains(&status.node);
         let mut serving: Vec<_> = report.nodes.values().flatten().filter(is_serving).collect();
+        serving.sort_by_key(|status| status.is_site(status.node));
         serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));
         Ok(serving.into_iter().map(|status| status.node).collect())
     }

@@ -155,14 +155,21 @@ impl Change {
     }
 
     /// Returns true if this change adds or removes a node, or names the voters. Every process restarts after such a
-    /// change (R17, V2).
+    /// change (R17, V2), unless it only adds a site without a vote (V6).
     pub fn has_other_nodes(&self) -> bool {
         matches!(self, Self::Add(_) | Self::Remove(_) | Self::Voters(_) | Self::Restore(_))
     }
 
     /// Returns true if this change adds a site without a vote, which leaves all majorities as they are (V6).
     pub(crate) fn adds_site(&self) -> bool {
-        matches!(self, Self::Add(Addition { address: Some(_), .. }))
+        self.added_site().is_some()
+    }
+
+    pub(crate) fn added_site(&self) -> Option<&Addition> {
+        match self {
+            Self::Add(addition) if addition.address.is_some() => Some(addition),
+            _ => None,
+        }
     }
 
     /// Returns false if no chain can contain this change.

@@ -11,6 +11,7 @@
 pub mod cluster;
 #[cfg(feature = "cli")]
 pub(crate) mod demo;
+mod links;
 pub mod monitor;
 mod root;
 pub mod server;
@@ -32,6 +33,7 @@ use tracing::info;
 use crate::actors::board::{BankSummary, ReadStatus};
 use crate::actors::client_connection::ClientPorts;
 use crate::actors::ledger::{ProposeChange, UseClock, UseFloats, UseSteadyClock};
+use crate::actors::liaison::{IncomingShop, ToShopNetwork};
 pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
     AdminCommand, BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent,
@@ -138,18 +140,20 @@ pub struct Others {
     pub never_came: BTreeSet<NodeId>,
     /// True if the bank has begun. Only a block admits a new store then (V7).
     pub no_new_bank: bool,
+    /// True for a site without a vote that accepts no peers. It has links only to the voters and to `names` (D2).
+    pub dials_out: bool,
 }
 
 impl Others {
     /// Creates a value with these fields, and no nodes that never came.
     pub fn new(names: BTreeSet<NodeId>, met: BTreeSet<NodeId>, listen_first: Duration) -> Self {
-        Self { names, met, listen_first, never_came: BTreeSet::new(), no_new_bank: false }
+        Self { names, met, listen_first, never_came: BTreeSet::new(), no_new_bank: false, dials_out: false }
     }
 
     /// Returns nodes outside the chain to which this node must have links: those in `met`, and those in `names` until
-    /// this node's store is admitted.
+    /// this node's store is admitted. A node that dials out keeps them, because no new voter can connect to it.
     fn linked(&self, me: NodeId, admitted: bool) -> BTreeSet<NodeId> {
-        let named = self.names.iter().filter(|_| !admitted);
+        let named = self.names.iter().filter(|_| !admitted || self.dials_out);
         named.chain(&self.met).copied().filter(|node| *node != me).collect()
     }
 }
@@ -196,6 +200,7 @@ pub struct Node {
     ledger: Addr<LedgerActor>,
     persistence: Addr<PersistenceActor>,
     links: BTreeMap<NodeId, LinkPort>,
+    shop_links: BTreeMap<NodeId, Recipient<IncomingShop>>,
     summary: BankSummary,
     proposer: Addr<ProposerActor>,
     root: Addr<Root>,
@@ -227,6 +232,17 @@ impl Node {
     /// # Errors
     /// Like [`Node::start`].
     pub async fn start_among(config: NodeConfig, seams: Seams, others: Others) -> Result<Self, StoreError> {
+        Self::start_with_shops(config, seams, others, None).await
+    }
+
+    /// Like [`Node::start_among`], on a network that may support shops.
+    #[doc(hidden)]
+    pub async fn start_with_shops(
+        config: NodeConfig,
+        seams: Seams,
+        others: Others,
+        shop_network: Option<Recipient<ToShopNetwork>>,
+    ) -> Result<Self, StoreError> {
         let Seams { mut store, network, mut entropy, events } = seams;
         let options = RecoverOptions {
             me: config.id,
@@ -245,7 +261,7 @@ impl Node {
         }
         let what = Happened::Started { admitted, height, tip: home.bank.tip() };
         events.do_send(NodeEvent { node: config.id, what });
-        wiring::wire((config, others), recovered, store, network, entropy, events)
+        wiring::wire((config, others), recovered, store, (network, shop_network), entropy, events)
     }
 
     /// Returns the node's name.
@@ -347,6 +363,12 @@ impl Node {
         &self.links
     }
 
+    /// Like [`Node::links`], for the messages between shops and voters.
+    #[doc(hidden)]
+    pub fn shop_links(&self) -> &BTreeMap<NodeId, Recipient<IncomingShop>> {
+        &self.shop_links
+    }
+
     /// Returns the node's view of the bank. All of it is durable.
     ///
     /// # Errors
@@ -432,6 +454,8 @@ impl Node {
             status,
             network: None,
             newcomers: None,
+            calls: None,
+            voters: self.summary.voters.clone(),
         })
     }
 

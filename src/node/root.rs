@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{
-    Actor, ActorContext, Addr, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle,
-};
+use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle};
 use tokio::sync::oneshot;
 use tracing::error;
 
-use crate::actors::PeerLinkActor;
+use super::links::Links;
 use crate::actors::advice::halt_text;
+use crate::actors::liaison::ToShopNetwork;
 use crate::actors::message::{Halt, Happened, LinkChanged, NodeEvent, Stop};
 use crate::actors::network::Acquainted;
 use crate::actors::peer_link::{LetIn, WaitOutside};
@@ -39,7 +38,7 @@ pub(super) struct Root {
     /// The connected peers that vote.
     voters: BTreeSet<NodeId>,
     roles: Vec<Recipient<Stop>>,
-    links: Vec<Addr<PeerLinkActor>>,
+    links: Links,
     events: Recipient<NodeEvent>,
     /// Peers to which this process has had a connection.
     linked: BTreeSet<NodeId>,
@@ -59,6 +58,9 @@ pub(super) struct Root {
     /// The last block, until the links know it.
     untold: Option<Arc<Block>>,
     restart_timer: Option<SpawnHandle>,
+    shop_network: Option<Recipient<ToShopNetwork>>,
+    /// True if the process goes on after a block that adds a site (V6).
+    grows: bool,
 }
 
 /// A request to be informed when the node has to be started again.
@@ -67,12 +69,7 @@ pub(super) struct Root {
 pub(super) struct WhenLetIn(pub(super) oneshot::Sender<BTreeSet<NodeId>>);
 
 impl Root {
-    pub(super) fn new(
-        id: NodeId,
-        roles: Vec<Recipient<Stop>>,
-        links: Vec<Addr<PeerLinkActor>>,
-        events: Recipient<NodeEvent>,
-    ) -> Self {
+    pub(super) fn new(id: NodeId, roles: Vec<Recipient<Stop>>, links: Links, events: Recipient<NodeEvent>) -> Self {
         let (voters, linked, halting, needs_restart, waiting, met, asks_strangers) = Default::default();
         let (tells_links, untold, restart_timer) = Default::default();
         Self {
@@ -90,7 +87,13 @@ impl Root {
             tells_links,
             untold,
             restart_timer,
+            shop_network: None,
+            grows: false,
         }
+    }
+
+    pub(super) fn with_shops(self, shop_network: Option<Recipient<ToShopNetwork>>, grows: bool) -> Self {
+        Self { shop_network, grows, ..self }
     }
 
     /// Sets whether the links learn of ordinary blocks from the root.
@@ -125,12 +128,14 @@ impl Root {
 
     fn stop_roles(&mut self) {
         self.roles.drain(..).for_each(|role| role.do_send(Stop));
-        self.links.drain(..).for_each(|link| link.do_send(Stop));
+        self.links.end_growth();
+        self.links.for_each(|link| link.do_send(Stop));
     }
 
     fn on_applied(&mut self, block: Arc<Block>, ctx: &mut Context<Self>) {
         self.emit(Happened::Applied(block.clone()));
         match block.change() {
+            Some(change) if change.adds_site() && self.grows => {}
             Some(change) if change.adds_site() => {
                 let timer = ctx.run_later(FURTHER_SITES_WAIT, |root, _| root.request_restart());
                 self.restart_timer.replace(timer).map(|earlier| ctx.cancel_future(earlier));
@@ -147,7 +152,7 @@ impl Root {
 
     fn tell_links(&mut self) {
         let Some(block) = self.untold.take() else { return };
-        self.links.iter().for_each(|link| link.do_send(ToLink::Applied(block.clone())));
+        self.links.for_each(|link| link.do_send(ToLink::Applied(block.clone())));
     }
 
     fn on_link_changed(&mut self, link: LinkChanged) {
@@ -164,9 +169,10 @@ impl Root {
 
     fn emit(&self, what: Happened) {
         let event = NodeEvent { node: self.id, what };
-        match event.what {
+        match &event.what {
             // These events are rare, and no observer may miss them.
             Happened::Admitted | Happened::Ready | Happened::Halted(_) => self.events.do_send(event),
+            Happened::Applied(block) if block.change().is_some() => self.events.do_send(event),
             // Drop the event if an observer is too slow. The node does not wait for it.
             _ => drop(self.events.try_send(event)),
         }
@@ -183,8 +189,9 @@ impl Handler<Halt> for Root {
     fn handle(&mut self, Halt(reason): Halt, ctx: &mut Context<Self>) {
         // After a lost disk the links keep running: they introduce the new store, so that an operator can let it in.
         if matches!(reason, HaltReason::LostDisk { .. }) {
+            self.links.end_growth();
             let own: Recipient<LetIn> = ctx.address().recipient();
-            self.links.iter().for_each(|link| link.do_send(WaitOutside(own.clone())));
+            self.links.for_each(|link| link.do_send(WaitOutside(own.clone())));
             self.roles.drain(..).for_each(|role| role.do_send(Stop));
         } else {
             self.stop_roles();
@@ -255,6 +262,11 @@ impl Handler<ToRoot> for Root {
                 if self.asks_strangers {
                     // The restarted node has no links to nodes outside the bank.
                     self.request_restart();
+                }
+            }
+            ToRoot::Relayed(sites) => {
+                if let Some(network) = &self.shop_network {
+                    network.do_send(ToShopNetwork::Relayed(sites));
                 }
             }
             ToRoot::Ready => self.emit(Happened::Ready),

@@ -13,13 +13,14 @@ use tracing::{info, warn};
 
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
-use crate::actors::board::{HadLink, ReadStatus, Serve, WhenHalted};
+use crate::actors::board::{BankSummary, HadLink, ReadStatus, Serve, WhenGrown, WhenHalted};
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth};
 use crate::actors::ledger::KeepOrdinary;
 use crate::actors::listener::Drain;
-use crate::actors::network::{AttachTo, NetworkTiming};
+use crate::actors::network::settings::{ToldSettings, VoterAddresses};
+use crate::actors::network::{AttachTo, NetworkTiming, OwnBank, ServeCalls};
 use crate::actors::steady::SteadyClock;
 use crate::actors::task::Task;
 use crate::actors::{Board, ListenerActor, TcpNetwork};
@@ -30,6 +31,7 @@ use crate::types::NodeId;
 use crate::types::entropy::Entropy;
 use crate::wire::access::{Access, OrdinaryAccounts};
 use crate::wire::client::{CallBody, State, Status};
+use crate::wire::connect::dial_out_address;
 use crate::wire::wall_clock_ms;
 
 /// Time for clients to receive their answers when the node stops.
@@ -48,7 +50,7 @@ pub struct ServerConfig {
     pub node: NodeConfig,
     /// The open store.
     pub store: Box<dyn Store>,
-    /// The socket for peers.
+    /// The socket for peers. With [`Others::dials_out`], it is closed at once.
     pub peer_listener: TcpListener,
     /// The socket for clients.
     pub client_listener: TcpListener,
@@ -74,6 +76,10 @@ pub struct MoreListeners {
     pub room: Option<watch::Receiver<Option<u64>>>,
     /// The floats out of which the node advances money while it is cut off, one for each unit (A5).
     pub floats: Vec<Float>,
+    /// The addresses that the voters have told an earlier process (D4).
+    pub(crate) voter_addresses: VoterAddresses,
+    /// The receiver of the settings that they tell this one.
+    pub(crate) keeper: Option<std::sync::mpsc::Sender<ToldSettings>>,
 }
 
 /// A running node with its sockets. It runs on the current `LocalSet`.
@@ -106,19 +112,19 @@ impl Server {
     pub async fn start_at(config: ServerConfig, more: MoreListeners, mut entropy: Entropy) -> Result<Self, StoreError> {
         let ServerConfig { mut node, store, peer_listener, client_listener, peers, network } = config;
         let addresses = LocalAddresses::of(&peer_listener, &client_listener, &more)?;
-        node.client_address.get_or_insert_with(|| addresses.client.to_string());
-
-        let peers_at = addresses.for_peers(node.client_address.as_deref());
+        let peers_at = addresses.advertise(&mut node);
         let (id, genesis) = (node.id, Arc::new(node.genesis.clone()));
         info!(node = %id, store = store.describe(), "using this store");
         let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()));
         let index_health = index.as_ref().ok().map(IndexActor::health);
         let index = index.map(IndexActor::start);
-        let board = new_board(&node, store.describe(), &addresses, &more, peers.is_empty());
+        let board = new_board(&node, store.describe(), &addresses, &more)
+            .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank);
         let board =
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
         let network = network.and_at(more.peers).showing(board.clone().recipient());
+        let network = network.dialling_out(addresses.dials_out).keeping(more.voter_addresses, more.keeper);
         let network = network.with_access(more.access.clone()).start();
         let seams = Seams {
             store: Box::new(StoreThread::spawn(store)?),
@@ -126,16 +132,17 @@ impl Server {
             entropy,
             events: board.clone().recipient(),
         };
-        let mut node = Node::start_among(node, seams, more.others).await?;
+        let mut node = Node::start_with_shops(node, seams, more.others, Some(network.clone().recipient())).await?;
         let ordinary = more.access.as_ref().map(Access::ordinary).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &ordinary).await;
         board.do_send(node.summary().clone());
-        network.do_send(attachment(&node, &genesis, peers_at));
+        network.do_send(attachment(&node, genesis.clone(), peers_at, &board));
 
         let mut ports = node.client_ports(board.clone().recipient());
         if let Some(ports) = Arc::get_mut(&mut ports) {
             ports.newcomers = Some(network.clone().recipient());
-            (ports.network, ports.ordinary) = (Some(network.recipient()), ordinary);
+            (ports.network, ports.ordinary) = (Some(network.clone().recipient()), ordinary);
+            ports.calls = Some(network.clone().recipient());
             ports.floats = more.floats.iter().map(Float::account).collect();
         }
         if let Ok(index) = &index {
@@ -151,6 +158,8 @@ impl Server {
             Task::spawn(service.clone().prepare_for_advances())
         });
         board.do_send(Serve(listener.clone().recipient()));
+        board.do_send(WhenGrown(listener.clone().recipient()));
+        network.do_send(ServeCalls(listener.clone().recipient()));
         addresses.log(id);
         let (index, peer_address, client_address) = (index.ok(), addresses.peer, addresses.client);
         Ok(Self {
@@ -295,6 +304,7 @@ struct LocalAddresses {
     client: SocketAddr,
     more_peers: Vec<SocketAddr>,
     more_clients: Vec<SocketAddr>,
+    dials_out: bool,
 }
 
 impl LocalAddresses {
@@ -304,6 +314,7 @@ impl LocalAddresses {
         Ok(Self {
             peer: peer.local_addr().map_err(no_address)?,
             client: client.local_addr().map_err(no_address)?,
+            dials_out: more.others.dials_out,
             more_peers: more.peers.iter().flat_map(TcpListener::local_addr).collect(),
             more_clients: more.clients.iter().flat_map(TcpListener::local_addr).collect(),
         })
@@ -315,16 +326,23 @@ impl LocalAddresses {
         all.any(|address| !address.ip().is_loopback())
     }
 
-    /// Returns the address that peers should dial. If the node listens on all interfaces, the host is that of clients.
-    fn for_peers(&self, client_address: Option<&str>) -> String {
-        match client_address.and_then(|address| address.rsplit_once(':')) {
+    /// Sets the address that the node tells clients, and returns the one that peers should dial. If the node listens on
+    /// all interfaces, its host is that of clients.
+    fn advertise(&self, node: &mut NodeConfig) -> String {
+        if self.dials_out {
+            return node.client_address.insert(dial_out_address(node.id)).clone();
+        }
+        match node.client_address.get_or_insert_with(|| self.client.to_string()).rsplit_once(':') {
             Some((host, _)) if self.peer.ip().is_unspecified() => format!("{host}:{}", self.peer.port()),
             _ => self.peer.to_string(),
         }
     }
 
     fn log(&self, node: NodeId) {
-        info!(%node, peers = %self.peer, clients = %self.client, "listening");
+        match self.dials_out {
+            true => info!(%node, clients = %self.client, "listening"),
+            false => info!(%node, peers = %self.peer, clients = %self.client, "listening"),
+        }
         if !(self.more_peers.is_empty() && self.more_clients.is_empty()) {
             info!(%node, peers = ?self.more_peers, clients = ?self.more_clients, "listening on additional addresses");
         }
@@ -332,19 +350,10 @@ impl LocalAddresses {
 }
 
 /// Returns the Board of a node, with the settings that its status shows.
-fn new_board(
-    node: &NodeConfig,
-    store: String,
-    addresses: &LocalAddresses,
-    more: &MoreListeners,
-    begins_alone: bool,
-) -> Board {
-    let was_added = !node.genesis.nodes().contains(&node.id);
-    let peers_at = was_added.then(|| addresses.for_peers(node.client_address.as_deref()));
+fn new_board(node: &NodeConfig, store: String, addresses: &LocalAddresses, more: &MoreListeners) -> Board {
     Board::new(node.id, node.genesis.nodes(), store, node.client_address.clone())
         .with_access(more.access.clone(), addresses.is_reachable())
         .with_room(more.room.clone())
-        .with_settings(peers_at, begins_alone)
         .with_no_new_bank(more.others.no_new_bank)
 }
 
@@ -358,15 +367,9 @@ async fn prepare_for_clients(node: &mut Node, ordinary: &OrdinaryAccounts) {
 }
 
 /// Returns the message that gives the network the links of a node.
-fn attachment(node: &Node, genesis: &Genesis, peers_at: String) -> AttachTo {
-    AttachTo {
-        ports: node.links().clone(),
-        dials: node.summary().dials.clone(),
-        addresses: node.summary().addresses.clone(),
-        joins_at: (!node.summary().has_joined).then_some(peers_at),
-        cluster: genesis.cluster(),
-        incarnation: node.incarnation(),
-        changed: node.summary().changed,
-        node: node.acquainted(),
-    }
+fn attachment(node: &Node, genesis: Arc<Genesis>, peers_at: String, board: &Addr<Board>) -> AttachTo {
+    let BankSummary { nodes, voters, addresses, has_joined, changed, dials, .. } = node.summary().clone();
+    let (incarnation, root, board) = (node.incarnation(), node.acquainted(), board.clone().recipient());
+    let bank = OwnBank { genesis, nodes, voters, addresses, peers_at, has_joined, incarnation, changed, root, board };
+    AttachTo { ports: node.links().clone(), shop_ports: node.shop_links().clone(), dials, bank }
 }

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use actix::{Addr, AsyncContext, Context, Recipient};
 
+use super::links::LinkStarter;
 use super::{NodeConfig, Others};
 use crate::actors::board::BankSummary;
+use crate::actors::liaison::{LiaisonActor, ToShopNetwork};
 use crate::actors::message::{Halt, Outgoing, StoreMissing};
 use crate::actors::neighbours::Neighbours;
 use crate::actors::{
@@ -16,6 +18,7 @@ use crate::actors::{
 use crate::ledger::effect::{Effect, Slot};
 use crate::ledger::{Bank, Fork, Home, HomeAction, LEVEL_NEWEST};
 use crate::paxos::handshake::{Identity, Link};
+use crate::paxos::liaison::Liaison;
 use crate::paxos::message::level_read_by;
 use crate::paxos::reconcile::Reconcile;
 use crate::paxos::{Acceptor, Learner, Proposer};
@@ -44,6 +47,8 @@ pub(crate) struct Start {
     pub(super) summary: BankSummary,
     /// Nodes outside the bank that may know this node with another store.
     pub(super) strangers: BTreeSet<NodeId>,
+    /// Set if the network supports shops.
+    pub(super) shop_network: Option<Recipient<ToShopNetwork>>,
 }
 
 /// The ledger's core, and the effects of its creation.
@@ -85,7 +90,7 @@ impl Start {
         let home = home.with_levels(rises_to, level_read_by_all(me, &bank, &known_peers));
 
         let summary = summarize(me, &bank, &known_peers);
-        let start = Self {
+        let mut start = Self {
             me,
             config,
             others,
@@ -99,7 +104,14 @@ impl Start {
             bank,
             summary,
             strangers,
+            shop_network: None,
         };
+        if start.others.dials_out {
+            // A node that has lost its vote is only a way to learn of the present voters.
+            let may_vote =
+                |node: &NodeId| !admitted || !start.bank.voters().is_site(*node) || start.strangers.contains(node);
+            start.summary.dials = start.linked_nodes().filter(may_vote).collect();
+        }
         Ok((start, (home, effects), journal))
     }
 
@@ -130,18 +142,51 @@ impl Start {
     /// Returns all nodes to which this node has a link. They include nodes that have left the bank, which learn this
     /// from it.
     pub(crate) fn linked_nodes(&self) -> impl Iterator<Item = NodeId> {
-        self.bank.watermarks().keys().chain(&self.strangers).copied().filter(|node| *node != self.me)
+        self.bank.watermarks().keys().chain(&self.strangers).copied().filter(|node| self.links_to(*node))
+    }
+
+    fn links_to(&self, node: NodeId) -> bool {
+        let is_needless = self.others.dials_out && self.is_shop(self.me) && self.is_shop(node);
+        node != self.me && (!is_needless || self.others.names.contains(&node))
+    }
+
+    fn is_shop(&self, node: NodeId) -> bool {
+        self.shop_network.is_some() && self.bank.voters().is_site(node)
+    }
+
+    /// Returns true if this process goes on after a block that adds a site (V6). One whose own place in the bank is
+    /// still open restarts.
+    pub(super) fn grows(&self) -> bool {
+        let is_settled = self.bank.nodes().any(|node| node == self.me) && self.strangers.is_empty();
+        self.shop_network.is_some() && self.bank.voters().is_named() && is_settled && !self.lacks_restore()
+    }
+
+    /// Returns what starts the links to sites that are added later, if this process needs them.
+    pub(super) fn link_growth(&self, network: Recipient<Outgoing>) -> Option<(LinkStarter, Link)> {
+        let needs_links = self.grows() && !(self.others.dials_out && self.is_shop(self.me));
+        needs_links.then(|| (self.link_starter(network), self.link_to(self.me)))
+    }
+
+    /// Returns the core of the Liaison, if this node has one.
+    pub(super) fn liaison(&self) -> Option<Liaison> {
+        self.shop_network.as_ref()?;
+        Liaison::new((self.me, self.epoch), &self.bank, self.admitted, self.promise)
+    }
+
+    pub(super) fn run_liaison(&self, context: Context<LiaisonActor>, neighbours: Arc<dyn Neighbours>, core: Liaison) {
+        context.run(LiaisonActor::new(core, neighbours, self.bank.voters(), self.config.timing.proposer.repeat));
     }
 
     pub(crate) fn run_ledger(
         &self,
         context: Context<LedgerActor>,
         neighbours: Arc<dyn Neighbours>,
-        home: NewHome,
+        (home, effects): NewHome,
     ) -> Addr<LedgerActor> {
+        let home = (home.growing(self.grows()), effects);
         let own = context.address().recipient();
         let actor = LedgerActor::new(self.me, home, neighbours, own, self.config.timing.settle_age);
-        context.run(actor.with_links(self.linked_nodes().next().is_some()))
+        context.run(actor.with_links(self.linked_nodes().next().is_some()).delegating(self.is_shop(self.me)))
     }
 
     pub(crate) fn run_acceptor(
@@ -183,7 +228,8 @@ impl Start {
         damaged: DamagedBlocks,
     ) -> Addr<ReconcileActor> {
         // Nodes outside this chain may also know this node with another store.
-        let asked: BTreeSet<_> = self.peers().chain(self.strangers.iter().copied()).collect();
+        let asked: BTreeSet<_> =
+            self.peers().filter(|peer| self.links_to(*peer)).chain(self.strangers.iter().copied()).collect();
         let (end, force) = ((self.bank.height(), self.bank.tip()), self.config.force_admission);
         let core = Reconcile::new(self.incarnation, asked, self.bank.voters(), self.admitted, force, end);
         let core = core.of_bank(self.me, &self.bank).excusing(self.others.never_came.clone());
@@ -204,6 +250,15 @@ impl Start {
         peer: NodeId,
         network: Recipient<Outgoing>,
     ) -> Addr<PeerLinkActor> {
+        self.link_starter(network).run(context, neighbours, peer, self.link_to(peer))
+    }
+
+    fn link_starter(&self, network: Recipient<Outgoing>) -> LinkStarter {
+        let (shop_network, heartbeat) = (self.shop_network.clone(), self.config.timing.heartbeat);
+        LinkStarter { me: self.me, epoch: self.epoch, network, shop_network, heartbeat }
+    }
+
+    fn link_to(&self, peer: NodeId) -> Link {
         let identity = Identity {
             node: self.me,
             cluster: self.config.genesis.cluster(),
@@ -219,8 +274,7 @@ impl Start {
         let mut core = core.with_newest(known.map_or(0, |known| known.newest)).lacking_restore(self.lacks_restore());
         // The link is not connected yet, so these calls have no effects besides their new state.
         drop((core.set_level(self.bank.level()), core.set_members(self.bank.members().clone())));
-        let (own, heartbeat) = (context.address().recipient(), self.config.timing.heartbeat);
-        context.run(PeerLinkActor::new((self.me, self.epoch, peer), core, neighbours, network, own, heartbeat))
+        core
     }
 
     pub(crate) fn run_persistence(

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use actix::{Actor, Addr, AsyncContext, Context, Handler, Message, Recipient};
 
+use super::links::{Links, port_of};
 use super::root::Root;
 use super::start::Start;
-use super::{LinkPort, Node, NodeConfig, Others};
+use super::{Node, NodeConfig, Others};
 use crate::actors::ledger::UseSteadyClock;
+use crate::actors::liaison::{LiaisonActor, ToShopNetwork};
 use crate::actors::message::{NodeEvent, Outgoing, Persist, ReadBlocks, Stop};
 use crate::actors::neighbours::Neighbours;
 use crate::actors::steady::SteadyClock;
@@ -29,6 +31,7 @@ struct Contexts {
     learner: Context<LearnerActor>,
     proposer: Context<ProposerActor>,
     reconcile: Context<ReconcileActor>,
+    liaison: Context<LiaisonActor>,
     links: BTreeMap<NodeId, Context<PeerLinkActor>>,
 }
 
@@ -43,7 +46,8 @@ struct Addresses {
     learner: Addr<LearnerActor>,
     proposer: Addr<ProposerActor>,
     reconcile: Addr<ReconcileActor>,
-    links: BTreeMap<NodeId, Addr<PeerLinkActor>>,
+    liaison: Option<Addr<LiaisonActor>>,
+    links: Links,
     /// True if the root tells the links of ordinary blocks, and only of the last one now and then.
     root_tells_links: bool,
 }
@@ -53,14 +57,21 @@ pub(super) fn wire(
     (config, others): (NodeConfig, Others),
     recovered: Recovered,
     store: Box<dyn StoreHost>,
-    network: Recipient<Outgoing>,
+    (network, shop_network): (Recipient<Outgoing>, Option<Recipient<ToShopNetwork>>),
     mut entropy: Entropy,
     events: Recipient<NodeEvent>,
 ) -> Result<Node, StoreError> {
-    let (start, home, journal) = Start::new(config, others, recovered)?;
+    let (mut start, home, journal) = Start::new(config, others, recovered)?;
+    start.shop_network = shop_network;
     let contexts = Contexts::new(start.linked_nodes());
     let root_tells_links = !start.summary.voters.is_empty();
-    let at = Addresses { root_tells_links, ..contexts.addresses(start.me) };
+    let links = contexts.links.iter().map(|(peer, link)| (*peer, link.address())).collect();
+    let links = Links::new(links, start.link_growth(network.clone()));
+    let mut at = Addresses { root_tells_links, ..contexts.addresses(start.me, links) };
+    if let Some(core) = start.liaison() {
+        at.liaison = Some(contexts.liaison.address());
+        start.run_liaison(contexts.liaison, at.neighbours(), core);
+    }
     start.run_ledger(contexts.ledger, at.neighbours(), home);
     start.run_acceptor(contexts.acceptor, at.neighbours());
     start.run_learner(contexts.learner, at.neighbours());
@@ -73,7 +84,8 @@ pub(super) fn wire(
     at.ledger.do_send(UseSteadyClock(steady));
     let informed = (at.root.clone().recipient(), at.ledger.clone().recipient());
     start.run_persistence(contexts.persistence, informed, store, journal);
-    let root = Root::new(start.me, at.roles(), at.links.values().cloned().collect(), events);
+    let root =
+        Root::new(start.me, at.roles(), at.links.clone(), events).with_shops(start.shop_network.clone(), start.grows());
     contexts.root.run(root.asking_strangers(!start.strangers.is_empty()).telling_links(root_tells_links));
     Ok(Node {
         id: start.me,
@@ -82,7 +94,8 @@ pub(super) fn wire(
         rises_to: start.rises_to,
         epoch: start.epoch,
         earlier: start.earlier().map(Arc::from),
-        links: at.link_ports(),
+        links: at.links.map(port_of),
+        shop_links: at.links.map(|link| link.clone().recipient()),
         summary: start.summary,
         ledger: at.ledger,
         persistence: at.persistence,
@@ -102,11 +115,12 @@ impl Contexts {
             learner: Context::new(),
             proposer: Context::new(),
             reconcile: Context::new(),
+            liaison: Context::new(),
             links: linked_nodes.map(|peer| (peer, Context::new())).collect(),
         }
     }
 
-    fn addresses(&self, me: NodeId) -> Addresses {
+    fn addresses(&self, me: NodeId, links: Links) -> Addresses {
         Addresses {
             me,
             root: self.root.address(),
@@ -116,7 +130,8 @@ impl Contexts {
             learner: self.learner.address(),
             proposer: self.proposer.address(),
             reconcile: self.reconcile.address(),
-            links: self.links.iter().map(|(peer, link)| (*peer, link.address())).collect(),
+            liaison: None,
+            links,
             root_tells_links: false,
         }
     }
@@ -128,29 +143,18 @@ impl Addresses {
         Arc::new(self.clone())
     }
 
-    /// Returns the receivers of each link for the network.
-    fn link_ports(&self) -> BTreeMap<NodeId, LinkPort> {
-        let port = |link: &Addr<PeerLinkActor>| LinkPort {
-            incoming: link.clone().recipient(),
-            arriving: link.clone().recipient(),
-            introduce: link.clone().recipient(),
-            introduced: link.clone().recipient(),
-            connected: link.clone().recipient(),
-        };
-        self.links.iter().map(|(peer, link)| (*peer, port(link))).collect()
-    }
-
     /// Returns all roles except the links. The last one is Persistence, because the others may have sent it records
     /// before they stop.
     fn roles(&self) -> Vec<Recipient<Stop>> {
-        vec![
+        let always = [
             self.ledger.clone().recipient(),
             self.acceptor.clone().recipient(),
             self.learner.clone().recipient(),
             self.proposer.clone().recipient(),
             self.reconcile.clone().recipient(),
             self.persistence.clone().recipient(),
-        ]
+        ];
+        self.liaison.clone().map(Addr::recipient).into_iter().chain(always).collect()
     }
 }
 
@@ -164,13 +168,14 @@ impl Neighbours for Addresses {
             Mail::Ledger(message) => post(&self.ledger, message, may_be_dropped),
             Mail::Reconcile(message) => post(&self.reconcile, message, may_be_dropped),
             Mail::Root(message) => post(&self.root, message, may_be_dropped),
-            Mail::Link(peer, message) => {
-                if let Some(link) = self.links.get(&peer) {
-                    post(link, message, may_be_dropped);
+            Mail::Liaison(message) => {
+                if let Some(liaison) = &self.liaison {
+                    post(liaison, message, may_be_dropped);
                 }
             }
+            Mail::Link(peer, message) => self.links.with(peer, |link| post(link, message, may_be_dropped)),
             Mail::Links(ToLink::Applied(block)) if self.root_tells_links && block.change().is_none() => {}
-            Mail::Links(message) => self.links.values().for_each(|link| post(link, message.clone(), may_be_dropped)),
+            Mail::Links(message) => self.links.broadcast(&message, || self.neighbours()),
         });
     }
 

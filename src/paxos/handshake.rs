@@ -12,7 +12,8 @@ use std::collections::BTreeSet;
 
 use crate::ledger::effect::{Effect, HaltReason, Record};
 use crate::ledger::members::ENDED_STORE;
-use crate::ledger::{LEVEL_FIRST, Lack, Members, Replacement};
+use crate::ledger::{Block, Change, LEVEL_FIRST, Lack, Members, Replacement};
+use crate::paxos::liaison::ShopMessage;
 use crate::paxos::message::{Clocks, PROTOCOL_NEWEST, PROTOCOL_VERSION, protocol_for};
 use crate::paxos::{Hello, KnownOfYou, Message};
 use crate::types::text::is_address;
@@ -20,6 +21,7 @@ use crate::types::{Epoch, Hash, Height, Incarnation, NodeId, Seq};
 
 mod messages;
 mod refusal;
+mod shops;
 
 pub use messages::ROUND_MAX;
 pub use refusal::LinkRefusal;
@@ -31,6 +33,10 @@ pub enum LinkAction {
     Send(Message),
     /// Deliver this message to its role.
     Deliver(Message),
+    /// Like `Send`.
+    SendShop(ShopMessage),
+    /// Like `Deliver`.
+    DeliverShop(ShopMessage),
     /// The content of the peer's HELLO, for the reconciliation and the node.
     Heard {
         /// The incarnation of this node that the peer knows.
@@ -206,6 +212,19 @@ impl Link {
     fn set_peer_store(&mut self, incarnation: Incarnation) {
         let clocks = std::mem::take(&mut self.known.clocks);
         self.known = KnownOfYou { incarnation: Some(incarnation), clocks, ..KnownOfYou::default() };
+    }
+
+    /// Notes a durable block, whose height and changes go into the next HELLOs.
+    pub(crate) fn on_applied(&mut self, block: &Block) -> Effects {
+        self.set_height(block.height());
+        match block.change() {
+            Some(Change::Level(level)) => self.set_level(*level),
+            Some(Change::Replace(replacement)) => self.on_replaced(replacement, block.height()),
+            Some(change @ Change::Add(addition)) if change.adds_site() => self.on_site_added(addition, block.height()),
+            // All nodes restart after such a change.
+            Some(Change::Add(_) | Change::Remove(_) | Change::Voters(_) | Change::Restore(_)) => Vec::new(),
+            Some(Change::Unit(_) | Change::FurtherUnit(_) | Change::Supply(_)) | None => Vec::new(),
+        }
     }
 
     /// Applies a block that gave a node another store.

@@ -96,6 +96,11 @@ impl Learner {
         Self { unapplied_max, ..self }
     }
 
+    /// Adds a site without a vote to the peers (V6).
+    pub(crate) fn add_site(&mut self, site: NodeId) {
+        self.peers.push(site);
+    }
+
     /// Registers a block that this node's proposer is about to send.
     pub fn on_proposed(&mut self, ballot: Ballot, block: Arc<Block>) {
         self.proposals.retain(|before| before.chosen && before.block.height() < block.height());

@@ -23,7 +23,7 @@ pub const PROTOCOL_VERSION: u32 = 2;
 /// - 5: logs and blocks of format level 3.
 /// - 6: chains of format level 4.
 /// - 7: chains of format level 5.
-/// - 8: chains of format level 6.
+/// - 8: chains of format level 6, and the messages between shops and voters.
 pub const PROTOCOL_NEWEST: u32 = 8;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.

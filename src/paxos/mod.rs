@@ -4,6 +4,7 @@
 //! - [`Acceptor`] promises and votes, [`Proposer`] collects logs and proposes blocks, and [`Learner`] counts votes.
 //! - Each has `new`, and an `on_` function for each event, which returns its actions. `roles/cores.rs` calls these.
 //! - `handshake` opens a link, `reconcile` catches a node up, and `roles` routes the messages inside a node.
+//! - `liaison` lets a voter settle for a shop, which may have no link to other shops.
 //!
 //! There is one instance of Paxos for each height, and one height is in progress at a time. A ballot is valid for all
 //! heights, and a proposer keeps it until it is outbid (Lamport, *Paxos Made Simple*, section 3). In reading order:
@@ -15,6 +16,8 @@ pub mod acceptor;
 pub mod handshake;
 #[doc(hidden)]
 pub mod learner;
+#[doc(hidden)]
+pub mod liaison;
 pub mod message;
 #[doc(hidden)]
 pub mod proposer;

@@ -214,6 +214,11 @@ impl Reconcile {
         self.standing == Standing::Baby && !self.may_begin_bank && !self.joins
     }
 
+    /// Adds a site without a vote to the peers (V6).
+    pub(crate) fn add_site(&mut self, site: NodeId) {
+        self.peers.entry(site).or_default();
+    }
+
     /// Returns the progress of the node.
     pub fn standing(&self) -> Standing {
         self.standing

@@ -23,7 +23,7 @@ pub struct AccessStatus {
     /// Fingerprint of the access file.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub file: Option<String>,
-    /// Address at which an added node accepts its peers.
+    /// Address at which an added node, or a named voter, accepts its peers.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub peers_at: Option<String>,
     /// The node is a founder of a bank with further sites, and would begin the bank again with an empty store (V7).

@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
 
 use super::simulated::SimulatedMachine;
 use super::socket::Socket;
+use crate::types::NodeId;
 
 /// Time limit for a lookup. Resolvers commonly turn to their second server after five seconds, and ask for each name
 /// twice.
@@ -22,11 +24,30 @@ pub const LOOKUP_WITHIN: Duration = Duration::from_secs(15);
 /// Time after which the next address is tried as well: the "Connection Attempt Delay" of RFC 8305, section 5.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
+/// Probes on an idle connection. They keep a router from forgetting it, and reveal a router that has.
+const KEEPALIVE: TcpKeepalive =
+    TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(3));
+
+/// The end of the address of a site that only dials out. It is no port, so no program looks the name before it up.
+const DIALS_OUT: &str = ":dials-out";
+
+/// Returns what a site that accepts no connections from other sites has in place of its addresses (D2).
+pub(crate) fn dial_out_address(site: NodeId) -> String {
+    format!("{site}{DIALS_OUT}")
+}
+
+pub(crate) fn is_dial_out(address: &str) -> bool {
+    address.ends_with(DIALS_OUT)
+}
+
 /// Returns the addresses of `address`, which is `HOST:PORT`, in the order in which to try them.
 ///
 /// # Errors
 /// The error of the resolver; [`ErrorKind::TimedOut`] after [`LOOKUP_WITHIN`].
 pub async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
+    if is_dial_out(address) {
+        return Err(io::Error::new(ErrorKind::HostUnreachable, "no voter that answers has a line to this site"));
+    }
     let late = || io::Error::new(ErrorKind::TimedOut, format!("its name was not resolved within {LOOKUP_WITHIN:?}"));
     let mut found: Vec<SocketAddr> = Vec::new();
     for one in timeout(LOOKUP_WITHIN, lookup_host(address)).await.map_err(|_| late())?? {
@@ -81,7 +102,10 @@ async fn first_to_answer(addresses: &[SocketAddr], each: Duration) -> io::Result
 
 async fn connect_one(address: SocketAddr, within: Duration) -> io::Result<TcpStream> {
     let late = |_| Err(io::Error::new(ErrorKind::TimedOut, format!("no answer within {within:.1?}")));
-    timeout(within, TcpStream::connect(address)).await.unwrap_or_else(late)
+    let stream = timeout(within, TcpStream::connect(address)).await.unwrap_or_else(late)?;
+    // The connection also works on a system that lacks the option.
+    drop(SockRef::from(&stream).set_tcp_keepalive(&KEEPALIVE));
+    Ok(stream)
 }
 
 /// Looks an address up and connects with it, as [`look_up`] and [`connect_any`] do.

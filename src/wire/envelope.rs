@@ -1,12 +1,14 @@
 //! Calls and replies with the fields that version 6 adds to all of them. These tell each side which further units the
 //! other one knows, so that no amount is read in the wrong unit (U5).
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::client::{CallBody, Outcome, ReplyBody};
 use crate::ledger::Fork;
-use crate::types::FurtherUnit;
 use crate::types::codec::{self, DecodeError, Reader};
+use crate::types::{FurtherUnit, NodeId};
 
 /// A [`Call`](super::client::Call) with all its fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +38,9 @@ pub struct ReplyFrame {
     /// With the welcome of a restored bank: its earlier cluster ids, the oldest first (B5).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier: Vec<Fork>,
+    /// With the welcome of a bank whose voters are named: the voters. Version 8.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub voters: BTreeSet<NodeId>,
 }
 
 impl CallFrame {
@@ -71,7 +76,7 @@ impl CallFrame {
 impl ReplyFrame {
     /// Creates a reply.
     pub fn new(tag: u64, told: ReplyBody, further_units: Vec<FurtherUnit>) -> Self {
-        Self { tag, told, further_units, earlier: Vec::new() }
+        Self { tag, told, further_units, earlier: Vec::new(), voters: BTreeSet::new() }
     }
 
     /// Reads the reply in a frame, whose content is not trusted.

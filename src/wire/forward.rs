@@ -3,6 +3,8 @@
 //! The client names the other node beside its `hello`. After the answer [`Forwarded`], both sides leave their TLS
 //! session, and the client begins anew on the same TCP connection. So it has a session of its own with the other node,
 //! which checks its rights. A node that does not forward answers `welcome` as usual.
+//!
+//! A shop reaches other shops through a voter. It forwards the connection to that voter, where the client asks again.
 
 use serde::{Deserialize, Serialize};
 

@@ -22,6 +22,9 @@ pub struct PeerStatus {
     /// The link is encrypted, and the peer has shown its certificate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub secured: bool,
+    /// The voter through which this shop reaches the peer, if it has no link of its own. Version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub through: Option<NodeId>,
 }
 
 /// A node of the bank.

@@ -98,6 +98,7 @@ impl Calm {
                     }
                     Event::Answered(number, answer) => drop(self.answered.insert(number, answer)),
                     Event::Voted(..) => {}
+                    Event::SentShop(..) => unreachable!("this bank has no shops"),
                     Event::Halted(reason) => panic!("{name} halted: {reason}"),
                 }
             }

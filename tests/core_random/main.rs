@@ -238,6 +238,7 @@ impl World {
                             replay(self.seed)
                         );
                     }
+                    Event::SentShop(..) => unreachable!("this bank has no shops"),
                     Event::Halted(reason) => panic!("{name} halted: {reason}; {}", replay(self.seed)),
                 }
             }

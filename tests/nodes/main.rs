@@ -52,6 +52,8 @@ mod lost_holds;
 #[cfg(feature = "http")]
 mod monitored;
 mod names;
+#[cfg(all(feature = "http", target_os = "linux"))]
+mod nat;
 mod one_down;
 mod operators;
 mod orders;

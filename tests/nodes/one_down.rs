@@ -53,8 +53,8 @@ fn trial(command: &str) -> Option<Trial> {
             ChangesNothing
         }
         // These commands start nodes, or work with files.
-        "node" | "config" | "genesis" | "certs" | "check" | "demo" | "bench" | "restore" | "completions" | "man"
-        | "help" => ChangesNothing,
+        "node" | "invite" | "config" | "genesis" | "certs" | "check" | "demo" | "bench" | "restore" | "completions"
+        | "man" | "help" => ChangesNothing,
         _ => return None,
     })
 }

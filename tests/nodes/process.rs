@@ -81,7 +81,11 @@ impl NodeProcess {
         let (child, log, reader) = spawn(arguments, level, place);
         let addresses = log.wait(|event| {
             let text = |name: &str| event[name].as_str().map(str::to_owned);
-            if event["message"] == "listening" { Some((text("peers")?, text("clients")?)) } else { None }
+            if event["message"] == "listening" {
+                Some((text("peers").unwrap_or_default(), text("clients")?))
+            } else {
+                None
+            }
         });
         let Some((peer_address, client_address)) = addresses.await else { panic!("not listening: {}", log.text()) };
         Self { child, log, reader, peer_address, client_address }

@@ -16,7 +16,7 @@ use crate::process::PATIENCE;
 
 /// The right that a call needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Needs {
+pub enum Needs {
     Nothing,
     /// Reading the account A.
     Read,
@@ -36,7 +36,7 @@ enum Needs {
 use Needs::{All, Debit, Freeze, Local, Members, Nothing, Open, Read, Settle, Supply};
 
 /// The clients, with their sections of the access file, and the rights that these include.
-const CLIENTS: [(&str, &str, &[Needs]); 10] = [
+pub const CLIENTS: [(&str, &str, &[Needs]); 10] = [
     ("nobody", "", &[]),
     ("reader", "read = ['A']", &[Read]),
     ("payer", "most = 100\ndebit = ['A*@A']", &[Read, Debit]),
@@ -50,7 +50,7 @@ const CLIENTS: [(&str, &str, &[Needs]); 10] = [
 ];
 
 /// All commands with their arguments. NEW stands for an unused id, and CLIENT for the client's name.
-const COMMANDS: &[(&str, Needs, &str)] = &[
+pub const COMMANDS: &[(&str, Needs, &str)] = &[
     ("transfer", Debit, "A B 1"),
     ("open", Open, "card-CLIENT@A"),
     ("hold", Debit, "A B 1"),
@@ -98,6 +98,7 @@ const COMMANDS: &[(&str, Needs, &str)] = &[
     ("config", Local, ""),
     ("genesis", Local, ""),
     ("certs", Local, ""),
+    ("invite", Local, ""),
     ("check", Local, ""),
     ("demo", Local, ""),
     ("bench", Local, ""),
@@ -107,7 +108,7 @@ const COMMANDS: &[(&str, Needs, &str)] = &[
 ];
 
 /// All requests with their path and body.
-const REQUESTS: &[(&str, Needs, &str, &str)] = &[
+pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /openapi.json", Nothing, "/openapi.json", ""),
     ("get /livez", Nothing, "/livez", ""),
     ("get /readyz", Nothing, "/readyz", ""),
@@ -156,14 +157,18 @@ pub fn token(client: &str) -> String {
     format!("pxb_{client}")
 }
 
-/// Starts a bank with these clients. Node A serves HTTP.
-pub async fn bank() -> SecuredBank {
-    let mut known = SecuredBank::prepared().await;
+/// Returns the sections of these clients in an access file.
+pub fn sections() -> String {
     let section = |(name, rights, _): &(&str, &str, _)| {
         format!("[client.{name}]\ntokens = [\"{}\"]\n{rights}\n", Fingerprint::of(token(name).as_bytes()))
     };
-    let sections: String = CLIENTS.iter().map(section).collect();
-    known.write_access(&format!("{sections}[client.admin]\n"));
+    CLIENTS.iter().map(section).collect()
+}
+
+/// Starts a bank with these clients. Node A serves HTTP.
+pub async fn bank() -> SecuredBank {
+    let mut known = SecuredBank::prepared().await;
+    known.write_access(&format!("{}[client.admin]\n", sections()));
     for name in NAMES {
         let http = ["--http-listen", "127.0.0.1:0"].map(str::to_owned);
         known.run_with(name, if name == "A" { &http } else { &[] }).await;
@@ -211,7 +216,7 @@ pub async fn paxbank(known: &SecuredBank, client: &str, arguments: &str, lines: 
 }
 
 /// Returns true if the answer says that a right is missing.
-fn is_denied(output: &str) -> bool {
+pub fn is_denied(output: &str) -> bool {
     output.contains(" may not ")
 }
 

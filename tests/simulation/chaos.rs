@@ -42,6 +42,7 @@ async fn run_plan(plan: Plan, seed: u64) -> RunStats {
     let calm = NetworkQuality { lost_percent: 0, doubled_percent: 2, delay_max: Duration::from_millis(10) };
     let mut world =
         World::start(Setup { seed, size, opening, more_accounts, network_quality: calm, timing, limits }).await;
+    world.dialling_out = plan.dialling_out.iter().map(|name| name.parse().unwrap()).collect();
     world.add_note(format!("{plan:?}"));
     if !plan.has_early_faults {
         world.wait_until_ready(Duration::from_secs(30)).await;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::entropy::Entropy;
-use paxos_banking::paxos::Message;
 use paxos_banking::wire::frame::frame_of;
+use serde::Serialize;
 use tokio::time::Instant;
 
 use crate::network::Direction;
@@ -55,7 +55,7 @@ impl Lines {
     }
 
     /// Returns the arrival times of a message that is sent now, or `None` if there is no link.
-    pub fn carry(&mut self, way: Direction, message: &Message, entropy: &mut Entropy) -> Option<ArrivalTimes> {
+    pub fn carry(&mut self, way: Direction, message: &impl Serialize, entropy: &mut Entropy) -> Option<ArrivalTimes> {
         let line = self.lines.get(&way)?;
         let bytes = frame_of(message).len();
         let now = Instant::now();

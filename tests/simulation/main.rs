@@ -45,6 +45,7 @@ mod round_trips;
 mod sales;
 mod shares;
 mod shoppers;
+mod shops;
 mod shown;
 mod sites;
 mod stories;

@@ -5,13 +5,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Context, Handler, Message as ActixMessage};
+use actix::{Actor, AsyncContext, Context, Handler, Message as ActixMessage, Recipient};
 use paxos_banking::actors::distance::Arriving;
+use paxos_banking::actors::liaison::{AddedLink, IncomingShop, ToShopNetwork};
 use paxos_banking::actors::message::{Connected, Incoming, Outgoing};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{LEVEL_FIRST, LEVEL_WITH_EXTRAS};
 use paxos_banking::node::{LinkPort, Node};
 use paxos_banking::paxos::Message;
+use paxos_banking::paxos::liaison::ShopMessage;
 use paxos_banking::paxos::message::protocol_for;
 use paxos_banking::types::{Epoch, Height, NodeId};
 use tokio::time::Instant;
@@ -43,6 +45,23 @@ pub type Direction = (NodeId, NodeId);
 struct Attached {
     epoch: Epoch,
     links: BTreeMap<NodeId, LinkPort>,
+    shop_links: BTreeMap<NodeId, Recipient<IncomingShop>>,
+}
+
+/// A message on its way.
+#[derive(Clone)]
+enum Packet {
+    Paxos(Outgoing),
+    Shop(Direction, ShopMessage),
+}
+
+impl Packet {
+    fn way(&self) -> Direction {
+        match self {
+            Self::Paxos(outgoing) => (outgoing.from, outgoing.to),
+            Self::Shop(way, _) => *way,
+        }
+    }
 }
 
 pub struct SimNetwork {
@@ -54,7 +73,7 @@ pub struct SimNetwork {
     cut: BTreeSet<Direction>,
     clogged: BTreeSet<Direction>,
     /// Messages that wait on clogged links.
-    held: Vec<Outgoing>,
+    held: Vec<Packet>,
     /// Nodes that exchange only HELLOs, reconciliation messages, and blocks up to this height. This keeps a node out of
     /// Paxos while it runs on an older copy of its store.
     no_rounds: BTreeMap<NodeId, Height>,
@@ -64,7 +83,7 @@ pub struct SimNetwork {
     entropy: Entropy,
     record: SharedRecord,
     /// Messages on their way, by time of arrival. The number, from `sent`, orders those that arrive at the same time.
-    in_flight: BTreeMap<(Instant, u64), Outgoing>,
+    in_flight: BTreeMap<(Instant, u64), Packet>,
     sent: u64,
     /// Time for which the delivery timer is set.
     wakes_at: Option<Instant>,
@@ -208,10 +227,14 @@ impl SimNetwork {
     }
 
     /// Delivers a message once or twice, or loses it.
-    fn carry(&mut self, outgoing: Outgoing, ctx: &mut Context<Self>) {
-        let way = (outgoing.from, outgoing.to);
-        if let Some(arrival) = self.lines.carry(way, &outgoing.message, &mut self.entropy) {
-            self.record.borrow_mut().carried(&outgoing, "far: ");
+    fn carry(&mut self, outgoing: Packet, ctx: &mut Context<Self>) {
+        let way = outgoing.way();
+        let arrival = match &outgoing {
+            Packet::Paxos(outgoing) => self.lines.carry(way, &outgoing.message, &mut self.entropy),
+            Packet::Shop(_, message) => self.lines.carry(way, message, &mut self.entropy),
+        };
+        if let Some(arrival) = arrival {
+            self.record_fate(&outgoing, "far: ");
             self.report_arriving(way, &arrival, ctx);
             self.sent += 1;
             self.in_flight.insert((arrival.last, self.sent), outgoing);
@@ -221,7 +244,7 @@ impl SimNetwork {
             return self.lose(&outgoing, "lost: ");
         }
         let copies = 1 + u64::from(self.entropy.below(100) < self.network_quality.doubled_percent);
-        self.record.borrow_mut().carried(&outgoing, if copies == 1 { "" } else { "twice: " });
+        self.record_fate(&outgoing, if copies == 1 { "" } else { "twice: " });
         for _ in 0..copies {
             let micros = u64::try_from(self.network_quality.delay_max.as_micros()).unwrap();
             let due = Instant::now() + Duration::from_micros(self.entropy.below(micros + 1));
@@ -243,10 +266,53 @@ impl SimNetwork {
         }
     }
 
-    fn lose(&self, outgoing: &Outgoing, how: &'static str) {
-        let mut record = self.record.borrow_mut();
-        record.counts.add("messages lost");
-        record.carried(outgoing, how);
+    fn lose(&self, outgoing: &Packet, how: &'static str) {
+        self.record.borrow_mut().counts.add("messages lost");
+        self.record_fate(outgoing, how);
+    }
+
+    fn record_fate(&self, packet: &Packet, fate: &'static str) {
+        match packet {
+            Packet::Paxos(outgoing) => self.record.borrow_mut().carried(outgoing, fate),
+            Packet::Shop(_, ShopMessage::RosterRequest { .. } | ShopMessage::Roster(_)) => {}
+            Packet::Shop((from, to), message) => {
+                self.record.borrow_mut().add_note(format!("{fate}{from} -> {to}: {message:?}"))
+            }
+        }
+    }
+
+    /// Sends a message over a link that may be cut or clogged.
+    fn transmit(&mut self, outgoing: Packet, ctx: &mut Context<Self>) {
+        let way = outgoing.way();
+        if self.cut.contains(&way) {
+            self.lose(&outgoing, "cut off: ");
+        } else if self.clogged.contains(&way) {
+            self.record_fate(&outgoing, "clogged: ");
+            if self.held.len() < HELD_MAX {
+                self.held.push(outgoing);
+            }
+        } else {
+            self.carry(outgoing, ctx);
+        }
+    }
+
+    fn deliver_to_liaison(&self, (from, to): Direction, message: ShopMessage) {
+        let is_allowed = !self.no_rounds.contains_key(&from) && !self.no_rounds.contains_key(&to);
+        if let Some(port) =
+            self.process(to, from).and_then(|process| process.shop_links.get(&from)).filter(|_| is_allowed)
+        {
+            drop(port.try_send(IncomingShop(message)));
+        }
+    }
+
+    fn add_link(&mut self, AddedLink { from, epoch, site, port, shop_port, .. }: AddedLink) {
+        let mut processes = self.attached.get_mut(&from).into_iter().flatten();
+        let Some(process) = processes.find(|process| process.epoch == epoch) else { return };
+        process.links.insert(site, port);
+        process.shop_links.insert(site, shop_port);
+        if self.is_connected(from, site) {
+            self.notify_link_state(from, site, true);
+        }
     }
 
     /// Sets the timer for the next message that is due. The timer delivers all due messages, and sets itself again.
@@ -260,7 +326,13 @@ impl SimNetwork {
             network.wakes_at = None;
             let now = Instant::now();
             while let Some(first) = network.in_flight.first_entry().filter(|entry| entry.key().0 <= now) {
-                let outgoing = first.remove();
+                let outgoing = match first.remove() {
+                    Packet::Paxos(outgoing) => outgoing,
+                    Packet::Shop(way, message) => {
+                        network.deliver_to_liaison(way, message);
+                        continue;
+                    }
+                };
                 if !network.is_allowed(&outgoing) {
                     continue;
                 }
@@ -311,7 +383,7 @@ impl Handler<Attach> for SimNetwork {
         let peers: Vec<NodeId> = links.keys().copied().collect();
         let processes = self.attached.entry(id).or_default();
         let before = processes.last().map(|process| process.epoch);
-        processes.push(Attached { epoch: node.epoch(), links });
+        processes.push(Attached { epoch: node.epoch(), links, shop_links: node.shop_links().clone() });
         for peer in peers {
             match before {
                 // Half of the peers have not noticed the new process yet.
@@ -364,7 +436,7 @@ impl Handler<Set> for SimNetwork {
             Set::Cut(cut) => self.set_cut(cut),
             Set::Clogged(clogged) => {
                 self.clogged = clogged;
-                let free = |outgoing: &mut Outgoing| !self.clogged.contains(&(outgoing.from, outgoing.to));
+                let free = |outgoing: &mut Packet| !self.clogged.contains(&outgoing.way());
                 let flushed: Vec<_> = self.held.extract_if(.., free).collect();
                 self.record.borrow_mut().counts.add_many("messages flushed from clogged links", flushed.len() as u64);
                 flushed.into_iter().for_each(|outgoing| self.carry(outgoing, ctx));
@@ -399,15 +471,27 @@ impl Handler<Outgoing> for SimNetwork {
             return;
         }
         self.record.borrow_mut().sent(&outgoing);
-        if self.cut.contains(&way) {
-            self.lose(&outgoing, "cut off: ");
-        } else if self.clogged.contains(&way) {
-            self.record.borrow_mut().carried(&outgoing, "clogged: ");
-            if self.held.len() < HELD_MAX {
-                self.held.push(outgoing);
+        self.transmit(Packet::Paxos(outgoing), ctx);
+    }
+}
+
+impl Handler<ToShopNetwork> for SimNetwork {
+    type Result = ();
+
+    fn handle(&mut self, message: ToShopNetwork, ctx: &mut Context<Self>) {
+        match message {
+            ToShopNetwork::Outgoing { from, epoch, to, message } => {
+                if self.process(from, to).is_none_or(|process| process.epoch == epoch) {
+                    let kind = match message {
+                        ShopMessage::Settle(_) => "SETTLEs",
+                        _ => "other messages of the liaison",
+                    };
+                    self.record.borrow_mut().counts.add(kind);
+                    self.transmit(Packet::Shop((from, to), message), ctx);
+                }
             }
-        } else {
-            self.carry(outgoing, ctx);
+            ToShopNetwork::LinkAdded(link) => self.add_link(*link),
+            ToShopNetwork::Relayed(_) => {}
         }
     }
 }

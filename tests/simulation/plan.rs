@@ -72,6 +72,8 @@ pub struct Plan {
     pub leaves: bool,
     /// The numbers of voters that an operator may name. Empty if the voters are never named.
     pub voter_counts: &'static [usize],
+    /// Names of nodes that only dial out.
+    pub dialling_out: &'static [&'static str],
 }
 
 impl Plan {
@@ -117,6 +119,7 @@ impl Plan {
             late: &[],
             leaves: false,
             voter_counts: &[],
+            dialling_out: &[],
         }
     }
 }
@@ -166,6 +169,12 @@ impl Plan {
         plan.leaves = !loses_stores && entropy.below(3) == 0;
         // A single voter must never lose its store.
         plan.voter_counts = if loses_stores || plan.leaves { &[3, 3, 5] } else { &[1, 3, 3, 5, 7] };
+        // A shop that has missed all its voters needs a node that it knows, and that stays.
+        plan.dialling_out = match entropy.below(4) {
+            0 => &[],
+            _ if loses_stores || plan.leaves => plan.late,
+            _ => &["B", "C", "D", "E", "F", "G", "0"],
+        };
         plan
     }
 }

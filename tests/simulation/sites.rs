@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use paxos_banking::ledger::{
-    Addition, Answer, Approval, Change, Election, HomeLimits, LEVEL_NEWEST, Opening, Removal, Request, Wait,
+    Addition, Answer, Approval, Change, Election, HomeLimits, LEVEL_FIFTH, LEVEL_NEWEST, Opening, Removal, Request,
+    Wait,
 };
 use paxos_banking::node::Timing;
 use paxos_banking::types::{AccountId, Amount, Incarnation, NodeId, TransferId};
@@ -15,7 +16,7 @@ use crate::network::NetworkQuality;
 use crate::properties;
 use crate::world::{Setup, World, simulate};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+pub const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Returns the address for a block that adds a node. Only a bank with named voters has one (V6).
 pub fn address_for_block(world: &World) -> Option<String> {
@@ -52,25 +53,25 @@ fn stores(world: &World) -> BTreeMap<NodeId, Incarnation> {
     sound.filter_map(|node| Some((node, properties::incarnation(&record, node)?))).collect()
 }
 
-fn node(name: &str) -> NodeId {
+pub fn node(name: &str) -> NodeId {
     name.parse().unwrap()
 }
 
 /// A bank that A, B and C have founded.
-struct Shops(World);
+pub struct Shops(pub World);
 
 impl Shops {
-    async fn start() -> Self {
+    pub async fn start(seed: u64, level: u8) -> Self {
         let (network_quality, timing, limits) = (NetworkQuality::CALM, Timing::default(), HomeLimits::default());
-        let setup = Setup { seed: 1, size: 3, opening: 10_000, more_accounts: &[], network_quality, timing, limits };
+        let setup = Setup { seed, size: 3, opening: 10_000, more_accounts: &[], network_quality, timing, limits };
         let mut bank = Self(World::start(setup).await);
         bank.0.wait_until_ready(PATIENCE).await;
-        bank.change(node("A"), Change::Level(LEVEL_NEWEST)).await;
+        bank.change(node("A"), Change::Level(level)).await;
         bank
     }
 
     /// Restarts the nodes that ask for it, until none has for a while and all are connected.
-    async fn restart_outdated(&mut self) {
+    pub async fn restart_outdated(&mut self) {
         while let Ok(Some(outdated)) = timeout(Duration::from_millis(700), self.0.outdated.recv()).await {
             self.0.restart_outdated(outdated).await;
         }
@@ -85,13 +86,13 @@ impl Shops {
         asked.abort();
     }
 
-    async fn name_voters(&mut self, agent: NodeId, voters: [NodeId; 3]) {
+    pub async fn name_voters(&mut self, agent: NodeId, voters: [NodeId; 3]) {
         self.change(agent, Change::Voters(Election::new(voters.into(), stores(&self.0)))).await;
         assert_eq!(self.0.record.borrow().chain.tip().members().voters(), Some(&voters.into()));
     }
 
     /// Adds a site, which is switched off as soon as it has a store.
-    async fn add(&mut self, agent: NodeId, site: NodeId) {
+    pub async fn add(&mut self, agent: NodeId, site: NodeId) {
         self.0.start_new_node(site).await;
         self.0.kill(site).await;
         let store = properties::incarnation(&self.0.record.borrow(), site).unwrap();
@@ -99,12 +100,12 @@ impl Shops {
             .await;
     }
 
-    fn new_id(&self) -> TransferId {
+    pub fn new_id(&self) -> TransferId {
         u128::from(self.0.record.borrow_mut().answers.tick() + 1_000).into()
     }
 
     /// Makes a payment, or opens an account if both are the same. Returns the time until it is settled.
-    async fn settle(&self, from: AccountId, to: AccountId, amount: u64) -> Duration {
+    pub async fn settle(&self, from: AccountId, to: AccountId, amount: u64) -> Duration {
         let (id, wait, home) = (self.new_id(), Wait::Settled, self.0.node(from.home()).unwrap());
         let request = Request { id, from, to, amount: Amount::new(amount), wait };
         let (number, began) = (self.0.record.borrow_mut().asked_directly(request), Instant::now());
@@ -135,7 +136,7 @@ impl Shops {
         [times.iter().sum::<Duration>() / 20, times.into_iter().max().unwrap()]
     }
 
-    fn count(&self, event: &str) -> u64 {
+    pub fn count(&self, event: &str) -> u64 {
         self.0.record.borrow().counts.get(event)
     }
 
@@ -147,7 +148,7 @@ impl Shops {
 }
 
 async fn sixty_four_sites() {
-    let mut bank = Shops::start().await;
+    let mut bank = Shops::start(1, LEVEL_FIFTH).await;
     let [a, b, c] = ["A", "B", "C"].map(node);
     bank.0.node(b).unwrap().collect().await.unwrap();
     let [mean_of_three, longest_of_three] = bank.latency().await;
@@ -187,7 +188,7 @@ async fn sixty_four_sites() {
     let [messages, writes] = [bank.work()[0] - messages, bank.work()[1] - writes];
     assert!(messages <= 20 * 63 * 7 && writes <= 20 * 64 * 2, "{messages} messages and {writes} writes for 20 blocks");
 
-    // The sites hang while one of them has the ballot, and while their links are still up.
+    // The sites hang just after one of them has asked for a settlement, and while their links are still up.
     bank.sell_at(sites[0]).await;
     bank.0.node(sites[0]).unwrap().collect().await.unwrap();
     sleep(Duration::from_millis(50)).await;

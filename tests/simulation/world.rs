@@ -14,7 +14,7 @@ use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Float, Genesis, HomeLimits};
 use paxos_banking::node::simulated::SimulatedListener;
-use paxos_banking::node::{Node, NodeConfig, Seams, Timing};
+use paxos_banking::node::{Node, NodeConfig, Others, Seams, Timing};
 use paxos_banking::store::StoreError;
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::sync::mpsc;
@@ -109,6 +109,8 @@ pub struct World {
     outdated_sender: mpsc::UnboundedSender<(NodeId, Process)>,
     /// Nodes that join the bank during the run.
     pub late: BTreeSet<NodeId>,
+    /// Nodes that have no links with each other while they have no vote (D2). Their settings name the other founders.
+    pub dialling_out: BTreeSet<NodeId>,
     running: BTreeMap<NodeId, Running>,
     /// Processes that were replaced by another one of the same node, and may not know it yet.
     replaced: BTreeMap<NodeId, Running>,
@@ -180,6 +182,7 @@ impl World {
             outdated,
             outdated_sender,
             late: BTreeSet::new(),
+            dialling_out: BTreeSet::new(),
             running: BTreeMap::new(),
             replaced: BTreeMap::new(),
             last_process: 0,
@@ -321,10 +324,16 @@ impl World {
             entropy: self.entropy.split(),
             events: watcher.recipient(),
         };
+        let mut others = Others::default();
+        if self.dialling_out.contains(&id) {
+            (others.dials_out, others.names) = (true, self.genesis.nodes() - &self.dialling_out);
+        }
+        let shop_network = Some(self.network.clone().recipient());
+        let start = Node::start_with_shops(config, seams, others, shop_network);
         let served = self.has_listeners.then(|| (Arc::new(self.genesis.clone()), board.clone()));
         let listen =
             |node: &Node| served.map(|(bank, board)| SimulatedListener::start_for(node, bank, &board).unwrap());
-        let (node, listener) = RunningNode::start_with(config, seams, listen).await?;
+        let (node, listener) = RunningNode::start_with(start, listen).await?;
         self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
         self.floats.get(&id).into_iter().for_each(|floats| node.node().use_floats(floats.clone()));
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
@@ -468,7 +477,9 @@ impl World {
             loop {
                 self.assert_no_violation();
                 let is_connected_to_all = |id: &NodeId| {
-                    let others = alive.iter().filter(|other| *other != id);
+                    let voters = self.record.borrow().chain.tip().voters();
+                    let is_apart = |node: &NodeId| voters.is_site(*node) && self.dialling_out.contains(node);
+                    let others = alive.iter().filter(|other| *other != id && !(is_apart(id) && is_apart(other)));
                     self.with_observed(*id, |seen| {
                         seen.ready && others.copied().collect::<BTreeSet<_>>().is_subset(&seen.voters)
                     })

@@ -1,34 +1,42 @@
-//! Forwards the connection of a known client to the client port of a peer. See [`crate::wire::forward`].
+//! Forwards the connection of a known client to a peer. See [`crate::wire::forward`].
 
 use std::io;
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::Recipient;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::timeout;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::{sleep, timeout};
 
-use super::Pulse;
 use super::caller::Caller;
+use super::{ClientPorts, Pulse};
 use crate::actors::board::ReadStatus;
-use crate::types::codec;
+use crate::actors::network::{CallShop, PlacedCall};
+use crate::types::{NodeId, codec};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{CallBody, token_in};
 use crate::wire::connect::connect;
 use crate::wire::forward::{ForwardCall, Forwarded};
-use crate::wire::frame::{READ_BYTES, frame_of};
+use crate::wire::frame::frame_of;
 use crate::wire::socket::{ReadHalf, WriteHalf};
 
 /// Time limit to resolve the address of a peer, and to connect.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
+/// Time for the last answers of a shop whose link has ended.
+const LINGER: Duration = Duration::from_millis(200);
+
+/// Size of the buffer for each direction. A voter may have thousands.
+const COPY_BYTES: usize = 16 << 10;
+
 /// Decides whether a new connection is forwarded.
 pub(super) struct Forwarder {
     pub(super) caller: Caller,
-    pub(super) status: Recipient<ReadStatus>,
+    pub(super) client: Option<SocketAddr>,
+    pub(super) ports: Arc<ClientPorts>,
     /// One permit for each connection that this node may still forward.
     pub(super) places: Arc<Semaphore>,
 }
@@ -36,6 +44,8 @@ pub(super) struct Forwarder {
 /// A connection with the peer that a client has asked for.
 pub(super) struct Forwarding {
     peer: TcpStream,
+    /// See [`PlacedCall::line`].
+    line: Option<watch::Receiver<()>>,
     answer: Forwarded,
     _place: OwnedSemaphorePermit,
 }
@@ -48,20 +58,36 @@ impl Forwarder {
         };
         self.caller.set_token(token_in(frame).map(|token| Fingerprint::of(token.as_bytes())));
         self.caller.admit(&hello).ok()?;
-        let place = self.places.try_acquire_owned().ok()?;
-        // The client names a node, never an address. Only a peer with a link has told its address itself.
-        let mut status = self.status.send(ReadStatus).await.ok()?;
-        let address = status.homes.remove(&forward_to).flatten().filter(|_| status.peers_up.contains(&forward_to))?;
-        let peer = timeout(CONNECT_WITHIN, connect(&address, CONNECT_WITHIN)).await.ok()?.ok()?;
+        let place = self.places.clone().try_acquire_owned().ok()?;
+        let ((forwarded, peer), line) = match self.call(forward_to).await {
+            Some(PlacedCall { stream, line }) => {
+                ((forward_to, timeout(CONNECT_WITHIN, stream).await.ok()?.ok()?), Some(line))
+            }
+            None => (self.dial(forward_to).await?, None),
+        };
         peer.set_nodelay(true).ok()?;
-        Some(Forwarding { peer, answer: Forwarded { tag, forwarded: forward_to }, _place: place })
+        Some(Forwarding { peer, line, answer: Forwarded { tag, forwarded }, _place: place })
+    }
+
+    /// Asks a shop to dial this voter (D3).
+    async fn call(&self, shop: NodeId) -> Option<PlacedCall> {
+        self.ports.calls.as_ref()?.send(CallShop { shop, client: self.client }).await.ok()?
+    }
+
+    /// Dials the client port of a peer, or of the voter through which this shop reaches it.
+    async fn dial(&self, wanted: NodeId) -> Option<(NodeId, TcpStream)> {
+        let mut status = self.ports.status.send(ReadStatus).await.ok()?;
+        let next = status.peers.get(&wanted)?.through.unwrap_or(wanted);
+        // The client names a node, never an address. Only a peer with a link has told its address itself.
+        let address = status.homes.remove(&next).flatten().filter(|_| status.peers_up.contains(&next))?;
+        Some((next, timeout(CONNECT_WITHIN, connect(&address, CONNECT_WITHIN)).await.ok()?.ok()?))
     }
 }
 
 impl Forwarding {
     /// Answers the client, and copies bytes in both directions until the peer closes its side, or either side fails.
     pub(super) async fn run(mut self, from: ReadHalf, to: WriteHalf, pulse: Rc<Pulse>) -> io::Result<()> {
-        pulse.set_greeted();
+        pulse.set_forwarded();
         to.send(&frame_of(&self.answer)).await?;
         let mut client = from.into_tcp(to)?;
         let ((from_client, to_client), (from_peer, mut to_peer)) = (client.split(), self.peer.split());
@@ -75,13 +101,20 @@ impl Forwarding {
             biased;
             ended = copy(from_peer, to_client, &pulse) => ended,
             failed = calls => failed,
+            () = line_ended(self.line) => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     }
 }
 
+async fn line_ended(line: Option<watch::Receiver<()>>) {
+    let Some(mut line) = line else { return std::future::pending().await };
+    while line.changed().await.is_ok() {}
+    sleep(LINGER).await;
+}
+
 /// Copies all bytes, and records them as activity: the listener closes the quietest connection when it needs room.
 async fn copy(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin, pulse: &Pulse) -> io::Result<()> {
-    let mut bytes = vec![0; READ_BYTES];
+    let mut bytes = vec![0; COPY_BYTES];
     while let count @ 1.. = from.read(&mut bytes).await? {
         to.write_all(&bytes[..count]).await?;
         pulse.record_activity();

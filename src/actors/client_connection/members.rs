@@ -14,10 +14,11 @@ use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
 use crate::actors::network::ReadNewcomer;
 use crate::ledger::block::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use crate::ledger::members::{Objection, View};
-use crate::ledger::{Addition, Change, Election, Members};
+use crate::ledger::{Addition, Change, Election, LEVEL_FIFTH, LEVEL_SIXTH, Members};
 use crate::types::shell::paxbank;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
+use crate::wire::connect::is_dial_out;
 use crate::wire::members::name_is_used_up;
 use crate::wire::version::KNOWS_VOTERS;
 
@@ -111,8 +112,8 @@ impl Service {
         let height = if replaces {
             self.change(AdminCommand::Store { node, incarnation, known }, left).await?
         } else {
-            let address = self.address_for_block((node, incarnation), &members).await;
-            self.propose(Change::Add(Addition::new(node, incarnation, known).at(address)), left).await?.height
+            let addition = self.prepare_addition(Addition::new(node, incarnation, known), &view).await?;
+            self.propose(Change::Add(addition), left).await?.height
         };
         match self.read_members().await?.store_of(node) == Some(incarnation) {
             true => Ok(height),
@@ -120,10 +121,24 @@ impl Service {
         }
     }
 
-    /// Returns the address of a new node, if the bank records such addresses (V6).
-    async fn address_for_block(&self, newcomer: (NodeId, Incarnation), members: &Members) -> Option<String> {
-        let network = self.ports.newcomers.as_ref().filter(|_| members.voters().is_some())?;
-        network.send(ReadNewcomer(newcomer)).await.ok()?
+    /// Completes an addition for a bank with named voters (V6), and raises the format level for a large one (V9).
+    async fn prepare_addition(&self, mut addition: Addition, view: &View<'_>) -> Result<Addition, Failure> {
+        let Addition { node, incarnation, .. } = addition;
+        let address = match &self.ports.newcomers {
+            Some(network) => network.send(ReadNewcomer((node, incarnation))).await.map_err(|_| stopped())?,
+            None => None,
+        };
+        if view.members.voters().is_none() {
+            return match address.as_deref().is_some_and(is_dial_out) {
+                true => Err(refusal(view, node, Objection::DialsOut(node))),
+                false => Ok(addition),
+            };
+        }
+        if !view.members.has_room(view.nodes.len(), LEVEL_FIFTH) {
+            self.ensure_level(LEVEL_SIXTH, "further sites").await?;
+        }
+        addition.known.retain(|known, _| view.members.store_of(*known).is_none());
+        Ok(addition.at(address))
     }
 
     /// Names the voters, if that is possible. Raises the format level first.
@@ -184,7 +199,11 @@ impl Service {
 
     fn view<'a>(&self, members: &'a Members, status: &'a Status) -> View<'a> {
         let newcomers = status.peers.iter().filter_map(|(node, peer)| Some((*node, peer.newcomer?))).collect();
-        View { me: self.node, nodes: self.nodes(members), members, up: &status.peers_up, newcomers }
+        let in_chain = |node| members.nodes().get(node)?.address.as_deref();
+        let dialling_out =
+            status.homes.iter().filter(|(node, at)| at.as_deref().or(in_chain(*node)).is_some_and(is_dial_out));
+        let dialling_out = dialling_out.map(|(node, _)| *node).collect();
+        View { me: self.node, nodes: self.nodes(members), members, up: &status.peers_up, newcomers, dialling_out }
     }
 
     /// Returns the stores of all nodes, as far as this node knows them.
@@ -239,6 +258,9 @@ fn refusal(View { me, nodes, members, .. }: &View<'_>, node: NodeId, objection: 
         }
         Objection::LastVoter => {
             format!("{node} is the last voter, and cannot leave; name others first, with paxbank members voters")
+        }
+        Objection::DialsOut(shop) => {
+            format!("{shop} runs with --dial-out, so it cannot vote; name others with paxbank members voters")
         }
         Objection::VoterCount(count) => format!("name 1, 3, 5 or 7 voters, not {count}"),
         Objection::VotersAway(away) => format!(

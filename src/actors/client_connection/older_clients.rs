@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::caller::Reads;
 use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own_unit};
 use super::{Service, failure};
-use crate::ledger::block::NODES_MAX;
+use crate::ledger::block::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
 use crate::ledger::level::program_for;
-use crate::ledger::{Found, LEVEL_FIFTH, LEVEL_WITH_UNIT, Verdict};
+use crate::ledger::{Found, LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, Height, TransferId, Unit};
 use crate::wire::client::{
     CallBody, Failure, FailureCode, Known, Levels, READS_EXTENDED, ReadLevel, Referred, ReplyBody, StatementPage,
@@ -35,6 +35,18 @@ fn unreadable(subject: &str) -> Failure {
     failure(FailureCode::Version, message)
 }
 
+/// Fails if a client would reject the list of nodes (V9).
+fn check_node_count(welcome: &Welcome, client_version: u32) -> Result<(), Failure> {
+    for (most, level) in [(FIFTH_LEVEL_SITES_MAX, LEVEL_SIXTH), (NODES_MAX, LEVEL_FIFTH)] {
+        if welcome.homes.len() > most && client_version < client_protocol_for(level) {
+            let program = program_for(level);
+            let message = format!("this bank has more than {most} nodes; use paxbank {program} or later for it");
+            return Err(failure(FailureCode::Version, message));
+        }
+    }
+    Ok(())
+}
+
 impl Service {
     /// Returns an answer as a client of this version can read it.
     pub(super) async fn fit_to_client(
@@ -42,6 +54,9 @@ impl Service {
         mut response: ReplyBody,
         client_version: u32,
     ) -> Result<ReplyBody, Failure> {
+        if let ReplyBody::Welcome(welcome) = &response {
+            check_node_count(welcome, client_version)?;
+        }
         if client_version >= READS_EXTENDED {
             return Ok(response);
         }
@@ -67,13 +82,8 @@ impl Service {
     }
 
     /// Leaves an extended unit out of a greeting. Fails if the client could use no account of the bank: it would take
-    /// the bank for one without a unit and without accounts. Also fails if it would reject the list of nodes (V9).
+    /// the bank for one without a unit and without accounts.
     fn fit_welcome(&self, welcome: &mut Welcome, client_version: u32) -> Result<(), Failure> {
-        if welcome.homes.len() > NODES_MAX {
-            let program = program_for(LEVEL_FIFTH);
-            let message = format!("this bank has more than {NODES_MAX} nodes; use paxbank {program} or later for it");
-            return Err(failure(FailureCode::Version, message));
-        }
         let Some(own) = welcome.unit.filter(|unit| unit.is_extended()) else { return Ok(()) };
         welcome.unit = Some(Unit::NONE);
         let has_other_unit = further_units_for(client_version, &self.ports.ordinary.units()).next().is_some();

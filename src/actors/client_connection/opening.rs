@@ -17,7 +17,7 @@ use crate::wire::socket::{Socket, WriteHalf};
 impl ClientConnection {
     pub(super) fn open_socket(&mut self, socket: Socket, ctx: &mut Context<Self>) {
         let Socket::Plain(stream) = socket else { return self.begin(socket, ctx) };
-        self.from = stream.peer_addr().ok();
+        self.from = self.from.or(stream.peer_addr().ok());
         let Some(access) = self.access.clone() else { return self.begin(stream.into(), ctx) };
         let opened = async move { (timeout(HELLO_WITHIN, access.accept(stream, Whose::Client)).await, access) };
         ctx.spawn(opened.into_actor(self).map(|(opened, access), actor, ctx| match opened {
@@ -46,8 +46,8 @@ impl ClientConnection {
     /// Reads the first frame of an open connection, which decides whether this node serves or forwards it.
     fn begin(&mut self, socket: Socket, ctx: &mut Context<Self>) {
         let (mut from, to) = socket.into_split();
-        let (status, places) = (self.service.ports.status.clone(), self.forwards.clone());
-        let (forwarder, pulse) = (Forwarder { caller: self.caller.clone(), status, places }, self.pulse.clone());
+        let (ports, places, pulse) = (self.service.ports.clone(), self.forwards.clone(), self.pulse.clone());
+        let forwarder = Forwarder { caller: self.caller.clone(), client: self.from, ports, places };
         let begun = async move {
             let first = read_first_frame(&mut from).await;
             if let Ok(frame) = &first

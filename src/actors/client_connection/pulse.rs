@@ -14,6 +14,7 @@ pub(crate) struct Pulse {
     /// Limits the size of the client's open calls.
     pub(super) window: Arc<Semaphore>,
     greeted: Cell<bool>,
+    forwarded: Cell<bool>,
     /// Newest version of the protocol that the client speaks.
     newest: Cell<u32>,
     /// Fingerprint of the client's token.
@@ -26,7 +27,14 @@ impl Pulse {
     pub(super) fn new() -> Self {
         let (greeted, newest, token, last_active) =
             (Cell::new(false), Cell::new(0), Cell::new(None), Cell::new(Instant::now()));
-        Self { window: Arc::new(Semaphore::new(WINDOW)), greeted, newest, token, last_active }
+        Self {
+            window: Arc::new(Semaphore::new(WINDOW)),
+            greeted,
+            forwarded: Cell::new(false),
+            newest,
+            token,
+            last_active,
+        }
     }
 
     /// Records that a call arrived, or that the client has accepted replies.
@@ -52,6 +60,14 @@ impl Pulse {
 
     pub(super) fn set_greeted(&self) {
         self.greeted.set(true);
+    }
+
+    pub(super) fn set_forwarded(&self) {
+        self.forwarded.set(true);
+    }
+
+    pub(crate) fn is_forwarded(&self) -> bool {
+        self.forwarded.get()
     }
 
     /// Returns true if the client has sent `hello`.

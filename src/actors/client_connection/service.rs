@@ -1,6 +1,6 @@
 //! The interface between a node and the connections of its clients.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use actix::Recipient;
@@ -12,7 +12,7 @@ use crate::actors::message::{
     ChangeBank, Collect, FindUse, IsHindered, ReadAccount, ReadBlocks, ReadHead, ReadHolds, ReadHoldsAfter, ReadListed,
     ReadLog, ReadMembers, ReadTrace, ReadWholeBalance, Recall, StopWaiting,
 };
-use crate::actors::network::{ReadNewcomer, ReadSent};
+use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::steady::SteadyClock;
 use crate::ledger::{Fork, Genesis};
 use crate::types::{AccountId, Incarnation, NodeId};
@@ -61,6 +61,10 @@ pub struct ClientPorts {
     pub network: Option<Recipient<ReadSent>>,
     /// The network, if it knows where new nodes accept their peers.
     pub(crate) newcomers: Option<Recipient<ReadNewcomer>>,
+    /// The network, if it can ask shops for connections.
+    pub(crate) calls: Option<Recipient<CallShop>>,
+    /// Empty unless a block has named the voters.
+    pub(crate) voters: BTreeSet<NodeId>,
     /// The monotonic clock on which deadlines of payments are measured.
     pub steady: SteadyClock,
 }

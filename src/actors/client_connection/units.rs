@@ -1,5 +1,6 @@
 //! Keeps a client from reading or writing amounts in a unit that it does not know (U5, U7, U8).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::ClientPorts;
@@ -7,7 +8,7 @@ use super::failure;
 use crate::ledger::Fork;
 use crate::ledger::level::program_for;
 use crate::ledger::{LEVEL_FIFTH, LEVEL_FOURTH, LEVEL_WITH_UNIT};
-use crate::types::{AccountId, FurtherUnit, Unit, UnitTable};
+use crate::types::{AccountId, FurtherUnit, NodeId, Unit, UnitTable};
 use crate::wire::access::OrdinaryAccounts;
 use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CallBody, Failure, FailureCode, KNOWS_FURTHER_UNITS, READS_EXTENDED, ReplyBody, ReplyFrame,
@@ -89,16 +90,22 @@ impl KnownUnits {
 }
 
 /// Encodes the replies of one sender, and adds the further units to the first reply after each new one. A
-/// welcome gets the earlier cluster ids.
+/// welcome gets the earlier cluster ids and the voters.
 pub(super) struct ReplyEncoder {
     ordinary: OrdinaryAccounts,
     units_told: usize,
     earlier: Option<Arc<[Fork]>>,
+    voters: BTreeSet<NodeId>,
 }
 
 impl ReplyEncoder {
     pub(super) fn new(ports: &ClientPorts) -> Self {
-        Self { ordinary: ports.ordinary.clone(), units_told: 0, earlier: ports.earlier.clone() }
+        Self {
+            ordinary: ports.ordinary.clone(),
+            units_told: 0,
+            earlier: ports.earlier.clone(),
+            voters: ports.voters.clone(),
+        }
     }
 
     pub(super) fn frame(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> Vec<u8> {
@@ -109,8 +116,9 @@ impl ReplyEncoder {
             self.units_told = further().count();
         }
         let mut frame = ReplyFrame::new(tag, told, if is_news { further().copied().collect() } else { Vec::new() });
-        if let (ReplyBody::Welcome(_), Some(earlier)) = (&frame.told, &self.earlier) {
-            frame.earlier = earlier.to_vec();
+        if let ReplyBody::Welcome(_) = &frame.told {
+            frame.earlier = self.earlier.as_deref().unwrap_or_default().to_vec();
+            frame.voters.clone_from(&self.voters);
         }
         frame.frame()
     }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::distance::Distances;
-use crate::actors::message::{Examine, RoleMessage};
+use crate::actors::message::Examine;
 use crate::ledger::{BLOCKS_AHEAD_MAX, Voters};
 use crate::paxos::Prepare;
 
@@ -92,7 +92,7 @@ impl LedgerActor {
         let left = self.far.remaining_wait(self.core.waiting_len());
         match left {
             Some(left) => self.wait_for_clients(left, ctx),
-            None => self.neighbours.send(RoleMessage::Settle(None)),
+            None => self.request_settlement(None),
         }
         left.is_none()
     }
@@ -115,7 +115,7 @@ impl LedgerActor {
         }
         self.far.is_waiting = false;
         if self.blocks_held <= BLOCKS_AHEAD_MAX {
-            self.neighbours.send(RoleMessage::Settle(None));
+            self.request_settlement(None);
         } else {
             self.deferred_settlement.get_or_insert(None);
         }

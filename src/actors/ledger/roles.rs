@@ -8,7 +8,7 @@ use tracing::debug;
 use super::{HeldAction, LedgerActor};
 use crate::ledger::effect::{Effect, Urgency, WaitsFor};
 use crate::ledger::home::own_entries_wait_for;
-use crate::ledger::{Block, Change, Logs};
+use crate::ledger::{Block, Change, HomeAction, Lack, Logs};
 use crate::paxos::roles::{RoleMessage, ToLedger};
 use crate::paxos::{CollectionOutcome, KnownOfYou};
 use crate::types::{Amount, CollectionNumber, NodeId};
@@ -34,16 +34,37 @@ impl Handler<ToLedger> for LedgerActor {
                 self.run(effects, ctx);
             }
             ToLedger::Distance(distance) => self.far.distances.learn(distance),
-            ToLedger::LinkChanged(link) => {
+            // The Liaison adds what the voters say, and reports the result.
+            ToLedger::LinkChanged(_) if self.delegates => {}
+            ToLedger::LinkChanged(link) => self.set_links(&[(link.peer, link.up)], ctx),
+            ToLedger::Reachable(sites) => self.set_links(&sites, ctx),
+            ToLedger::DelegationDone(outcome) => {
+                self.forget_disconnected();
                 self.keep_time();
-                let effects = self.core.set_link(link.peer, link.up);
+                let effects = self.core.delegation_done(outcome.began, outcome.not_heard.as_ref());
                 self.run(effects, ctx);
+            }
+            ToLedger::CollectFor(ticket) => {
+                self.keep_time();
+                let effects = self.core.collect(ticket);
+                self.run(effects, ctx);
+            }
+            ToLedger::StopCollectingFor(ticket) => self.core.stop_collecting(ticket),
+            ToLedger::Pull(by, lacks) => {
+                self.keep_time();
+                self.give(by, &lacks, Vec::new(), ctx);
             }
         }
     }
 }
 
 impl LedgerActor {
+    fn set_links(&mut self, peers: &[(NodeId, bool)], ctx: &mut Context<Self>) {
+        self.keep_time();
+        let effects = peers.iter().flat_map(|(peer, is_up)| self.core.set_link(*peer, *is_up)).collect();
+        self.run(effects, ctx);
+    }
+
     fn compose(&mut self, collection: CollectionNumber, logs: &Logs) {
         self.far.own_prepare = None;
         self.keep_time();
@@ -78,7 +99,11 @@ impl LedgerActor {
         if matches!(block.change(), Some(Change::FurtherUnit(_))) {
             self.decide_before_new_unit(ctx);
         }
+        let before = self.core.bank().height();
         let effects = self.core.apply(block);
+        if let Some(site) = self.core.grows_by(block).filter(|_| self.core.bank().height() > before) {
+            self.neighbours.send(RoleMessage::SiteAdded(site));
+        }
         self.carry_out(effects, urgency, ctx);
     }
 
@@ -86,11 +111,16 @@ impl LedgerActor {
     fn on_witness(&mut self, peer: NodeId, known: &KnownOfYou, ctx: &mut Context<Self>) {
         self.keep_time();
         self.core.hear_clocks(peer, &known.clocks);
-        let mut effects = self.core.witness(peer, known.height, known.seq);
+        let effects = self.core.witness(peer, known.height, known.seq);
+        self.give(peer, &known.lacks, effects, ctx);
+    }
+
+    /// Decides the requests of a peer for money (S6), and carries the result out after `effects`.
+    fn give(&mut self, peer: NodeId, lacks: &[Lack], mut effects: Vec<Effect<HomeAction>>, ctx: &mut Context<Self>) {
         let before = self.core.last_seq();
-        effects.extend(self.core.pulled(peer, &known.lacks));
+        effects.extend(self.core.pulled(peer, lacks));
         let has_given = self.core.last_seq() > before;
-        if has_given && known.lacks.iter().any(|lack| lack.lacks > Amount::ZERO) {
+        if has_given && lacks.iter().any(|lack| lack.lacks > Amount::ZERO) {
             // The peer collects the gift. A block of this node would come between, without the gifts of other homes.
             self.far.settles();
         }

@@ -1,30 +1,33 @@
 //! A connection between two nodes, from its first byte to its last.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::rc::Rc;
 use std::time::Duration;
 
-use actix::Addr;
-use serde::Deserialize;
+use actix::{Addr, Recipient};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout, timeout_at};
 use tracing::{debug, error};
 
-use super::newcomers::{Application, NewcomerAt, address_in};
+use super::calls::CalledBack;
+use super::frames::{Errand, Frame};
+use super::genesis::send_genesis;
+use super::newcomers::{Application, address_in};
 use super::openings::{OpeningPlace, Openings};
+use super::peers::{FindLink, NoLink};
 use super::{
-    Acquainted, Closed, ConnectionReport, NetworkTiming, Opened, OwnBank, PEER_FRAME_BYTES_MAX, QUEUE_MAX, Queued,
-    TcpNetwork,
+    Closed, ConnectionReport, NetworkTiming, Noticed, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, Queued, TcpNetwork,
 };
 use crate::actors::accept::{LogLimiter, accept};
 use crate::actors::advice::link_refusal_text;
 use crate::actors::board::StoreShown;
 use crate::actors::distance::Arriving;
+use crate::actors::liaison::IncomingShop;
 use crate::actors::links::LinkPort;
 use crate::actors::message::{Incoming, Introduced};
 use crate::paxos::handshake::LinkRefusal;
@@ -37,6 +40,7 @@ use crate::types::text::brief;
 use crate::wire::access::served::Whose;
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Access, Party};
+use crate::wire::connect::connect;
 use crate::wire::frame::{READ_BYTES, frame_of, read_frame_in_parts};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 use crate::wire::{FrameError, read_frame};
@@ -52,6 +56,10 @@ const ARRIVING_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The time for which a refused peer can read the reason.
 const FAREWELL: Duration = Duration::from_secs(1);
+
+/// The time for which frames may wait for others, and the number of their bytes.
+const HELD_FOR: Duration = Duration::from_millis(50);
+const HELD_BYTES_MAX: usize = 64 << 10;
 
 /// The reason why a connection was not opened, or has ended.
 #[derive(Debug, thiserror::Error)]
@@ -97,11 +105,10 @@ impl Ended {
 pub(super) async fn serve(
     network: Addr<TcpNetwork>,
     listener: TcpListener,
-    bank: (BTreeMap<NodeId, LinkPort>, Option<OwnBank>),
+
     access: Option<Access>,
     timing: NetworkTiming,
 ) {
-    let bank = Rc::new(bank);
     let openings = Openings::default();
     let mut lines = LogLimiter::default();
     let mut connections = JoinSet::new();
@@ -113,71 +120,79 @@ pub(super) async fn serve(
             accepted = accept(&listener, "peer", &mut lines) => accepted,
         };
         number += 1;
-        let (network, bank, place) = (network.clone(), bank.clone(), openings.place(number));
+        let (network, place) = (network.clone(), openings.place(number));
         let access = access.clone();
         let task = connections.spawn_local(async move {
-            let (who, ended) = answer((stream, from), &network, &bank, access.as_ref(), timing, place).await;
+            let Some((who, ended)) = answer((stream, from), &network, access.as_ref(), timing, place).await else {
+                return;
+            };
             let what = Some(brief(&ended.to_string(), REASON_MAX));
             network.do_send(ConnectionReport { who, what, serious: ended.is_serious(), dialled: false });
         });
         if openings.enter(number, from.ip(), task) {
             debug!(%from, "too many connections in their handshake: closing an older one");
         }
+        // Connections whose first frame is there leave the openings before hundreds of shops push them out.
+        tokio::task::yield_now().await;
     }
 }
 
-/// Serves a connection that another node made. Returns who that was, and why the connection ended.
+/// Serves a connection that another node made. Returns who that was, and why the connection ended, unless it has
+/// done its errand.
 async fn answer(
     (stream, from): (TcpStream, SocketAddr),
     network: &Addr<TcpNetwork>,
-    (ports, own): &(BTreeMap<NodeId, LinkPort>, Option<OwnBank>),
+
     access: Option<&Access>,
     timing: NetworkTiming,
     opening: OpeningPlace,
-) -> (String, Ended) {
+) -> Option<(String, Ended)> {
     // The port is omitted, because it differs with each attempt.
     let mut who = from.ip().to_string();
     let served = async {
         let mut connection = Connection::accept(stream, access, timing).await?;
-        let (hello, address) = connection.read_hello().await?;
+        let first = connection.read_first().await?;
+        match codec::decode(&first) {
+            Ok(Errand::GenesisRequest { node, cluster }) => {
+                return send_genesis(connection, network, node, cluster).await;
+            }
+            Ok(Errand::CallBack { ticket }) => {
+                let stream = connection.from.into_inner().into_tcp(connection.to).map_err(FrameError::Io)?;
+                return network.send(CalledBack(ticket, stream)).await.map_err(|_| Ended::Stopping);
+            }
+            Err(_) => {}
+        }
+        let (hello, address) = connection.hello_in(&first).await?;
         let peer = hello.node;
         if let Err(reason) = connection.check_identity(peer) {
-            return Ok(connection.refuse(reason).await);
+            return Err(connection.refuse(reason).await);
         }
-        // A node without a link is always refused. If it has the same cluster id, operators see it in the status, so
-        // that they can add it.
-        let Some(port) = ports.get(&peer) else {
-            let reason = match own {
-                Some(own) if hello.cluster == own.cluster => {
-                    who = peer.to_string();
-                    // The peer may have been added before this node lost its store, or while this node was away.
-                    let knows_another = hello.known.incarnation.is_some_and(|known| known != own.incarnation);
-                    if knows_another || hello.members > own.changed {
-                        own.node.do_send(Acquainted(peer));
-                    }
-                    if let Some(address) = address {
-                        network.do_send(NewcomerAt((peer, hello.incarnation), address));
-                    }
-                    network.do_send(StoreShown { peer, incarnation: hello.incarnation, let_in: false, secured: false });
-                    format!("the bank has no node {peer}; if it is to be one, run {}", paxbank("members add").arg(peer))
-                }
-                _ => format!("{peer} is no peer of this node; compare the lists of nodes, --genesis and --opening"),
-            };
-            return Ok(connection.refuse(reason).await);
+        let port = match network.send(FindLink(hello.clone().into(), address)).await.map_err(|_| Ended::Stopping)? {
+            Ok(port) => port,
+            Err(NoLink::Newcomer) => {
+                who = peer.to_string();
+                let add = paxbank("members add").arg(peer);
+                let reason = format!("the bank has no node {peer}; if it is to be one, run {add}");
+                return Err(connection.refuse(reason).await);
+            }
+            Err(NoLink::OtherBank) => {
+                let advice = "compare the lists of nodes, --genesis and --opening";
+                return Err(connection.refuse(format!("{peer} is no peer of this node; {advice}")).await);
+            }
         };
         who = peer.to_string();
         let introduction = port.introduced.send(Introduced(hello.clone())).await.map_err(|_| Ended::Stopping)?;
-        connection.send(&introduction.hello.into()).await?;
+        connection.send(&Message::from(introduction.hello)).await?;
         if let Some(refusal) = introduction.refusal {
             show_newcomer(network, &refusal, &hello);
-            return Ok(connection.refuse(link_refusal_text(&refusal)).await);
+            return Err(connection.refuse(link_refusal_text(&refusal)).await);
         }
         // The handshake is over, so this connection can no longer be closed to make room for other handshakes.
         drop(opening);
-        Ok(connection.exchange_messages(network, peer, port, hello).await)
+        Err(connection.exchange_messages(network, peer, &port, hello).await)
     };
-    let ended = served.await.unwrap_or_else(|ended: Ended| ended);
-    (who, ended)
+    let ended = served.await.err()?;
+    Some((who, ended))
 }
 
 /// Shows operators that a peer has connected with another store than the bank knows, so that they can let it in. A node
@@ -195,13 +210,46 @@ pub(super) struct Connection {
     access: Option<Access>,
     /// The certificate that the peer has shown in the TLS handshake, if any.
     shown: Option<Shown>,
+    /// The address of the peer, if this node has dialled.
+    dialled: Option<String>,
     timing: NetworkTiming,
 }
 
 impl Connection {
-    pub(super) fn new(socket: Socket, shown: Option<Shown>, access: Option<&Access>, timing: NetworkTiming) -> Self {
+    fn new(socket: Socket, shown: Option<Shown>, access: Option<&Access>, timing: NetworkTiming) -> Self {
         let (from, to) = socket.into_split();
-        Self { from: BufReader::with_capacity(READ_BYTES, from), to, access: access.cloned(), shown, timing }
+        Self {
+            from: BufReader::with_capacity(READ_BYTES, from),
+            to,
+            access: access.cloned(),
+            shown,
+            dialled: None,
+            timing,
+        }
+    }
+
+    /// Connects with a peer, and checks its certificate. Without `with_tls`, `access` must allow plain connections.
+    pub(super) async fn dial(
+        (peer, address): (NodeId, &str),
+        access: Option<&Access>,
+        with_tls: bool,
+        timing: NetworkTiming,
+    ) -> Result<Self, Ended> {
+        let stream = connect(address, timing.connect).await.map_err(Ended::Unreachable)?;
+        stream.set_nodelay(true).map_err(FrameError::Io)?;
+        let connection = match access.filter(|_| with_tls) {
+            None => Self::new(stream.into(), None, access, timing),
+            Some(access) => {
+                let unsecured = |error: io::Error| Ended::Unsecured(tls::trouble(&error, access.now().identity()));
+                // A timeout does not mean that the peer lacks TLS.
+                let late = |_| Ended::Unreachable(io::ErrorKind::TimedOut.into());
+                let secured = timeout(timing.connect, access.dial(stream)).await.map_err(late)?;
+                let (socket, shown) = secured.map_err(unsecured)?;
+                Self::new(socket, Some(shown), Some(access), timing)
+            }
+        };
+        connection.check_identity(peer).map_err(Ended::Unsecured)?;
+        Ok(Self { dialled: Some(address.to_owned()), ..connection })
     }
 
     /// Opens a connection that another node made.
@@ -232,30 +280,42 @@ impl Connection {
         }
     }
 
-    pub(super) async fn send(&mut self, message: &Message) -> Result<(), Ended> {
-        write(&mut self.to, message, self.timing.frame).await
+    pub(super) async fn send(&mut self, message: &impl Serialize) -> Result<(), Ended> {
+        write_frame(&mut self.to, &frame_of(message), self.timing.frame).await
+    }
+
+    pub(super) async fn read<T: DeserializeOwned>(&mut self) -> Result<T, Ended> {
+        let frame = read_frame_in_parts(&mut self.from, &self.timing.message_limits(), &mut || ()).await?;
+        Ok(codec::decode(&frame).map_err(FrameError::Malformed)?)
     }
 
     /// Sends the first HELLO, with the address of this node if it wants to join the bank.
     pub(super) async fn send_hello(&mut self, hello: Hello, joins_at: Option<&str>) -> Result<(), Ended> {
-        let Some(peer_address) = joins_at else { return self.send(&hello.into()).await };
-        let frame = frame_of(&Application::Hello { hello: &hello, peer_address });
-        write_frame(&mut self.to, &frame, self.timing.frame).await
+        let Some(peer_address) = joins_at else { return self.send(&Message::from(hello)).await };
+        self.send(&Application::Hello { hello: &hello, peer_address }).await
     }
 
     /// Reads the HELLO of the other side, and its address if it has sent one. Any other first message is refused.
     pub(super) async fn read_hello(&mut self) -> Result<(Hello, Option<String>), Ended> {
-        let frame = match read_frame(&mut self.from, &self.timing.hello_limits()).await {
+        let frame = self.read_first().await?;
+        self.hello_in(&frame).await
+    }
+
+    async fn read_first(&mut self) -> Result<Vec<u8>, Ended> {
+        match read_frame(&mut self.from, &self.timing.hello_limits()).await {
             Err(FrameError::TooLong { bytes, .. }) if self.access.is_none() && bytes >> 24 == HANDSHAKE => {
-                return Err(Ended::Unsecured("it speaks TLS, and this node has no --identity".to_owned()));
+                Err(Ended::Unsecured("it speaks TLS, and this node has no --identity".to_owned()))
             }
-            frame => frame?,
-        };
-        let refusal = match codec::decode(&frame) {
-            Ok(Message::Hello(hello)) => return Ok((*hello, address_in(&frame))),
+            frame => Ok(frame?),
+        }
+    }
+
+    async fn hello_in(&mut self, frame: &[u8]) -> Result<(Hello, Option<String>), Ended> {
+        let refusal = match codec::decode(frame) {
+            Ok(Message::Hello(hello)) => return Ok((*hello, address_in(frame))),
             Ok(Message::Refused(Refused { reason })) => return Err(Ended::RefusedByPeer(brief(&reason, REASON_MAX))),
             Ok(other) => format!("the first message is {}, not HELLO", other.name()),
-            Err(error) => match codec::decode(&frame) {
+            Err(error) => match codec::decode(frame) {
                 Ok(Versioned { hello: Version { version } }) => format!(
                     "it speaks protocol version {version}, this node {PROTOCOL_VERSION}; run the same release on all \
                      nodes"
@@ -290,14 +350,15 @@ impl Connection {
         port: &LinkPort,
         hello: Hello,
     ) -> Ended {
-        let Self { from, to, access, shown, timing } = self;
+        let Self { from, to, access, shown, dialled, timing } = self;
         let (queue, waiting) = mpsc::channel(QUEUE_MAX);
-        let opened = Opened { peer, port: port.clone(), hello: Box::new(hello), secured: shown.is_some(), queue };
-        let Ok(number) = network.send(opened).await else { return Ended::Stopping };
+        let opened =
+            Opened { peer, port: port.clone(), hello: Box::new(hello), secured: shown.is_some(), dialled, queue };
+        let Ok((number, shop_port)) = network.send(opened).await else { return Ended::Stopping };
         network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
         let ended = tokio::select! {
             biased;
-            ended = receive(from, peer, port, &timing) => ended,
+            ended = receive(from, peer, (port, shop_port), network, &timing) => ended,
             ended = transmit(to, waiting, &timing) => ended,
             () = wait_until_revoked(access, shown) => Ended::Unwelcome,
         };
@@ -316,7 +377,13 @@ async fn wait_until_revoked(access: Option<Access>, shown: Option<Shown>) {
 
 /// Passes the peer's messages to its link until the connection ends. While a long frame arrives, the link gets notices,
 /// so that the peer does not count as silent.
-async fn receive(mut from: BufReader<ReadHalf>, peer: NodeId, port: &LinkPort, timing: &NetworkTiming) -> Ended {
+async fn receive(
+    mut from: BufReader<ReadHalf>,
+    peer: NodeId,
+    (port, shop_port): (&LinkPort, Option<Recipient<IncomingShop>>),
+    network: &Addr<TcpNetwork>,
+    timing: &NetworkTiming,
+) -> Ended {
     let mut last_notice = Instant::now();
     let mut part = || {
         if last_notice.elapsed() >= ARRIVING_INTERVAL {
@@ -326,40 +393,51 @@ async fn receive(mut from: BufReader<ReadHalf>, peer: NodeId, port: &LinkPort, t
     };
     loop {
         let message = match read_frame_in_parts(&mut from, &timing.message_limits(), &mut part).await {
-            Ok(frame) => codec::decode::<Message>(&frame),
+            Ok(frame) => Frame::decode(&frame),
             Err(error) => return error.into(),
         };
-        match message {
-            Ok(Message::Refused(Refused { reason })) => return Ended::RefusedByPeer(brief(&reason, REASON_MAX)),
-            // If the link is busy, this waits, and so the peer is slowed down.
-            Ok(message) => {
-                if port.incoming.send(Incoming(message)).await.is_err() {
-                    return Ended::Stopping;
-                }
+        // If the receiver is busy, this waits, and so the peer is slowed down.
+        let delivered = match (message, &shop_port) {
+            (Ok(Frame::Paxos(Message::Refused(Refused { reason }))), _) => {
+                return Ended::RefusedByPeer(brief(&reason, REASON_MAX));
             }
-            Err(error) => return FrameError::Malformed(error).into(),
+            (Ok(Frame::Paxos(message)), _) => port.incoming.send(Incoming(message)).await,
+            (Ok(Frame::Shop(message)), Some(port)) => port.send(IncomingShop(message)).await,
+            (Ok(Frame::Shop(_)), None) => Ok(()),
+            (Ok(Frame::Notice(notice)), _) => network.send(Noticed(peer, notice)).await,
+            (Err(error), _) => return FrameError::Malformed(error).into(),
+        };
+        if delivered.is_err() {
+            return Ended::Stopping;
         }
     }
 }
 
 /// Writes the queued messages until a write fails, or until the network drops the queue for a newer connection.
 async fn transmit(mut to: WriteHalf, mut waiting: mpsc::Receiver<Queued>, timing: &NetworkTiming) -> Ended {
-    while let Some(Queued(message, _permit)) = waiting.recv().await {
-        if let Err(ended) = write(&mut to, &message, timing.frame).await {
+    while let Some(mut last) = waiting.recv().await {
+        let (mut bytes, until) = (encode(&last.frame), Instant::now() + HELD_FOR);
+        while last.may_wait && bytes.len() < HELD_BYTES_MAX {
+            last.release_permit();
+            let Ok(Some(next)) = timeout_at(until, waiting.recv()).await else { break };
+            bytes.extend(encode(&next.frame));
+            last = next;
+        }
+        if let Err(ended) = write_frame(&mut to, &bytes, timing.frame).await {
             return ended;
         }
     }
     Ended::Replaced
 }
 
-/// Writes one message.
-async fn write(to: &mut WriteHalf, message: &Message, within: Duration) -> Result<(), Ended> {
-    let frame = frame_of(message);
-    if frame.len() > PEER_FRAME_BYTES_MAX {
-        error!(message = message.name(), bytes = frame.len(), "not sent: the frame exceeds the size limit of peers");
-        return Ok(());
+/// Returns the bytes of a frame, or none if the peer would close the connection because of its size.
+fn encode(frame: &Frame) -> Vec<u8> {
+    let bytes = frame_of(frame);
+    if bytes.len() > PEER_FRAME_BYTES_MAX {
+        error!(bytes = bytes.len(), "not sent: the frame exceeds the size limit of peers");
+        return Vec::new();
     }
-    write_frame(to, &frame, within).await
+    bytes
 }
 
 /// Writes a frame. `within` limits each step and not the whole frame, so that a slow connection can finish it.

@@ -1,16 +1,14 @@
 //! Connects to a peer, and reconnects after each failure.
 
-use std::io;
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use actix::Addr;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
+use super::peers::ReadAddresses;
 use super::{ConnectionReport, NetworkTiming, TcpNetwork};
 use crate::actors::advice::link_refusal_text;
 use crate::actors::links::LinkPort;
@@ -21,10 +19,8 @@ use crate::types::entropy::Entropy;
 use crate::types::text::brief;
 use crate::wire::FrameError;
 use crate::wire::access::{Access, tls};
-use crate::wire::connect::connect;
 
-/// The interval at which a node checks if it has any connection. If it has none, it also dials the peers that should
-/// dial it.
+/// The interval at which a node checks if it has to dial a peer that should dial it.
 const ISOLATION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The delay before TLS is tried again with a peer that is connected without it. It doubles with each failure.
@@ -36,15 +32,26 @@ const TLS_RETRY_MAX: Duration = Duration::from_secs(10);
 /// A connection, and the peer's HELLO on it.
 type Greeted = (Connection, Hello);
 
+/// The condition under which a node dials a peer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Turn {
+    /// The peer waits for this node.
+    First,
+    /// The peer is a shop. That of an earlier release waits for this voter, and any other one also dials.
+    FirstUnlessLinked,
+    /// The peer is a voter that should dial this shop, and may not reach it (D2).
+    Second,
+    /// The peer should dial, and is dialled only while this node has no connection at all. It may not know this node's
+    /// address, or may dial a machine that has replaced this one.
+    OnlyAlone,
+}
+
 /// Dials a peer until the node stops.
 pub(super) struct Dialler {
-    /// The number of this node's connections to peers, or `None` if this node should dial the peer.
-    ///
-    /// If the peer should dial this node, it is dialled only while this number is 0. The peer may not know this node's
-    /// address, or may dial a machine that has replaced this one.
-    pub(super) only_alone: Option<Arc<AtomicUsize>>,
+    pub(super) turn: Turn,
     pub(super) network: Addr<TcpNetwork>,
     pub(super) peer: NodeId,
+    /// The address of the present attempt.
     pub(super) address: String,
     /// The address of this node, while it does not belong to the bank.
     pub(super) joins_at: Option<String>,
@@ -56,21 +63,24 @@ pub(super) struct Dialler {
 
 impl Dialler {
     pub(super) async fn run(mut self) {
-        let mut failures = 0;
-        loop {
-            while let Some(connections) = &self.only_alone {
+        let (mut failures, is_first) = (0, matches!(self.turn, Turn::First | Turn::FirstUnlessLinked));
+        for attempt in 0.. {
+            if !is_first {
                 sleep(ISOLATION_CHECK_INTERVAL).await;
-                if connections.load(Ordering::Relaxed) == 0 {
-                    break;
-                }
             }
+            let Ok(mut addresses) = self.network.send(ReadAddresses(self.peer, self.turn)).await else { return };
+            if addresses.is_empty() {
+                sleep(if is_first { self.timing.retry_max } else { Duration::ZERO }).await;
+                continue;
+            }
+            self.address = addresses.swap_remove(attempt % addresses.len());
             let began = Instant::now();
             let ended = self.dial().await.err().unwrap_or(Ended::Replaced);
             if matches!(ended, Ended::Stopping) {
                 return;
             }
             // It is the peer's job to dial, so its mere absence is not reported.
-            if self.only_alone.is_some() && !ended.is_serious() {
+            if !is_first && !ended.is_serious() {
                 continue;
             }
             // A connection that was refused soon after it was opened counts as a failure.
@@ -140,25 +150,8 @@ impl Dialler {
     /// Connects, with TLS if `access` is given, and exchanges HELLOs.
     async fn open(&self, access: Option<&Access>) -> Result<Greeted, Ended> {
         let Self { peer, address, port, timing, .. } = self;
-        let stream = connect(address, timing.connect).await.map_err(Ended::Unreachable)?;
-        let mut connection = match access {
-            None => {
-                stream.set_nodelay(true).map_err(FrameError::Io)?;
-                Connection::new(stream.into(), None, self.access.as_ref(), *timing)
-            }
-            Some(access) => {
-                let unsecured = |error: io::Error| Ended::Unsecured(tls::trouble(&error, access.now().identity()));
-                stream.set_nodelay(true).map_err(FrameError::Io)?;
-                // A timeout does not mean that the peer lacks TLS.
-                let late = |_| Ended::Unreachable(io::ErrorKind::TimedOut.into());
-                let secured = timeout(timing.connect, access.dial(stream)).await.map_err(late)?;
-                let (socket, shown) = secured.map_err(unsecured)?;
-                Connection::new(socket, Some(shown), Some(access), *timing)
-            }
-        };
-        if let Err(reason) = connection.check_identity(*peer) {
-            return Err(Ended::Unsecured(reason));
-        }
+        let mut connection =
+            Connection::dial((*peer, address), self.access.as_ref(), access.is_some(), *timing).await?;
         let introduction = port.introduce.send(Introduce).await.map_err(|_| Ended::Stopping)?;
         connection.send_hello(introduction.hello, self.joins_at.as_deref()).await?;
         let (hello, _) = connection.read_hello().await.map_err(|ended| match (ended, access) {

@@ -33,15 +33,9 @@ pub(super) fn address_in(frame: &[u8]) -> Option<String> {
     is_address(&peer_address).then_some(peer_address)
 }
 
-/// A node that the bank does not have has connected with this store, and accepts peers at this address.
-#[derive(ActixMessage)]
-#[rtype(result = "()")]
-pub(super) struct NewcomerAt(pub(super) (NodeId, Incarnation), pub(super) String);
-
-impl Handler<NewcomerAt> for TcpNetwork {
-    type Result = ();
-
-    fn handle(&mut self, NewcomerAt(newcomer, address): NewcomerAt, _: &mut Context<Self>) {
+impl TcpNetwork {
+    /// Records the address at which a node accepts peers that has connected with this store, and is not of the bank.
+    pub(super) fn record_newcomer(&mut self, newcomer: (NodeId, Incarnation), address: String) {
         // The map is bounded, because anybody can connect under any name. Nodes that still wait connect again.
         if self.newcomers.len() > 2 * SITES_MAX {
             self.newcomers.clear();

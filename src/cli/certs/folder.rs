@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use super::authority::{Authority, blocks, is_certificate};
 use crate::cli::files::access_file;
 use crate::store::durable::{create_parents, sync_name};
-use crate::types::ClientName;
 use crate::types::shell::paxbank;
+use crate::types::{ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::PLAIN;
 use crate::wire::access::{Identity, Party};
@@ -179,6 +179,25 @@ impl Folder {
         Ok(Made { party, file, ends: signed.ends })
     }
 
+    /// Returns the text of a node's identity file. Issues it, unless the folder has one that is valid for these hosts.
+    pub(super) fn node_identity(&mut self, node: NodeId, hosts: &[String]) -> Result<String, String> {
+        let (party, file) = (Party::Node(node), self.file(node.as_str()));
+        let known = if file.exists() { self.parties(&[node.to_string()])?.remove(&party) } else { None };
+        if known.is_none() {
+            self.check_new([party].iter())?;
+        }
+        let mut all = known.clone().unwrap_or_default();
+        for host in hosts.iter().map(|host| bare_host(host).to_owned()) {
+            if !all.contains(&host) {
+                all.push(host);
+            }
+        }
+        if known.as_ref() != Some(&all) {
+            self.issue(party, &all)?;
+        }
+        read(&file).map(Option::unwrap_or_default)
+    }
+
     /// Returns the parties with these names and their hosts, or all parties with a file in the folder.
     pub(super) fn parties(&self, names: &[String]) -> Result<BTreeMap<Party, Vec<String>>, String> {
         let mut parties = BTreeMap::new();
@@ -304,7 +323,7 @@ fn read(file: &Path) -> Result<Option<String>, String> {
 }
 
 /// Writes a file atomically and durably.
-fn write(file: &Path, text: &str, mode: u32) -> Result<(), String> {
+pub(in crate::cli) fn write(file: &Path, text: &str, mode: u32) -> Result<(), String> {
     let wrong = |error: std::io::Error| format!("{} cannot be written: {error}", file.display());
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut new = tempfile::NamedTempFile::new_in(folder).map_err(wrong)?;

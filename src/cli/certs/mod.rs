@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-pub(super) use self::folder::AUTHORITY;
+pub(super) use self::folder::{AUTHORITY, write as write_file};
 use self::folder::{Folder, Made, bare_host};
 use super::{Failure, Report, remark};
 use crate::types::shell::{ShellCommand, paxbank};
@@ -85,7 +85,7 @@ struct Withdraw {
     names: Vec<String>,
 }
 
-fn node(text: &str) -> Result<(NodeId, Vec<String>), String> {
+pub(super) fn node(text: &str) -> Result<(NodeId, Vec<String>), String> {
     let wrong = || "a node is NAME=HOST, such as A=10.0.0.1 or A=bank-a.example,10.0.0.1".to_owned();
     let (name, hosts) = text.split_once('=').ok_or_else(wrong)?;
     let hosts: Vec<_> = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect();
@@ -113,6 +113,11 @@ pub(super) fn make(folder: &Path, nodes: &[NodeId], client: &str) -> Result<Iden
     let made = folder.issue(Party::Client(client), &[])?;
     folder.grant_all(client)?;
     Identity::read(&made.file).map_err(|error| error.to_string())
+}
+
+/// Returns the text of the identity file of a node. Creates it in the folder, if necessary.
+pub(super) fn node_identity(folder: &Path, node: NodeId, hosts: &[String]) -> Result<String, String> {
+    Folder::open(folder)?.node_identity(node, hosts)
 }
 
 impl Certificates {

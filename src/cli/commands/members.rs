@@ -15,8 +15,8 @@ use crate::cli::signals::unless_interrupted;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
 use crate::client::members::Departure;
-use crate::client::{Client, FromNode, Status, StatusReport};
-use crate::ledger::block::NODES_MAX;
+use crate::client::{Client, FromNode, StatusReport};
+use crate::ledger::block::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
 use crate::types::shell::{option, paxbank};
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
@@ -158,10 +158,9 @@ impl Add {
     async fn run(self) -> Result<Finished, Failure> {
         let client = self.nodes.client()?;
         // If no node answers, the addition reports that.
-        let report = client.status().await.unwrap_or_default();
-        if !self.yes && would_be_sixteenth(&report, self.node) {
-            let what =
-                format!("Clients of release 0.4.0 and earlier cannot use a bank of more than {NODES_MAX} nodes.");
+        let report = client.direct_status().await.unwrap_or_default();
+        if let Some((most, release)) = outgrown_clients(&report, self.node).filter(|_| !self.yes) {
+            let what = format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
             confirm(&what, "Are all of them updated?")?;
         }
         let FromNode { node, told } =
@@ -180,11 +179,11 @@ impl Add {
     }
 }
 
-/// Returns true if the bank has named voters, and as many nodes as the clients of earlier releases accept (V9).
-fn would_be_sixteenth(report: &StatusReport, new: NodeId) -> bool {
+/// Returns the number of nodes and the last release whose clients accept no more, if the bank has just so many (V9).
+fn outgrown_clients(report: &StatusReport, new: NodeId) -> Option<(usize, &'static str)> {
     let newest = report.nodes.values().flatten().filter(|status| status.node != new).max_by_key(|status| status.height);
-    let is_full = |status: &Status| status.homes.len() == NODES_MAX && !status.homes.contains_key(&new);
-    report.voters().is_some() && newest.is_some_and(is_full)
+    let nodes = newest.filter(|status| report.voters().is_some() && !status.homes.contains_key(&new))?.homes.len();
+    [(NODES_MAX, "0.4.0"), (FIFTH_LEVEL_SITES_MAX, "0.5.0")].into_iter().find(|(most, _)| *most == nodes)
 }
 
 /// Returns flags for the nodes with which the bank began. With them, a node that lost its store does not begin a new

@@ -25,6 +25,7 @@ mod follow;
 mod forks;
 mod hold;
 mod import;
+mod invite;
 mod listing;
 mod log;
 mod long_reference;
@@ -96,6 +97,7 @@ pub(super) enum BankCommand {
     Unit(unit::NameUnit),
     Supply(supply::MakeMoney),
     Members(members::Members),
+    Invite(invite::Invite),
     Status(status::ShowStatus),
     Run(run::RunFile),
     Verify(verify::Verify),
@@ -117,7 +119,7 @@ impl BankCommand {
             Supply, Transfer, Unit, Upgrade,
         };
         match self {
-            Hold(_) | Release(_) | Freeze(_) | Close(_) | Reopen(_) => false,
+            Hold(_) | Release(_) | Freeze(_) | Close(_) | Reopen(_) | Self::Invite(_) => false,
             Transfer(_) | Cancel(_) | Open(_) | Settle(_) | Drain(_) | Upgrade(_) | Unit(_) | Supply(_) | Run(_)
             | Shell(_) | Export(_) | Restore(_) => false,
             Members(members) => members.is_read_only(),
@@ -157,6 +159,7 @@ impl BankCommand {
                 Self::Unit(command) => command.run().await,
                 Self::Supply(command) => command.run().await,
                 Self::Members(command) => command.run().await,
+                Self::Invite(command) => command.run().await,
                 Self::Status(command) => command.run().await,
                 Self::Run(command) => command.run(output).await,
                 Self::Verify(command) => command.run().await,

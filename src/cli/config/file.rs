@@ -82,9 +82,13 @@ impl ConfigFile {
         let mut settings = BTreeMap::new();
         for (key, value) in entries {
             let (key, kind) = (key.get_ref().to_string(), SettingType::of(&flags[key.get_ref().as_ref()]));
-            let Some(values) = kind.read(value.get_ref()) else {
+            let Some(mut values) = kind.read(value.get_ref()) else {
                 return Err(wrong_type(file, key, value, kind));
             };
+            // The file has the identity itself. It is an identity file then, in which any text may surround the PEM.
+            if key == "identity" && values.iter().any(|text| text.contains("-----BEGIN ")) {
+                values = vec![file.path().to_string_lossy().into_owned()];
+            }
             // An empty list is the same as a missing key.
             if !values.is_empty() {
                 settings.insert(key, Setting { place: file.place(value.span().start), values });

@@ -72,6 +72,7 @@ impl FromArgMatches for ShowConfig {
                 Some(ValueSource::EnvVariable) => {
                     SettingSource::Environment(flag.get_env().unwrap_or_default().to_string_lossy().into_owned())
                 }
+                _ if id == "peer_listen" && matches.get_one("dial_out") == Some(&true) => SettingSource::Default,
                 _ if values.is_empty() && flag.is_required_set() => SettingSource::Missing,
                 _ => SettingSource::Default,
             };

@@ -85,14 +85,20 @@ impl AccessFileError {
 /// # Errors
 /// Returns an error with the file, the line and advice.
 pub fn read(path: &Path) -> Result<Rights, AccessFileError> {
+    read_with_text(path).map(|(rights, _)| rights)
+}
+
+/// Like [`read`], and also returns the text of the file.
+pub(crate) fn read_with_text(path: &Path) -> Result<(Rights, Arc<str>), AccessFileError> {
     check_permissions(path)?;
-    let rights = rights(&TomlText::read(path)?)?;
+    let file = TomlText::read(path)?;
+    let rights = rights(&file)?;
     // A file that grants and withdraws nothing is probably an incomplete copy. It would lock out all clients, and
     // accept withdrawn certificates.
     if rights.clients.is_empty() && rights.withdrawn.is_empty() && !rights.plain_nodes {
         return Err(AccessFileError::Empty { file: path.display().to_string() });
     }
-    Ok(rights)
+    Ok((rights, file.text().into()))
 }
 
 /// Returns the withdrawn certificates of an invalid file. Searches its lines, because it may not be valid TOML.

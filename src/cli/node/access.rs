@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::flags::NodeFlags;
+use super::kept::KeptSettings;
 use crate::cli::Failure;
 use crate::cli::certs::AUTHORITY;
 use crate::cli::files::access_file::{self, AccessFileError};
@@ -31,11 +32,16 @@ const SHUT_OUT_CHECKS: u32 = 10;
 /// Number of checks between two warnings about the same problem: a day.
 const CHECKS_PER_WARNING: u32 = 24 * 3_600;
 
+const WAITS_FOR_VOTERS: &str =
+    "the access file comes when this node is added, and reaches most voters with the same one";
+
 /// Paths of the files.
 struct CredentialFiles {
     node: NodeId,
     identity: PathBuf,
     access: PathBuf,
+    /// Set if `access` is the copy of the file of the voters.
+    kept: Option<KeptSettings>,
 }
 
 impl NodeFlags {
@@ -43,14 +49,17 @@ impl NodeFlags {
     pub(super) fn load_access(&self) -> Result<Option<Access>, Failure> {
         let Some(files) = self.files()? else { return Ok(None) };
         let seen = files.read_state();
-        let rights = files.rights();
-        if let Err(why) = &rights {
-            warn!("{why}; until that is fixed, this node votes, and serves no clients");
+        let (rights, text) = files.rights();
+        match &rights {
+            Err(_) if files.waits_for_voters() => info!("{WAITS_FOR_VOTERS}"),
+            Err(why) => warn!("{why}; until that is fixed, this node votes, and serves no clients"),
+            Ok(_) => {}
         }
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
         let identity = files.identity().map_err(Failure::usage)?;
-        let credentials = Credentials::new(files.node, identity, rights.map_err(|why| why.place()));
+        let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
         let credentials = credentials.map_err(Failure::usage)?.without(withdrawn).troubled(files.authority_warning());
+        let credentials = credentials.with_access_text(text);
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
         }
@@ -69,14 +78,21 @@ impl NodeFlags {
     /// Checks the files before a node is started.
     pub(in crate::cli) fn check_access(&self) -> Result<(), Failure> {
         let Some(files) = self.files()? else { return Ok(()) };
-        let rights = files.rights().map_err(|why| Failure::usage(why.to_string()))?;
+        let rights = match files.rights().0 {
+            Err(why) if !files.waits_for_voters() => return Err(Failure::usage(why.to_string())),
+            rights => rights.map_err(|why| why.place()),
+        };
         let identity = files.identity().map_err(Failure::usage)?;
-        Credentials::new(files.node, identity, Ok(rights)).map(drop).map_err(Failure::usage)
+        Credentials::new(files.node, identity, rights).map(drop).map_err(Failure::usage)
     }
 
     fn files(&self) -> Result<Option<CredentialFiles>, Failure> {
         match (self.identity.clone(), self.access.clone()) {
-            (Some(identity), Some(access)) => Ok(Some(CredentialFiles { node: self.id, identity, access })),
+            (Some(identity), Some(access)) => {
+                let kept = self.kept_settings()?.filter(|kept| kept.access.is_some());
+                let access = kept.as_ref().and_then(|kept| kept.access.clone()).unwrap_or(access);
+                Ok(Some(CredentialFiles { node: self.id, identity, access, kept }))
+            }
             (None, None) => Ok(None),
             _ => Err(Failure::usage("--identity and --access belong together: give both, or none")),
         }
@@ -84,13 +100,30 @@ impl NodeFlags {
 }
 
 impl CredentialFiles {
-    fn rights(&self) -> Result<Rights, AccessFileError> {
-        let rights = access_file::read(&self.access)?;
+    fn waits_for_voters(&self) -> bool {
+        self.kept.is_some() && !self.access.exists()
+    }
+
+    /// Returns what clients are told about a mistake.
+    fn place_of(&self, mistake: &AccessFileError) -> String {
+        if self.waits_for_voters() { WAITS_FOR_VOTERS.to_owned() } else { mistake.place() }
+    }
+
+    fn withdrawn_by_voters(&self) -> BTreeSet<Fingerprint> {
+        self.kept.as_ref().map(KeptSettings::withdrawn).unwrap_or_default()
+    }
+
+    /// Returns the rights, and the text of a valid file.
+    fn rights(&self) -> (Result<Rights, AccessFileError>, Option<Arc<str>>) {
+        let (rights, text) = match access_file::read_with_text(&self.access) {
+            Ok(read) => read,
+            Err(why) => return (Err(why), None),
+        };
         for token in rights.shared_tokens() {
             let owners: Vec<_> = rights.owners(token).map(|name| name.to_string()).collect();
             warn!("the token {token} counts for nobody, because several clients have it: {}", owners.join(", "));
         }
-        Ok(rights)
+        (Ok(rights), Some(text))
     }
 
     /// Returns withdrawn certificates that are not in `rights`.
@@ -102,11 +135,12 @@ impl CredentialFiles {
         rights: &Result<Rights, AccessFileError>,
         before: &BTreeSet<Fingerprint>,
     ) -> BTreeSet<Fingerprint> {
-        match rights {
+        let own = match rights {
             Ok(rights) if !rights.clients.is_empty() => BTreeSet::new(),
             Ok(_) => before.clone(),
             Err(_) => before | &access_file::withdrawn(&self.access),
-        }
+        };
+        &own | &self.withdrawn_by_voters()
     }
 
     fn identity(&self) -> Result<Identity, String> {
@@ -125,6 +159,7 @@ impl CredentialFiles {
         let read = |path: &Path| Some((std::fs::read(path).ok()?, std::fs::metadata(path).ok()?.permissions()));
         FilesState {
             files: [read(&self.identity), read(&self.access)],
+            withdrawn_by_voters: self.withdrawn_by_voters(),
             has_authority: self.authority_warning().is_some(),
         }
     }
@@ -174,12 +209,12 @@ impl CredentialFiles {
     /// accepts any identity with its name, because the bank may have changed its authority while the node was away.
     fn reload(&self, before: &Credentials, is_shut_out: bool) -> CredentialsRead {
         let mut troubles = Vec::new();
-        let read = self.rights();
+        let (read, text) = self.rights();
         let withdrawn = self.withdrawn(&read, before.withdrawn());
         let rights = read.or_else(|why| {
             // Clients only get the position of the error, and not the text of the file.
             warn!("{why}");
-            let rights = before.rights().cloned().map_err(|_| why.place())?;
+            let rights = before.rights().cloned().map_err(|_| self.place_of(&why))?;
             troubles.push(format!("{}; the previous rights stay in force", why.place()));
             Ok::<_, String>(rights)
         });
@@ -201,6 +236,7 @@ impl CredentialFiles {
         });
         // The previous credentials were valid, so they are valid again.
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
+        let credentials = credentials.with_access_text(text.or(before.access_text()));
         let is_all_good = troubles.is_empty() && rights.is_ok();
         troubles.extend(self.authority_warning());
         let credentials = credentials.troubled((!troubles.is_empty()).then(|| troubles.join("; ")));
@@ -222,5 +258,6 @@ struct CredentialsRead {
 struct FilesState {
     /// Content and permissions of each file.
     files: [Option<(Vec<u8>, std::fs::Permissions)>; 2],
+    withdrawn_by_voters: BTreeSet<Fingerprint>,
     has_authority: bool,
 }

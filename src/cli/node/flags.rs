@@ -41,8 +41,13 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long, value_name = "NAME", env = "PAXBANK_NODE_ID")]
     pub id: NodeId,
     /// Address on which the node accepts its peers.
-    #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_PEER_LISTEN", value_parser = address)]
-    pub peer_listen: String,
+    #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_PEER_LISTEN", value_parser = address, required = true)]
+    pub peer_listen: Option<String>,
+    /// For a shop behind a router: accept no peers, and dial only the voters. Takes the place of --peer-listen and
+    /// --client-advertise. Such a node cannot vote.
+    #[arg(long, env = "PAXBANK_NODE_DIAL_OUT", value_name = "true|false", action = ArgAction::Set,
+          num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false")]
+    pub dial_out: bool,
     /// Address on which the node accepts clients.
     #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_CLIENT_LISTEN", value_parser = address)]
     pub client_listen: String,
@@ -80,7 +85,7 @@ pub(in crate::cli) struct NodeFlags {
     /// it, connections are encrypted, and nodes and clients authenticate themselves.
     #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_IDENTITY")]
     pub identity: Option<PathBuf>,
-    /// A TOML file with the rights of each client.
+    /// A TOML file with the rights of each client, or the word voters: the file that most voters have.
     #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_ACCESS")]
     pub access: Option<PathBuf>,
     /// A TOML file with the bank's nodes, its accounts and their opening balances. Must be the same at all nodes.
@@ -105,8 +110,8 @@ pub(in crate::cli) struct NodeFlags {
     /// store. Takes the place of --genesis, --opening and --founders.
     #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_RESTORED", hide_short_help = true)]
     pub restored: Option<PathBuf>,
-    /// The cluster id of a restored bank, for a node without its file. With an empty store, the node also needs the
-    /// --genesis, --opening and --founders of the lost bank.
+    /// The cluster id. A node with --dial-out fetches the genesis by it. Any other one needs it in a restored bank, and
+    /// with an empty store also the --genesis, --opening and --founders of the lost bank.
     #[arg(long, value_name = "ID", env = "PAXBANK_NODE_BANK", hide_short_help = true)]
     pub bank: Option<Hash>,
     /// For the first start of a bank: do not wait for these nodes, separated by commas, which never started and never
@@ -181,7 +186,7 @@ pub(in crate::cli) fn address(text: &str) -> Result<String, String> {
     }
 }
 
-fn peer(text: &str) -> Result<(NodeId, String), String> {
+pub(in crate::cli) fn peer(text: &str) -> Result<(NodeId, String), String> {
     // A list in the environment can have spaces after its commas.
     let (name, at) = text.trim().split_once('=').ok_or("a peer is NAME=HOST:PORT, such as B=127.0.0.1:7002")?;
     Ok((name.parse().map_err(|error| format!("{error}"))?, address(at)?))
@@ -209,14 +214,19 @@ impl NodeFlags {
         address.with_archive(self.archive.clone()).map_err(|error| Failure::usage(error.to_string()))
     }
 
+    /// Returns the address of the socket for peers. A node that dials out closes that socket before it accepts anything.
+    pub(super) fn peer_listen(&self) -> &str {
+        self.peer_listen.as_deref().filter(|_| !self.dial_out).unwrap_or("127.0.0.1:0")
+    }
+
     /// Checks the node's own addresses without using them.
     pub(in crate::cli) fn check_addresses(&self) -> Result<(), Failure> {
-        let mut listens = vec![("--peer-listen", &*self.peer_listen), ("--client-listen", &*self.client_listen)];
+        let mut listens = vec![("--peer-listen", self.peer_listen()), ("--client-listen", &*self.client_listen)];
         listens.extend(self.http_listen.as_deref().map(|at| ("--http-listen", at)));
         super::sockets::check_apart(&listens)?;
         let configured = self.client_advertise.as_ref().unwrap_or(&self.client_listen);
         match configured.parse::<SocketAddr>() {
-            Ok(at) if at.ip().is_unspecified() => Err(not_reachable(at)),
+            Ok(at) if at.ip().is_unspecified() && !self.dial_out => Err(not_reachable(at)),
             _ => Ok(()),
         }
     }
@@ -225,7 +235,7 @@ impl NodeFlags {
     pub(in crate::cli) fn peers(&self) -> Result<BTreeMap<NodeId, String>, Failure> {
         let mut peers = BTreeMap::new();
         for (name, at) in &self.peers {
-            if *name != self.id && *at == self.peer_listen {
+            if *name != self.id && at == self.peer_listen() {
                 return Err(Failure::usage(format!(
                     "--peer {name}={at} is the address of this node's own --peer-listen; give that of {name}"
                 )));

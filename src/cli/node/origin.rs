@@ -1,11 +1,13 @@
 //! The bank that a node belongs to: that of a genesis, or a restored one (B2, B3).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::sleep;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::flags::NodeFlags;
+use crate::actors::network::fetch_genesis;
 use crate::cli::Failure;
 use crate::cli::commands::{ChainProgress, RestoredFile};
 use crate::ledger::home::HORIZON_AHEAD;
@@ -15,7 +17,11 @@ use crate::store::loader::{ChainLoader, content_of};
 use crate::store::{RecoverOptions, STORE_WAIT, Store, StoreError, check_owner, patiently};
 use crate::types::entropy::Entropy;
 use crate::types::{Hash, Incarnation, NodeId, nodes_text};
+use crate::wire::access::Access;
 use crate::wire::wall_clock_ms;
+
+/// Pause after no peer has sent the genesis.
+const FETCH_DELAY: Duration = Duration::from_secs(1);
 
 /// The bank that the settings of a node describe.
 pub(in crate::cli) enum BankOrigin {
@@ -24,13 +30,23 @@ pub(in crate::cli) enum BankOrigin {
     File(RestoredFile),
     /// The cluster id of `--bank`, and the genesis of the other settings. Only an empty store needs that.
     Id(Hash, Result<Genesis, Failure>),
+    /// The cluster id of `--bank`, for a shop. With an empty store, it fetches the genesis (D4).
+    Voters(Hash),
 }
 
 impl NodeFlags {
     /// Returns the bank that these settings describe.
     pub(in crate::cli) fn origin(&self) -> Result<BankOrigin, Failure> {
         let Some(path) = &self.restored else {
+            let is_invited = self.dial_out && self.founders.is_empty() && self.genesis.is_none();
             return Ok(match self.bank {
+                _ if self.dial_out && self.peers()?.is_empty() => {
+                    return Err(Failure::usage("--dial-out needs the address of a voter; give it with --peer"));
+                }
+                Some(cluster) if is_invited => BankOrigin::Voters(cluster),
+                None if is_invited => {
+                    return Err(Failure::usage("--dial-out needs --bank with the cluster id, or --founders"));
+                }
                 Some(cluster) => BankOrigin::Id(cluster, self.genesis()),
                 None => BankOrigin::Genesis(self.genesis()?),
             });
@@ -44,6 +60,35 @@ impl NodeFlags {
         self.check_floats(&file.genesis)?;
         Ok(BankOrigin::File(file))
     }
+
+    /// Asks the peers for the genesis until one sends it, or all refuse. Keeps the addresses of the voters.
+    async fn fetch_genesis(&self, cluster: Hash, access: Option<&Access>) -> Result<Genesis, Failure> {
+        let (peers, mut logged) = (self.peers()?, BTreeSet::new());
+        loop {
+            let mut refusals = Vec::new();
+            for (peer, address) in &peers {
+                match fetch_genesis((self.id, cluster), (*peer, address), access).await {
+                    Ok((genesis, voters)) => {
+                        if let Some(kept) = self.kept_settings()? {
+                            kept.set_addresses(voters).map_err(Failure::usage)?;
+                        }
+                        return Ok(genesis);
+                    }
+                    Err(error) => {
+                        let text = format!("no genesis from {peer} at {address}: {}", error.why);
+                        if logged.insert(text.clone()) {
+                            warn!("{text}");
+                        }
+                        refusals.extend(error.is_final.then_some(text));
+                    }
+                }
+            }
+            if refusals.len() == peers.len() {
+                return Err(Failure::usage(refusals.join("; ")));
+            }
+            sleep(FETCH_DELAY).await;
+        }
+    }
 }
 
 impl BankOrigin {
@@ -51,7 +96,7 @@ impl BankOrigin {
         match self {
             Self::Genesis(genesis) => genesis.id(),
             Self::File(file) => file.genesis.cluster(),
-            Self::Id(cluster, _) => *cluster,
+            Self::Id(cluster, _) | Self::Voters(cluster) => *cluster,
         }
     }
 
@@ -61,6 +106,7 @@ impl BankOrigin {
             Self::Genesis(genesis) => {
                 format!("nodes {}, {} in all in the beginning", nodes_text(genesis.nodes()), genesis.totals())
             }
+            Self::Voters(cluster) => format!("the bank {}", cluster.short()),
             Self::File(_) | Self::Id(..) => "a restored bank, which takes no store of the lost one".to_owned(),
         }
     }
@@ -69,10 +115,11 @@ impl BankOrigin {
     pub(super) async fn prepare(
         self,
         store: &mut dyn Store,
-        me: NodeId,
+        flags: &NodeFlags,
+        access: Option<&Access>,
         store_failure: impl Fn(&StoreError) -> Failure,
     ) -> Result<Genesis, Failure> {
-        let cluster = self.cluster();
+        let (me, cluster) = (flags.id, self.cluster());
         let mut read = || check_owner(store, me, cluster).and_then(|()| content_of(store));
         match self {
             Self::Genesis(genesis) => Ok(genesis),
@@ -80,6 +127,10 @@ impl BankOrigin {
                 let content = patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))?;
                 content.map_or_else(|| restored_as(&configured?, cluster), |(genesis, _)| Ok(genesis))
             }
+            Self::Voters(_) => match patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))? {
+                Some((genesis, _)) => Ok(genesis),
+                None => flags.fetch_genesis(cluster, access).await,
+            },
             Self::File(file) => {
                 let content = patiently(STORE_WAIT, &mut read).await.map_err(|error| store_failure(&error))?;
                 if content.is_none_or(|(_, head)| head.height < file.height) {

@@ -13,8 +13,7 @@ use crate::client::error::NodeError;
 use crate::types::NodeId;
 use crate::wire::client::{CallBody, ReplyBody};
 
-/// Maximum number of learned addresses that are tried in addition to the given ones: two for each node of the largest
-/// bank.
+/// Maximum number of learned addresses that are tried in addition to the given ones.
 const LEARNED_MAX: usize = 32;
 
 impl Directory {
@@ -35,7 +34,7 @@ impl Directory {
         let mut unreachable = BTreeMap::new();
         let mut probes = FuturesUnordered::new();
         loop {
-            for (address, expected) in self.addresses() {
+            for (address, expected) in self.addresses(wanted) {
                 if tried.insert(address.clone()) {
                     probes.push(async move { (expected, self.probe(&address, expected, until).await) });
                 }
@@ -96,10 +95,10 @@ impl Directory {
         NodeError::Unreachable { address: unreachable.into_keys().collect::<Vec<_>>().join(", "), why }
     }
 
-    /// Returns all known addresses, with the node that is expected at each.
-    fn addresses(&self) -> Vec<(String, Option<NodeId>)> {
-        let homes = self.homes();
-        let learned = homes.into_iter().filter_map(|(node, address)| Some((address?, Some(node))));
+    /// Returns the addresses that may lead to `wanted`, with the node that is expected at each.
+    fn addresses(&self, wanted: Option<NodeId>) -> Vec<(String, Option<NodeId>)> {
+        let (mut homes, nodes) = (self.homes(), wanted.into_iter().chain(self.direct_nodes()));
+        let learned = nodes.filter_map(|node| Some((homes.remove(&node)??, Some(node))));
         // Any node may answer at a given address.
         let given = self.given.iter().map(|address| (address.clone(), None));
         given.chain(learned.take(LEARNED_MAX)).collect()

@@ -50,10 +50,14 @@ pub enum GenesisError {
 pub const NODES_MAX: usize = 15;
 
 /// The most nodes of a bank with named voters (V9).
-pub const SITES_MAX: usize = 64;
+pub const SITES_MAX: usize = 256;
 
-/// The most nodes of such a bank together with those that have left. The index numbers them with one byte.
-pub const NODES_EVER_MAX: usize = 255;
+/// The most nodes of such a bank together with those that have left. The index numbers them with two bytes.
+pub const NODES_EVER_MAX: usize = 4_096;
+
+/// Like [`SITES_MAX`] and [`NODES_EVER_MAX`], for a chain of format level 5.
+pub(crate) const FIFTH_LEVEL_SITES_MAX: usize = 64;
+pub(crate) const FIFTH_LEVEL_NODES_EVER_MAX: usize = 255;
 
 impl Genesis {
     /// Creates the genesis of a bank with an odd number of nodes.

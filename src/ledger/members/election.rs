@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Members, hash_stores};
-use crate::ledger::block::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
+use crate::ledger::block::{FIFTH_LEVEL_NODES_EVER_MAX, FIFTH_LEVEL_SITES_MAX, NODES_EVER_MAX, NODES_MAX, SITES_MAX};
+use crate::ledger::level::LEVEL_SIXTH;
 use crate::ledger::voters::{VOTERS_MAX, Voters};
 use crate::types::{Hasher, Height, Incarnation, NODE_NAME_BYTES_MAX, NodeId};
 
@@ -64,10 +65,12 @@ impl Members {
         self.voters().map_or_else(|| Voters::among(nodes, self.voteless), Voters::named)
     }
 
-    /// Returns true if a bank with this number of nodes can get another one (V9).
-    pub(crate) fn has_room(&self, nodes: usize) -> bool {
+    /// Returns true if a bank with this number of nodes can get another one at a format level (V9).
+    pub(crate) fn has_room(&self, nodes: usize, level: u8) -> bool {
+        let ever = nodes + self.heirs.len();
         match self.voters() {
-            Some(_) => nodes < SITES_MAX && nodes + self.heirs.len() < NODES_EVER_MAX,
+            Some(_) if level < LEVEL_SIXTH => nodes < FIFTH_LEVEL_SITES_MAX && ever < FIFTH_LEVEL_NODES_EVER_MAX,
+            Some(_) => nodes < SITES_MAX && ever < NODES_EVER_MAX,
             None => nodes < NODES_MAX,
         }
     }
@@ -114,8 +117,9 @@ mod tests {
     #[test]
     fn v9_a_bank_has_room_for_64_nodes_and_for_255_with_those_that_left() {
         let (unnamed, named) = (Members::default(), with_voters(&["A"]));
-        assert!(unnamed.has_room(14) && !unnamed.has_room(15) && named.has_room(63) && !named.has_room(64));
+        assert!(!unnamed.has_room(15, 6) && named.has_room(255, 6) && !named.has_room(256, 6));
+        assert!(unnamed.has_room(14, 5) && !unnamed.has_room(15, 5) && named.has_room(63, 5) && !named.has_room(64, 5));
         let worn = (0..250).fold(named, |members, number| without(&members, &format!("S{number}")));
-        assert!(worn.has_room(4) && !worn.has_room(5));
+        assert!(worn.has_room(4, 5) && !worn.has_room(5, 5) && worn.has_room(5, 6));
     }
 }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Election, Members};
+use crate::ledger::LEVEL_NEWEST;
 use crate::types::{Incarnation, NodeId};
 
 /// The nodes of the bank, as one of them sees them.
@@ -18,6 +19,8 @@ pub(crate) struct View<'a> {
     pub(crate) up: &'a BTreeSet<NodeId>,
     /// Nodes that recently connected with a store that the bank does not know.
     pub(crate) newcomers: BTreeMap<NodeId, Incarnation>,
+    /// Sites that accept no peers.
+    pub(crate) dialling_out: BTreeSet<NodeId>,
 }
 
 /// Why a node cannot be added, removed or given a new store, or why voters cannot be named.
@@ -48,6 +51,8 @@ pub(crate) enum Objection {
     LastVoter,
     /// The number of voters is not 1, 3, 5 or 7.
     VoterCount(usize),
+    /// This node would vote, and accepts no peers (D2).
+    DialsOut(NodeId),
     /// These new voters are not connected, and the others are no majority.
     VotersAway(Vec<NodeId>),
 }
@@ -63,7 +68,7 @@ impl View<'_> {
         first_objection([
             (self.nodes.contains(&node), Objection::Belongs),
             (self.members.heirs().contains_key(&node), Objection::HasLeft),
-            (!self.members.has_room(self.nodes.len()), Objection::Full),
+            (!self.members.has_room(self.nodes.len(), LEVEL_NEWEST), Objection::Full),
             (self.newcomers.get(&node) != Some(&store), Objection::NotSeen),
         ])
     }
@@ -102,6 +107,9 @@ impl View<'_> {
         if let Some(stranger) = voters.difference(&self.nodes).next() {
             return Err(Objection::Unknown(*stranger));
         }
+        if let Some(shop) = voters.intersection(&self.dialling_out).next() {
+            return Err(Objection::DialsOut(*shop));
+        }
         let (present, away): (Vec<NodeId>, Vec<NodeId>) =
             voters.iter().partition(|voter| **voter == self.me || self.up.contains(*voter));
         first_objection([
@@ -136,7 +144,14 @@ mod tests {
         let members =
             Members::default().after_removal(&Removal::new(node("E"), node("A"), 7.into(), BTreeMap::new()), Height(1));
         let newcomers = each(newcomers).into_iter().map(|node| (node, Incarnation(9))).collect();
-        ask(&View { me: node("A"), nodes: each(nodes), members: &members, up: &each(up), newcomers })
+        ask(&View {
+            me: node("A"),
+            nodes: each(nodes),
+            members: &members,
+            up: &each(up),
+            newcomers,
+            dialling_out: BTreeSet::new(),
+        })
     }
 
     #[test]

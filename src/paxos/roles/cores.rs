@@ -68,6 +68,10 @@ impl Learner {
             ToLearner::Commit(from, commit) => self.on_commit(from, commit),
             ToLearner::Fetched(blocks) => self.on_fetched(blocks),
             ToLearner::CompareTip(peer, height, tip) => self.compare(peer, height, tip),
+            ToLearner::SiteAdded(site) => {
+                self.add_site(site);
+                Vec::new()
+            }
             ToLearner::Applied(block) => self.on_applied(&block),
         }
     }
@@ -90,6 +94,7 @@ impl Proposer {
     pub fn handle(&mut self, message: ToProposer) -> Vec<ProposerAction> {
         match message {
             ToProposer::Settle(last) => self.on_settle(last),
+            ToProposer::Gather { ticket, shop, givers } => self.on_gather(ticket, shop, givers),
             ToProposer::Promise(from, promise) => self.on_promise(from, promise),
             ToProposer::Composed(collection, composition) => self.on_composed(collection, composition),
             ToProposer::EntriesDurable(collection) => self.on_entries_durable(collection),
@@ -98,6 +103,10 @@ impl Proposer {
             ToProposer::Overtaken(ballot, height) => self.on_overtaken(ballot, height),
             ToProposer::Chosen(height, hash) => self.on_chosen(height, hash),
             ToProposer::LinkChanged(LinkChanged { peer, up, votes }) => self.on_link(peer, up, votes),
+            ToProposer::SiteAdded(site) => {
+                self.add_site(site);
+                Vec::new()
+            }
             ToProposer::Distance(_) => Vec::new(),
         }
     }
@@ -112,6 +121,7 @@ impl ProposerAction {
             Self::Offer(prepare) => RoleMessage::Delivered(prepare.ballot.node, Message::Prepare(prepare)),
             Self::Proposed(ballot, block) => RoleMessage::Proposed(ballot, block),
             Self::Done(outcome) => RoleMessage::CollectionDone(outcome),
+            Self::Gathered(ticket, height) => RoleMessage::CollectedFor(ticket, height, None),
             Self::Gap(height) => RoleMessage::Gap(height),
             Self::Halt(reason) => RoleMessage::Halt(reason),
             Self::Start(timer) => return Step::Own(timer),
@@ -142,6 +152,10 @@ impl Reconcile {
                     effects.extend(self.on_named(block.height()));
                 }
                 effects
+            }
+            ToReconcile::SiteAdded(site) => {
+                self.add_site(site);
+                Vec::new()
             }
             ToReconcile::Distance(_) => Vec::new(),
         }

@@ -2,13 +2,16 @@
 //!
 //! A variant is a part of the [`RoleMessage`](super::RoleMessage) or [`Message`] of the same name, which documents it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actix::Message as ActixMessage;
 
 use super::{Distance, Examine, Examined, HelloHeard, LinkChanged};
 use crate::ledger::effect::{HaltReason, Urgency};
-use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs};
+use crate::ledger::home::Demand;
+use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs, Ticket};
+use crate::paxos::liaison::{RelayedSite, ShopMessage};
 use crate::paxos::message::Clocks;
 use crate::paxos::{
     Accepted, BlocksRequest, BlocksResponse, CollectionOutcome, Commit, EntryFailed, Idle, KnownOfYou, Message, Nack,
@@ -24,6 +27,8 @@ pub enum Mail {
     Proposer(ToProposer),
     Ledger(ToLedger),
     Reconcile(ToReconcile),
+    /// Dropped by a node that has no liaison.
+    Liaison(ToLiaison),
     /// For the link to this peer.
     Link(NodeId, ToLink),
     /// For the links to all peers.
@@ -55,6 +60,7 @@ pub enum ToLearner {
     Commit(NodeId, Commit),
     Fetched(Vec<Arc<Block>>),
     CompareTip(NodeId, Height, Hash),
+    SiteAdded(NodeId),
     Applied(Arc<Block>),
 }
 
@@ -70,6 +76,8 @@ pub enum ToProposer {
     Idle(Idle),
     Overtaken(Ballot, Option<Height>),
     Chosen(Height, Hash),
+    Gather { ticket: Ticket, shop: NodeId, givers: BTreeSet<NodeId> },
+    SiteAdded(NodeId),
     LinkChanged(LinkChanged),
     Distance(Distance),
 }
@@ -83,6 +91,12 @@ pub enum ToLedger {
     CollectionDone(CollectionOutcome),
     Apply(Arc<Block>, Urgency),
     EntryFailed(EntryFailed),
+    DelegationDone(CollectionOutcome),
+    Reachable(Vec<(NodeId, bool)>),
+    CollectFor(Ticket),
+    StopCollectingFor(Ticket),
+    /// The PULL of this shop, which a voter has passed on.
+    Pull(NodeId, Vec<Lack>),
     Witness(NodeId, KnownOfYou),
     Admitted,
     Ready,
@@ -102,7 +116,28 @@ pub enum ToReconcile {
     BlocksRequest(NodeId, BlocksRequest),
     BlocksResponse(NodeId, BlocksResponse),
     Arriving(NodeId),
+    SiteAdded(NodeId),
     Applied(Arc<Block>),
+    Distance(Distance),
+}
+
+/// A message for the Liaison.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToLiaison {
+    Delivered(NodeId, ShopMessage),
+    Delegate(Demand),
+    DelegatePull(NodeId, Vec<Lack>),
+    CollectedFor(Ticket, Height, Option<BTreeSet<NodeId>>),
+    Prepare(NodeId),
+    /// The acceptor has promised this ballot of another node.
+    Promised(Ballot),
+    Idle,
+    Chosen(Height),
+    SiteAdded(NodeId),
+    Admitted,
+    HelloHeard(HelloHeard),
+    LinkChanged(LinkChanged),
     Distance(Distance),
 }
 
@@ -111,6 +146,7 @@ pub enum ToReconcile {
 #[rtype(result = "()")]
 pub enum ToLink {
     Transmit(Message),
+    TransmitShop(ShopMessage),
     Applied(Arc<Block>),
     Admitted,
     Lacks(Vec<Lack>),
@@ -122,6 +158,7 @@ pub enum ToLink {
 #[rtype(result = "()")]
 pub enum ToRoot {
     Halt(HaltReason),
+    Relayed(Vec<RelayedSite>),
     Admitted,
     Ready,
     LinkChanged(LinkChanged),

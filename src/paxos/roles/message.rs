@@ -1,12 +1,15 @@
 //! Everything that one role of a node can tell others. `route.rs` says who receives each message.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Message as ActixMessage;
 
 use crate::ledger::effect::{HaltReason, Urgency, WaitsFor};
-use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs};
+use crate::ledger::home::Demand;
+use crate::ledger::{ArrivalNumber, Block, Composition, Lack, Logs, Ticket};
+use crate::paxos::liaison::{RelayedSite, ShopMessage};
 use crate::paxos::message::Clocks;
 use crate::paxos::{Accept, CollectionOutcome, KnownOfYou, Message, Prepare, PrepareView, Verdict};
 use crate::types::{Ballot, CollectionNumber, Hash, Height, Incarnation, NodeId};
@@ -99,13 +102,51 @@ pub enum RoleMessage {
     Distance(Distance),
     /// A long message of this peer is arriving.
     Arriving(NodeId),
+
+    // ---- In a bank with shops
+    /// Like [`Self::Transmit`].
+    #[doc(hidden)]
+    TransmitShop(NodeId, ShopMessage),
+    /// Like [`Self::Delivered`].
+    #[doc(hidden)]
+    DeliveredShop(NodeId, ShopMessage),
+    /// Like [`Self::Settle`], at a shop.
+    #[doc(hidden)]
+    Delegate(Demand),
+    /// Like [`Self::Lacks`], at a shop.
+    #[doc(hidden)]
+    DelegatePull(NodeId, Vec<Lack>),
+    /// The answer to [`Self::Delegate`].
+    #[doc(hidden)]
+    DelegationDone(CollectionOutcome),
+    /// For each of these sites, whether its money can reach this shop.
+    #[doc(hidden)]
+    Reachable(Vec<(NodeId, bool)>),
+    /// News of the voters about other sites.
+    #[doc(hidden)]
+    Relayed(Vec<RelayedSite>),
+    /// A shop waits for a collection of all logs.
+    #[doc(hidden)]
+    CollectFor(Ticket),
+    /// The shop waits no longer.
+    #[doc(hidden)]
+    StopCollectingFor(Ticket),
+    /// A shop waits for a collection of its own log, and of the sites that it has asked for money.
+    #[doc(hidden)]
+    Gather { ticket: Ticket, shop: NodeId, givers: BTreeSet<NodeId> },
+    /// The answer to [`Self::CollectFor`], with the nodes that were not heard, or to [`Self::Gather`].
+    #[doc(hidden)]
+    CollectedFor(Ticket, Height, Option<BTreeSet<NodeId>>),
+    /// A chosen block has added a site, and this process goes on (V6). Sent before [`Self::Chosen`].
+    #[doc(hidden)]
+    SiteAdded(NodeId),
 }
 
 impl RoleMessage {
     /// Returns true if a full mailbox drops this message. Nodes repeat what matters, and a flood of their messages must
     /// not fill this node's memory.
     pub fn may_be_dropped(&self) -> bool {
-        matches!(self, Self::Transmit(..) | Self::Delivered(..))
+        matches!(self, Self::Transmit(..) | Self::Delivered(..) | Self::TransmitShop(..) | Self::DeliveredShop(..))
     }
 }
 

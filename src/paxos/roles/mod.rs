@@ -14,6 +14,6 @@ mod message;
 mod route;
 
 pub use cores::{ReconcileTask, Step};
-pub use mail::{Mail, ToAcceptor, ToLearner, ToLedger, ToLink, ToProposer, ToReconcile, ToRoot};
+pub use mail::{Mail, ToAcceptor, ToLearner, ToLedger, ToLiaison, ToLink, ToProposer, ToReconcile, ToRoot};
 pub use message::{Distance, Examine, Examined, HelloHeard, LinkChanged, RoleMessage};
 pub use route::route;

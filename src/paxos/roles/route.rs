@@ -1,9 +1,13 @@
 //! The receivers of each message between roles.
 
-use super::Mail::{self, Acceptor, Learner, Ledger, Link, Links, Proposer, Reconcile, Root};
-use super::{Distance, Examine, RoleMessage, ToAcceptor, ToLearner, ToLedger, ToLink, ToProposer, ToReconcile, ToRoot};
+use super::Mail::{self, Acceptor, Learner, Ledger, Liaison, Link, Links, Proposer, Reconcile, Root};
+use super::{
+    Distance, Examine, LinkChanged, RoleMessage, ToAcceptor, ToLearner, ToLedger, ToLiaison, ToLink, ToProposer,
+    ToReconcile, ToRoot,
+};
 use crate::paxos::Message;
-use crate::types::NodeId;
+use crate::paxos::liaison::{Pull, ShopMessage};
+use crate::types::{Ballot, Height, NodeId};
 
 /// Calls `post` for each role of node `me` that receives the message, in the order in which they must get it.
 pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
@@ -16,7 +20,7 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::Halt(reason) => post(Root(ToRoot::Halt(reason))),
         M::Examine(request) => post(Ledger(ToLedger::Examine(request))),
         M::AskedFor(proposer, block) => post(Learner(ToLearner::AskedFor(proposer, block))),
-        M::Overtaken(ballot, height) => post(Proposer(ToProposer::Overtaken(ballot, height))),
+        M::Overtaken(ballot, height) => route_overtaken(ballot, height, post),
         M::Compose { collection, logs } => post(Ledger(ToLedger::Compose(collection, logs))),
         M::Proposed(ballot, block) => post(Learner(ToLearner::Proposed(ballot, block))),
         M::CollectionDone(outcome) => post(Ledger(ToLedger::CollectionDone(outcome))),
@@ -25,7 +29,10 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::Settle(last) => post(Proposer(ToProposer::Settle(last))),
         M::Composed { collection, composition } => post(Proposer(ToProposer::Composed(collection, composition))),
         M::EntriesDurable(collection) => post(Proposer(ToProposer::EntriesDurable(collection))),
-        M::Chosen(height, hash) => post(Proposer(ToProposer::Chosen(height, hash))),
+        M::Chosen(height, hash) => {
+            post(Proposer(ToProposer::Chosen(height, hash)));
+            post(Liaison(ToLiaison::Chosen(height)));
+        }
         M::Lacks(peer, lacks) => post(Link(peer, ToLink::Lacks(lacks))),
         M::Clocks(clocks) => post(Links(ToLink::Clocks(clocks))),
         M::Fetched(blocks) => post(Learner(ToLearner::Fetched(blocks))),
@@ -42,6 +49,7 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::Admitted => {
             post(Acceptor(ToAcceptor::Admitted));
             post(Ledger(ToLedger::Admitted));
+            post(Liaison(ToLiaison::Admitted));
             post(Links(ToLink::Admitted));
             post(Root(ToRoot::Admitted));
         }
@@ -49,14 +57,10 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
             post(Ledger(ToLedger::Ready));
             post(Root(ToRoot::Ready));
         }
-        M::LinkChanged(link) => {
-            post(Proposer(ToProposer::LinkChanged(link)));
-            post(Reconcile(ToReconcile::LinkChanged(link)));
-            post(Ledger(ToLedger::LinkChanged(link)));
-            post(Root(ToRoot::LinkChanged(link)));
-        }
+        M::LinkChanged(link) => route_link_changed(link, post),
         M::HelloHeard(hello) => {
             post(Reconcile(ToReconcile::HelloHeard(hello.clone())));
+            post(Liaison(ToLiaison::HelloHeard(hello.clone())));
             post(Root(ToRoot::HelloHeard(hello)));
         }
         M::Witness(peer, known) => {
@@ -64,7 +68,45 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
             post(Acceptor(ToAcceptor::Witness(peer, known)));
         }
         M::Distance(distance) => route_distance(distance, post),
+        M::TransmitShop(to, message) => post(Link(to, ToLink::TransmitShop(message))),
+        // PULL takes the shortest way, so that the gift is in the log before the PREPARE that follows it.
+        M::DeliveredShop(_, ShopMessage::Pull(Pull { by, giver, lacks })) if giver == me => {
+            post(Ledger(ToLedger::Pull(by, lacks)))
+        }
+        M::DeliveredShop(from, message) => post(Liaison(ToLiaison::Delivered(from, message))),
+        M::Delegate(demand) => post(Liaison(ToLiaison::Delegate(demand))),
+        M::DelegatePull(giver, lacks) => post(Liaison(ToLiaison::DelegatePull(giver, lacks))),
+        M::DelegationDone(outcome) => post(Ledger(ToLedger::DelegationDone(outcome))),
+        M::Reachable(sites) => post(Ledger(ToLedger::Reachable(sites))),
+        M::Relayed(sites) => post(Root(ToRoot::Relayed(sites))),
+        M::CollectFor(ticket) => post(Ledger(ToLedger::CollectFor(ticket))),
+        M::StopCollectingFor(ticket) => post(Ledger(ToLedger::StopCollectingFor(ticket))),
+        M::Gather { ticket, shop, givers } => post(Proposer(ToProposer::Gather { ticket, shop, givers })),
+        M::CollectedFor(ticket, height, not_heard) => post(Liaison(ToLiaison::CollectedFor(ticket, height, not_heard))),
+        M::SiteAdded(site) => route_site_added(site, post),
     }
+}
+
+fn route_overtaken(ballot: Ballot, promised_at: Option<Height>, mut post: impl FnMut(Mail)) {
+    post(Proposer(ToProposer::Overtaken(ballot, promised_at)));
+    if promised_at.is_some() {
+        post(Liaison(ToLiaison::Promised(ballot)));
+    }
+}
+
+fn route_link_changed(link: LinkChanged, mut post: impl FnMut(Mail)) {
+    post(Proposer(ToProposer::LinkChanged(link)));
+    post(Reconcile(ToReconcile::LinkChanged(link)));
+    post(Ledger(ToLedger::LinkChanged(link)));
+    post(Liaison(ToLiaison::LinkChanged(link)));
+    post(Root(ToRoot::LinkChanged(link)));
+}
+
+fn route_site_added(site: NodeId, mut post: impl FnMut(Mail)) {
+    post(Proposer(ToProposer::SiteAdded(site)));
+    post(Learner(ToLearner::SiteAdded(site)));
+    post(Reconcile(ToReconcile::SiteAdded(site)));
+    post(Liaison(ToLiaison::SiteAdded(site)));
 }
 
 /// Routes the answer time of a peer to the roles that wait for answers.
@@ -73,12 +115,16 @@ fn route_distance(distance: Distance, mut post: impl FnMut(Mail)) {
     post(Proposer(ToProposer::Distance(distance)));
     post(Acceptor(ToAcceptor::Distance(distance)));
     post(Reconcile(ToReconcile::Distance(distance)));
+    post(Liaison(ToLiaison::Distance(distance)));
 }
 
 /// Routes a message of the protocol between nodes.
 fn route_delivered(from: NodeId, message: Message, mut post: impl FnMut(Mail)) {
     match message {
-        Message::Prepare(prepare) => post(Acceptor(ToAcceptor::Request(Examine::Prepare(from, prepare)))),
+        Message::Prepare(prepare) => {
+            post(Acceptor(ToAcceptor::Request(Examine::Prepare(from, prepare))));
+            post(Liaison(ToLiaison::Prepare(from)));
+        }
         Message::Promise(promise) => post(Proposer(ToProposer::Promise(from, promise))),
         Message::Accept(accept) => post(Acceptor(ToAcceptor::Request(Examine::Accept(from, accept)))),
         Message::Accepted(vote) => post(Learner(ToLearner::Accepted(from, vote))),
@@ -88,6 +134,7 @@ fn route_delivered(from: NodeId, message: Message, mut post: impl FnMut(Mail)) {
             // IDLE ends the acceptor's round, and the proposer stops waiting for it.
             post(Acceptor(ToAcceptor::Idle(idle)));
             post(Proposer(ToProposer::Idle(idle)));
+            post(Liaison(ToLiaison::Idle));
         }
         Message::EntryFailed(failed) => post(Ledger(ToLedger::EntryFailed(failed))),
         Message::ReconcileRequest(_) => post(Reconcile(ToReconcile::ReconcileRequest(from))),

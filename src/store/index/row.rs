@@ -21,6 +21,9 @@ pub(super) const DETAILS_ROWS_MAX: usize = 4;
 /// The longest name that fits into the row of its account.
 const NAME_BYTES: usize = 32;
 
+/// The place of the high byte of a node's number in a row with a name. It is 0 in the files of all earlier releases.
+const NODE_HIGH_BYTE: usize = ROW_BYTES - 1;
+
 const FIRST_TEXT_BYTES: usize = 29;
 pub(super) const TEXT_BYTES: usize = ROW_BYTES - 1;
 const _: () = assert!(FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES >= REFERENCE_BYTES_MAX + NOTE_BYTES_MAX);
@@ -397,7 +400,10 @@ impl Writer {
     fn account<const N: usize>(&mut self, account: Option<AccountId>, nodes: &[NodeId]) {
         let end = self.at + 1 + N;
         if let Some(account) = account {
-            self.number::<1>(nodes.iter().position(|node| *node == account.home()).unwrap_or(usize::MAX) as u64);
+            let [low, high, ..] =
+                nodes.iter().position(|node| *node == account.home()).unwrap_or(usize::MAX).to_le_bytes();
+            self.bytes[NODE_HIGH_BYTE] = high;
+            self.bytes(&[low]);
             self.bytes(account.name().as_bytes());
         }
         self.at = end;
@@ -429,7 +435,8 @@ impl Reader<'_> {
     }
 
     fn account<const N: usize>(&mut self, nodes: &[NodeId]) -> Option<AccountId> {
-        let ([node], name) = (self.bytes::<1>(), self.bytes::<N>());
+        let ([low], name) = (self.bytes::<1>(), self.bytes::<N>());
+        let node = u16::from_le_bytes([low, self.bytes[NODE_HIGH_BYTE]]);
         let length = name.iter().position(|byte| *byte == 0).unwrap_or(N);
         AccountId::new(std::str::from_utf8(&name[..length]).ok()?, *nodes.get(usize::from(node))?).ok()
     }
@@ -451,6 +458,18 @@ impl Reader<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_account_keeps_a_home_whose_number_needs_two_bytes() {
+        let nodes: Vec<NodeId> = (0..300).map(|number| format!("S{number}").parse().unwrap()).collect();
+        for name in ["a".repeat(NAME_BYTES), format!("{}..{}", "a".repeat(46), "h".repeat(16))] {
+            let account = AccountId::new(&name, nodes[299]).unwrap();
+            let (long, row) = account_rows(account, Some((7.into(), (1 << 48) - 1)), Height(1), Amount::ZERO);
+            for row in long.into_iter().chain([row]) {
+                assert_eq!(Row::decode(&row.encode(&nodes), &nodes), Some(row));
+            }
+        }
+    }
 
     #[test]
     fn every_kind_of_row_is_decoded_as_encoded_even_with_the_largest_values() {

@@ -89,6 +89,7 @@ impl IndexThread {
             unreadable: unreadable.clone(),
             paid_twice: paid_twice.clone(),
             index: None,
+            added: Vec::new(),
             is_disk_full: false,
             scans: VecDeque::new(),
         };
@@ -145,6 +146,8 @@ struct Worker {
     paid_twice: Arc<AtomicU64>,
     /// `None` until the file is open, and after an error.
     index: Option<ChainIndex>,
+    /// The nodes that the chain has added, in their order. A site may be added while the process runs.
+    added: Vec<NodeId>,
     /// True if adding blocks failed on a full disk. The file is then opened again only when there is free space.
     is_disk_full: bool,
     /// Statements whose balance is being computed. They take turns, so that a long one does not block other jobs.
@@ -197,7 +200,10 @@ impl Worker {
             self.is_disk_full = false;
         }
         let reached = |height: Height| self.reached.store(height.0, Ordering::Relaxed);
-        let opened = ChainIndex::open(&self.path, self.genesis.clone(), added, tip, reached);
+        if added.len() > self.added.len() {
+            self.added = added;
+        }
+        let opened = ChainIndex::open(&self.path, self.genesis.clone(), self.added.clone(), tip, reached);
         let index = opened.map_err(|error| self.describe_error(&error))?;
         let height = index.height;
         reached(height);
@@ -208,7 +214,9 @@ impl Worker {
 
     fn add(&mut self, blocks: &[Arc<Block>]) -> Reached {
         let Some(mut index) = self.index.take() else { return Err("it is not open".to_owned()) };
-        if let Err(error) = index.add(blocks) {
+        let result = index.add(blocks);
+        self.added.extend(index.nodes.iter().skip(self.genesis.nodes().len() + self.added.len()));
+        if let Err(error) = result {
             if error.kind() == io::ErrorKind::InvalidData {
                 // The content is useless. If the file cannot be emptied, the next start will find the same error.
                 drop(index.rows.truncate(0));

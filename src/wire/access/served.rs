@@ -39,6 +39,8 @@ pub struct Credentials {
     rights: Result<Rights, String>,
     /// Certificates that are rejected.
     withdrawn: BTreeSet<Fingerprint>,
+    /// The file that `rights` were read from.
+    access_text: Option<Arc<str>>,
     /// Other problems of the files for the operator, such as a new version with a mistake.
     trouble: Option<String>,
 }
@@ -66,6 +68,7 @@ impl Credentials {
             withdrawn: rights.as_ref().map(|rights| rights.withdrawn.clone()).unwrap_or_default(),
             rights,
             trouble: None,
+            access_text: None,
         })
     }
 
@@ -74,6 +77,15 @@ impl Credentials {
     pub fn without(mut self, withdrawn: BTreeSet<Fingerprint>) -> Self {
         self.withdrawn.extend(withdrawn);
         self
+    }
+
+    /// Sets the text of the access file, which a voter passes on to shops.
+    pub(crate) fn with_access_text(self, access_text: Option<Arc<str>>) -> Self {
+        Self { access_text, ..self }
+    }
+
+    pub(crate) fn access_text(&self) -> Option<Arc<str>> {
+        self.access_text.clone()
     }
 
     /// Returns the rejected certificates.

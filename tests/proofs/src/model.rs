@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex};
 use indexmap::IndexMap;
 use paxos_banking::ledger::{Change, Election, Genesis, LEVEL_NEWEST, Request, Wait};
 use paxos_banking::paxos::Message;
+use paxos_banking::paxos::liaison::ShopMessage;
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use stateright::Property;
 
@@ -71,7 +72,22 @@ pub struct Sent {
     /// The receiver.
     pub to: NodeId,
     /// The message.
-    pub message: Message,
+    pub message: Frame,
+}
+
+/// A message of either kind.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Frame {
+    /// A message of Paxos.
+    Paxos(Message),
+    /// A message between a shop and a voter.
+    Shop(ShopMessage),
+}
+
+impl Sent {
+    fn paxos(&self) -> Option<&Message> {
+        if let Frame::Paxos(message) = &self.message { Some(message) } else { None }
+    }
 }
 
 /// Requests to a node.
@@ -191,7 +207,10 @@ impl Model {
         match input {
             Input::Deliver(sent) => {
                 next.waiting.insert(sent.id);
-                next.node.receive(sent.value.from, sent.value.message.clone());
+                match sent.value.message.clone() {
+                    Frame::Paxos(message) => next.node.receive(sent.value.from, message),
+                    Frame::Shop(message) => next.node.receive_shop(sent.value.from, message),
+                }
             }
             Input::Flush => next.node.flush(),
             Input::Crash => next.crash(&self.genesis, self.scope.flaw),
@@ -211,7 +230,11 @@ impl Model {
             next.drop_idle_timers();
         }
         next.check_balances(self.genesis.total());
-        sent.retain(|sent| !(self.scope.loses)(&sent.message));
+        sent.retain(|sent| match &sent.message {
+            Frame::Paxos(message) => !(self.scope.loses)(message),
+            Frame::Shop(ShopMessage::Settle(settle)) => settle.number.count <= self.scope.settles,
+            Frame::Shop(_) => true,
+        });
         (Shared::new(next), sent.into_iter().map(Shared::new).collect())
     }
 
@@ -259,7 +282,7 @@ impl Model {
     fn drop_spent(&self, state: &mut State) {
         let spent = |sent: &Arc<Shared<Sent>>| {
             let local = &state.nodes[self.index(sent.value.to)];
-            local.value.may_be_done_with(&sent.value.message) && {
+            sent.value.paxos().is_some_and(|message| local.value.may_be_done_with(message)) && {
                 let outcome = self.step(local, &Input::Deliver(sent.clone()));
                 outcome.0 == *local && outcome.1.is_empty()
             }
@@ -274,7 +297,7 @@ impl Model {
 fn is_limited(timer: Timer) -> bool {
     use paxos_banking::paxos::ProposerTimer::Wait;
     use paxos_banking::reconcile::ReconcileTimer::Retry;
-    matches!(timer, Timer::Proposer(Wait { .. }) | Timer::Reconcile(Retry) | Timer::Watch(..))
+    matches!(timer, Timer::Proposer(Wait { .. }) | Timer::Reconcile(Retry) | Timer::Watch(..) | Timer::Liaison)
 }
 
 impl stateright::Model for Model {

@@ -29,6 +29,7 @@ fn two_proposers() -> Scope {
         crashes: 1,
         timers: 0,
         rounds: 1,
+        settles: 0,
         slow: &[],
         loses: reconciliation,
         last_height: Height(1),
@@ -183,6 +184,28 @@ fn other_voters() -> Scope {
     }
 }
 
+/// A is the only voter, and the shops B and C have no link. B has paid C, which is then asked for more than it has.
+fn shops() -> Scope {
+    Scope {
+        before: &[
+            Before::Ask("A", Ask::Upgrade),
+            Before::Ask("A", Ask::Voters(&["A"])),
+            Before::Ask("B", Ask::Transfer("C", 20)),
+        ],
+        asks: &[("C", Ask::Transfer("A", 200))],
+        crashes: 0,
+        rounds: 3,
+        settles: 1,
+        loses: |message| {
+            let brings_block = matches!(message, Message::Commit(commit) if commit.block.is_some());
+            reconciliation(message) || brings_block || matches!(message, Message::Nack(_) | Message::Idle(_))
+        },
+        last_height: Height(3),
+        reaches: &[Reached::RefusedByShop],
+        ..two_proposers()
+    }
+}
+
 /// Explores all states of a scope, and checks their number.
 fn explore(name: &str, scope: Scope, states: usize) {
     let model = Model::new(scope);
@@ -294,6 +317,22 @@ fn a_proposer_without_a_vote_changes_the_voters() {
     explore("other voters, and a further round", Scope { loses, ..other_voters() }, 4_114);
     let asks = &[("C", Ask::Voters(&["B"]))];
     explore("other voters, and a crash", Scope { asks, crashing: &["C"], crashes: 1, ..other_voters() }, 8_442);
+}
+
+#[test]
+fn a_shop_asks_a_voter_to_settle_and_asks_again() {
+    explore("shops", Scope { timers: 1, settles: 2, ..shops() }, 1_322);
+}
+
+#[test]
+fn a_shop_asks_a_voter_to_settle_and_either_crashes() {
+    explore("shops, and a crash", Scope { crashing: &["A", "C"], crashes: 1, ..shops() }, 2_002);
+}
+
+#[test]
+fn a_shop_asks_a_voter_to_settle_while_the_voters_change() {
+    let asks = &[("C", Ask::Transfer("A", 200)), ("A", Ask::Voters(&["B"]))];
+    explore("shops, and other voters", Scope { asks, ..shops() }, 32_130);
 }
 
 /// Checks the reduction that makes the other scopes small enough. It removes messages and timers without effect, and

@@ -56,5 +56,5 @@ pub(super) fn is_credentials_error(why: &str) -> bool {
 }
 
 fn is_secured(status: &Status, peer: &NodeId) -> bool {
-    status.peers.get(peer).is_some_and(|peer| peer.secured)
+    status.peers.get(peer).is_some_and(|peer| peer.secured || peer.through.is_some())
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use paxos_banking::effect::Slot;
-use paxos_banking::ledger::{Action, Answer, Genesis, LogOffer, Run};
+use paxos_banking::ledger::{Action, Answer, Genesis, LogOffer, Reason, Run};
 use paxos_banking::paxos::{Message, NackKind, Promise, ProposerTimer};
 use paxos_banking::types::{AccountId, Amount, Ballot, Hash, Height, NodeId, Seq};
 
-use super::{Flaw, Sent};
+use super::{Flaw, Frame, Sent};
 use crate::node::{Event, Node, Timer};
 
 /// Rules that a single node can break.
@@ -58,6 +58,8 @@ pub struct Local {
     pub waiting: BTreeSet<u128>,
     /// The node's height at its last crash.
     pub crashed_at: Option<Height>,
+    /// The amount that could be spent, and the nodes that were not heard, of each refusal for lack of money.
+    pub refusals: BTreeSet<(Amount, BTreeSet<NodeId>)>,
     /// The rules that the node has broken.
     pub broken: BTreeSet<Rule>,
 }
@@ -72,6 +74,7 @@ impl Local {
             said: None,
             waiting: BTreeSet::new(),
             crashed_at: None,
+            refusals: BTreeSet::new(),
             broken: BTreeSet::new(),
         }
     }
@@ -104,14 +107,18 @@ impl Local {
                         Message::Accepted(accepted) => Some(accepted.ballot),
                         _ => None,
                     });
-                    sent.push(Sent { from: self.me, to, message });
+                    sent.push(Sent { from: self.me, to, message: Frame::Paxos(message) });
                 }
+                Event::SentShop(to, message) => sent.push(Sent { from: self.me, to, message: Frame::Shop(message) }),
                 Event::Voted(slot, height) => {
                     self.require(Rule::VotesAtTheNextHeight, slot.block.height() <= height.next());
                     self.votes.insert(Vote::of(&slot));
                 }
                 Event::Answered(_, Answer::Approved(approval)) => {
                     self.require(Rule::DurableBeforeSaid, self.holds_entry(approval.seq));
+                }
+                Event::Answered(_, Answer::Refused(Reason::InsufficientFunds { spendable, not_heard, .. })) => {
+                    self.refusals.insert((spendable, not_heard));
                 }
                 Event::Answered(..) => {}
                 Event::Halted(_) => self.require(Rule::NobodyStops, false),

@@ -8,7 +8,7 @@ use paxos_banking::types::{Ballot, Hash, Height, NodeId};
 use stateright::Property;
 
 use super::observe::Vote;
-use super::{Model, Rule, Scope, State};
+use super::{Ask, Before, Model, Rule, Scope, State};
 
 /// Situations that a scope must reach. Otherwise it explores nothing interesting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +31,8 @@ pub enum Reached {
     PromiseBeforeBlock,
     /// A node without a vote composes a block that names other voters, and the block is applied.
     VotersChangedBySite,
+    /// The shop C refuses a payment, with the log of B.
+    RefusedByShop,
 }
 
 /// The name of the most important property.
@@ -50,6 +52,7 @@ pub(super) fn properties(scope: &Scope) -> Vec<Property<Model>> {
         Property::always("R3, R7: durable before said", |_, state| all_nodes_obey(state, Rule::DurableBeforeSaid)),
         Property::always("R12: conservation", |_, state| all_nodes_obey(state, Rule::Conservation)),
         Property::always("R12: no overdraft", |_, state| all_nodes_obey(state, Rule::NoOverdraft)),
+        Property::always("R9, D1: a refusal counts what was approved before", refusals_count_earlier_credits),
         Property::always("nobody stops", |_, state| all_nodes_obey(state, Rule::NobodyStops)),
     ];
     properties.extend(scope.reaches.iter().map(|reached| match reached {
@@ -65,6 +68,9 @@ pub(super) fn properties(scope: &Scope) -> Vec<Property<Model>> {
         Reached::BallotKept => Property::sometimes("one ballot settles two blocks", |_, state| ballot_kept(state)),
         Reached::Offered => Property::sometimes("what was offered is chosen", |_, state| offered(state)),
         Reached::PromiseBeforeBlock => Property::sometimes("a promise overtakes a block", promise_before_block),
+        Reached::RefusedByShop => Property::sometimes("a shop refuses after all were heard", |_, state: &State| {
+            state.nodes[2].value.refusals.iter().any(|(_, not_heard)| not_heard.is_empty())
+        }),
         Reached::VotersChangedBySite => {
             Property::sometimes("a site without a vote changes the voters", |_, state| voters_changed_by_site(state))
         }
@@ -81,9 +87,26 @@ fn offered(state: &State) -> bool {
 }
 
 fn promise_before_block(model: &Model, state: &State) -> bool {
-    state.sent.iter().any(|sent| match &sent.value.message {
-        Message::Promise(promise) => promise.height > state.nodes[model.index(sent.value.from)].value.height().next(),
+    state.sent.iter().any(|sent| match sent.value.paxos() {
+        Some(Message::Promise(promise)) => {
+            promise.height > state.nodes[model.index(sent.value.from)].value.height().next()
+        }
         _ => false,
+    })
+}
+
+/// Returns true if each refusal counts what the nodes that were heard had paid to its node before the search. No scope
+/// has a node that both pays and refuses.
+fn refusals_count_earlier_credits(model: &Model, state: &State) -> bool {
+    state.nodes.iter().map(|local| &local.value).all(|local| {
+        local.refusals.iter().all(|(spendable, not_heard)| {
+            let is_heard = |payer: &str| !not_heard.contains(&payer.parse().unwrap());
+            let credits = model.scope().before.iter().map(|before| match before {
+                Before::Ask(payer, Ask::Transfer(to, amount)) if *to == local.me.as_str() && is_heard(payer) => *amount,
+                _ => 0,
+            });
+            spendable.units() >= 100 + credits.sum::<u64>()
+        })
     })
 }
 
@@ -144,16 +167,16 @@ fn applied_was_chosen(state: &State) -> bool {
 
 fn committed_was_chosen(state: &State) -> bool {
     let chosen = chosen(state);
-    state.sent.iter().all(|sent| match &sent.value.message {
-        Message::Commit(commit) => chosen.contains(&(commit.height, commit.hash)),
+    state.sent.iter().all(|sent| match sent.value.paxos() {
+        Some(Message::Commit(commit)) => chosen.contains(&(commit.height, commit.hash)),
         _ => true,
     })
 }
 
 fn one_block_per_ballot(state: &State) -> bool {
     let mut proposed: BTreeMap<(Ballot, Height), Hash> = BTreeMap::new();
-    let accepts = state.sent.iter().filter_map(|sent| match &sent.value.message {
-        Message::Accept(accept) => Some((accept.ballot, accept.block.height(), accept.block.hash())),
+    let accepts = state.sent.iter().filter_map(|sent| match sent.value.paxos() {
+        Some(Message::Accept(accept)) => Some((accept.ballot, accept.block.height(), accept.block.hash())),
         _ => None,
     });
     let voted = votes(state).map(|vote| (vote.ballot, vote.height, vote.hash));

@@ -38,6 +38,8 @@ pub struct Scope {
     pub timers: u8,
     /// The highest round of a ballot.
     pub rounds: u64,
+    /// The number of SETTLEs of each process that can arrive. With 0, shops propose by themselves, as in release 0.5.0.
+    pub settles: u64,
     /// The nodes with slow disks. Other events can happen between their writes and the flushes.
     pub slow: &'static [&'static str],
     /// Returns true for messages that never arrive.
@@ -86,6 +88,7 @@ pub(super) fn start(model: &Model) -> State {
         // include them.
         local.node.votes_for_proposers_only = true;
         local.node.says_before_it_writes = model.scope.flaw == Some(Flaw::SaysBeforeItWrites);
+        local.node.has_shops = model.scope.settles > 0;
         local.node.start();
         local
     });
@@ -132,9 +135,9 @@ impl Start<'_> {
         loop {
             while !self.under_way.is_empty() {
                 let sent = self.under_way.remove(0);
-                let Sent { from, to, ref message } = sent.value;
+                let Sent { from, to, .. } = sent.value;
                 let lost = self.without.contains(&from) || self.without.contains(&to);
-                let commit = !self.without.is_empty() && matches!(message, Message::Commit(_));
+                let commit = !self.without.is_empty() && matches!(sent.value.paxos(), Some(Message::Commit(_)));
                 if !lost && !commit {
                     self.input(to, Input::Deliver(sent));
                     self.flush(to);

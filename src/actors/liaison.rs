@@ -1,0 +1,123 @@
+//! The Liaison: at a shop it asks the voters for settlements, and at a voter it serves the shops. Upholds D1 and D2
+//! through [`Liaison`]. Only a bank with named voters has this role.
+//!
+//! It writes nothing. At a voter it waits on the Ledger and the Proposer.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle};
+
+use super::distance::Distances;
+use super::links::LinkPort;
+use super::message::{ROLE_MAILBOX, Stop};
+use super::neighbours::Neighbours;
+use crate::ledger::Voters;
+use crate::paxos::liaison::{Liaison, LiaisonTimer, RelayedSite, ShopMessage};
+use crate::paxos::roles::{Step, ToLiaison};
+use crate::types::{Epoch, Height, NodeId};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const PUBLISH_DELAY: Duration = Duration::from_millis(100);
+
+/// A message of a node to a network that supports shops. On any other network, all sites need links with each other.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub enum ToShopNetwork {
+    /// Like [`Outgoing`](super::message::Outgoing).
+    Outgoing {
+        from: NodeId,
+        epoch: Epoch,
+        to: NodeId,
+        message: ShopMessage,
+    },
+    LinkAdded(Box<AddedLink>),
+    /// News of the voters about other sites.
+    Relayed(Vec<RelayedSite>),
+}
+
+/// The link to a site that a block has added while this process runs (V6).
+pub struct AddedLink {
+    pub from: NodeId,
+    pub epoch: Epoch,
+    pub site: NodeId,
+    pub height: Height,
+    pub address: Option<String>,
+    pub port: LinkPort,
+    pub shop_port: Recipient<IncomingShop>,
+}
+
+/// Like [`Incoming`](super::message::Incoming).
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub struct IncomingShop(pub ShopMessage);
+
+/// The actor of the Liaison role.
+pub(crate) struct LiaisonActor {
+    core: Liaison,
+    neighbours: Arc<dyn Neighbours>,
+    /// The shortest time after which a shop asks again.
+    repeat: Duration,
+    distances: Distances,
+    timers: BTreeMap<LiaisonTimer, SpawnHandle>,
+}
+
+impl LiaisonActor {
+    pub(crate) fn new(core: Liaison, neighbours: Arc<dyn Neighbours>, voters: Voters, repeat: Duration) -> Self {
+        Self { core, neighbours, repeat, distances: Distances::among(voters), timers: BTreeMap::new() }
+    }
+
+    fn act(&mut self, steps: Vec<Step<LiaisonTimer>>, ctx: &mut Context<Self>) {
+        for step in steps {
+            match step {
+                Step::Send(message) => self.neighbours.send(message),
+                Step::Own(timer) => self.start_timer(timer, ctx),
+            }
+        }
+    }
+
+    fn start_timer(&mut self, timer: LiaisonTimer, ctx: &mut Context<Self>) {
+        let delay = match timer {
+            // SETTLE and PREPARE are one round trip, PROMISE and SETTLED another.
+            LiaisonTimer::Repeat => self.repeat.max(2 * self.distances.majority_answers_within()),
+            LiaisonTimer::Poll => POLL_INTERVAL,
+            LiaisonTimer::Publish => PUBLISH_DELAY,
+        };
+        let handle = ctx.run_later(delay, move |actor, ctx| {
+            let steps = actor.core.on_timer(timer);
+            actor.act(steps, ctx);
+        });
+        if let Some(old) = self.timers.insert(timer, handle) {
+            ctx.cancel_future(old);
+        }
+    }
+}
+
+impl Actor for LiaisonActor {
+    type Context = Context<Self>;
+
+    fn started(&mut self, ctx: &mut Context<Self>) {
+        ctx.set_mailbox_capacity(ROLE_MAILBOX);
+    }
+}
+
+impl Handler<ToLiaison> for LiaisonActor {
+    type Result = ();
+
+    fn handle(&mut self, message: ToLiaison, ctx: &mut Context<Self>) {
+        if let ToLiaison::Distance(distance) = message {
+            return self.distances.learn(distance);
+        }
+        let steps = self.core.handle(message);
+        self.act(steps, ctx);
+    }
+}
+
+impl Handler<Stop> for LiaisonActor {
+    type Result = ();
+
+    fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
+        ctx.stop();
+    }
+}

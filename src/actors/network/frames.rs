@@ -1,0 +1,55 @@
+//! All frames at the port for peers. Each is a map of one pair, whose key tells the kinds apart.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::settings::VoterSettings;
+use crate::paxos::Message;
+use crate::paxos::liaison::ShopMessage;
+use crate::types::codec::{self, DecodeError};
+use crate::types::{Hash, NodeId};
+
+/// A frame on the connection of a link.
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(super) enum Frame {
+    Paxos(Message),
+    Shop(ShopMessage),
+    Notice(Notice),
+}
+
+impl Frame {
+    pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        codec::decode(bytes).map(Self::Paxos).or_else(|error| {
+            let other = codec::decode(bytes).map(Self::Shop).or_else(|_| codec::decode(bytes).map(Self::Notice));
+            other.map_err(|_| error)
+        })
+    }
+}
+
+/// A message of a voter's network to that of a shop. No role sees it.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub(super) enum Notice {
+    /// Asks the shop to dial a connection for a client at this address (D3).
+    Call {
+        ticket: CallTicket,
+        client: Option<SocketAddr>,
+    },
+    Settings(Arc<VoterSettings>),
+}
+
+/// A secret that is valid for one connection.
+pub(super) type CallTicket = [u64; 2];
+
+/// The first frame of a connection that is not for a link.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub(super) enum Errand {
+    /// Answers CALL. All further bytes are those between the client and the shop.
+    CallBack { ticket: CallTicket },
+    /// Asks for what a node needs to create its store (D4).
+    GenesisRequest { node: NodeId, cluster: Hash },
+}

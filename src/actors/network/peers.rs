@@ -1,0 +1,199 @@
+//! The peers of a node: their links, who dials whom and at which address, and nodes that connect without a link.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage, MessageResult, Recipient};
+
+use super::dialler::{Dialler, Turn};
+use super::settings::SETTINGS_INTERVAL;
+use super::{Attach, TcpNetwork, connection};
+use crate::actors::board::{Relayed, StoreShown};
+use crate::actors::liaison::{AddedLink, IncomingShop};
+use crate::actors::links::LinkPort;
+use crate::actors::task::Task;
+use crate::ledger::{Genesis, Voters};
+use crate::paxos::Hello;
+use crate::types::{Height, Incarnation, NodeId};
+use crate::wire::connect::is_dial_out;
+
+/// Like [`Attach`], for a bank whose nodes can change.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct AttachTo {
+    pub(crate) ports: BTreeMap<NodeId, LinkPort>,
+    pub(crate) shop_ports: BTreeMap<NodeId, Recipient<IncomingShop>>,
+    /// The peers that this node dials first.
+    pub(crate) dials: BTreeSet<NodeId>,
+    pub(crate) bank: OwnBank,
+}
+
+/// The bank as this node knows it.
+pub(crate) struct OwnBank {
+    pub(crate) genesis: Arc<Genesis>,
+    pub(crate) nodes: BTreeSet<NodeId>,
+    /// Empty unless a block has named the voters.
+    pub(crate) voters: BTreeSet<NodeId>,
+    /// The addresses of peers that the chain has (V6).
+    pub(crate) addresses: BTreeMap<NodeId, String>,
+    /// The address at which this node accepts peers.
+    pub(crate) peers_at: String,
+    pub(crate) has_joined: bool,
+    /// The incarnation of the node's store.
+    pub(crate) incarnation: Incarnation,
+    /// The height of the last block that changed the nodes.
+    pub(crate) changed: Height,
+    pub(crate) root: Recipient<Acquainted>,
+    pub(crate) board: Recipient<Relayed>,
+}
+
+/// Tells the root of this node that the named node, to which it has no link, knows more about the bank. Its HELLO knows
+/// this node with another store, or reports a later change of the bank's nodes.
+///
+/// The root asks for a restart, after which this node has a link to that one.
+#[derive(Clone, Copy, Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct Acquainted(pub(crate) NodeId);
+
+impl Handler<Attach> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, Attach(ports): Attach, ctx: &mut Context<Self>) {
+        let dials = ports.keys().filter(|peer| **peer > self.me).copied().collect();
+        self.attach(ports, &dials, ctx);
+    }
+}
+
+impl Handler<AttachTo> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, AttachTo { ports, shop_ports, dials, mut bank }: AttachTo, ctx: &mut Context<Self>) {
+        // A single voter may have finished a block that adds a site since it started.
+        bank.nodes.extend(self.ports.keys());
+        self.bank = Some(bank);
+        self.shop_ports.extend(shop_ports);
+        self.attach(ports, &dials, ctx);
+        if self.is_voter(self.me) {
+            ctx.run_interval(SETTINGS_INTERVAL, |network, _| network.pass_on_settings());
+        }
+    }
+}
+
+impl TcpNetwork {
+    /// Returns true if a block has named this node as a voter.
+    pub(super) fn is_voter(&self, node: NodeId) -> bool {
+        self.bank.as_ref().is_some_and(|bank| bank.voters.contains(&node))
+    }
+
+    /// Starts a task that dials each peer, and a task that accepts peers on each listener.
+    fn attach(&mut self, ports: BTreeMap<NodeId, LinkPort>, dials: &BTreeSet<NodeId>, ctx: &mut Context<Self>) {
+        for (peer, port) in ports {
+            let turn = match (dials.contains(&peer), self.is_voter(self.me), self.is_voter(peer)) {
+                (true, true, false) => Turn::FirstUnlessLinked,
+                (true, ..) => Turn::First,
+                (false, false, true) => Turn::Second,
+                (false, ..) => Turn::OnlyAlone,
+            };
+            self.add_peer(peer, port, turn, ctx);
+        }
+        for listener in self.listeners.drain(..) {
+            self.tasks.push(Task::spawn(connection::serve(ctx.address(), listener, self.access.clone(), self.timing)));
+        }
+    }
+
+    pub(super) fn add_link(&mut self, link: AddedLink, ctx: &mut Context<Self>) {
+        let AddedLink { site, height, address, port, shop_port, .. } = link;
+        if let Some(bank) = &mut self.bank {
+            bank.nodes.insert(site);
+            bank.addresses.extend(address.map(|address| (site, address)));
+            bank.changed = height;
+        }
+        self.shop_ports.insert(site, shop_port);
+        self.add_peer(site, port, Turn::OnlyAlone, ctx);
+    }
+
+    fn add_peer(&mut self, peer: NodeId, port: LinkPort, turn: Turn, ctx: &mut Context<Self>) {
+        self.ports.insert(peer, port.clone());
+        // Another voter may tell the address of a voter later.
+        if self.addresses_of(peer).is_empty() && !self.is_voter(peer) {
+            return;
+        }
+        let dialler = Dialler {
+            turn,
+            network: ctx.address(),
+            peer,
+            address: String::new(),
+            joins_at: self.bank.as_ref().filter(|bank| !bank.has_joined).map(|bank| bank.peers_at.clone()),
+            port,
+            timing: self.timing,
+            entropy: self.entropy.split(),
+            access: self.access.clone(),
+        };
+        self.tasks.push(Task::spawn(dialler.run()));
+    }
+
+    /// Returns the configured address of a peer, or else those that the chain and the voters have (V6).
+    fn addresses_of(&self, peer: NodeId) -> Vec<String> {
+        if let Some(configured) = self.configured.get(&peer) {
+            return vec![configured.clone()];
+        }
+        let in_chain = self.bank.as_ref().and_then(|bank| bank.addresses.get(&peer));
+        let told = self.told_addresses.get(&peer).into_iter().flatten().filter(|told| Some(*told) != in_chain);
+        in_chain.into_iter().chain(told).filter(|address| !is_dial_out(address)).cloned().collect()
+    }
+}
+
+/// Asks for the addresses at which to dial a peer now. There are none if it is not this node's turn.
+#[derive(ActixMessage)]
+#[rtype(result = "Vec<String>")]
+pub(super) struct ReadAddresses(pub(super) NodeId, pub(super) Turn);
+
+impl Handler<ReadAddresses> for TcpNetwork {
+    type Result = MessageResult<ReadAddresses>;
+
+    fn handle(&mut self, ReadAddresses(peer, turn): ReadAddresses, _: &mut Context<Self>) -> Self::Result {
+        let is_due = match turn {
+            Turn::First => true,
+            Turn::FirstUnlessLinked | Turn::Second => !self.connections.contains_key(&peer),
+            Turn::OnlyAlone => self.connections.is_empty(),
+        };
+        MessageResult(if is_due { self.addresses_of(peer) } else { Vec::new() })
+    }
+}
+
+/// Asks for the link of the node that has connected with this HELLO, and with this address if it wants to join.
+#[derive(ActixMessage)]
+#[rtype(result = "Result<LinkPort, NoLink>")]
+pub(super) struct FindLink(pub(super) Box<Hello>, pub(super) Option<String>);
+
+/// The reason why a node has no link.
+pub(super) enum NoLink {
+    /// The node has the cluster id of this bank. Operators see it in the status, so that they can add it.
+    Newcomer,
+    OtherBank,
+}
+
+impl Handler<FindLink> for TcpNetwork {
+    type Result = Result<LinkPort, NoLink>;
+
+    fn handle(&mut self, FindLink(hello, address): FindLink, _: &mut Context<Self>) -> Self::Result {
+        let Hello { node: peer, incarnation, .. } = *hello;
+        if let Some(port) = self.ports.get(&peer) {
+            return Ok(port.clone());
+        }
+        let bank =
+            self.bank.as_ref().filter(|bank| bank.genesis.cluster() == hello.cluster).ok_or(NoLink::OtherBank)?;
+        // The peer may have been added before this node lost its store, or while this node was away. A node with a
+        // majority gets that block anyway.
+        let knows_another = hello.known.incarnation.is_some_and(|known| known != bank.incarnation);
+        let has_majority = Voters::named(&bank.voters).are_enough(self.connections.keys().chain([&self.me]));
+        if knows_another || hello.members > bank.changed && !has_majority {
+            bank.root.do_send(Acquainted(peer));
+        }
+        if let Some(address) = address {
+            self.record_newcomer((peer, incarnation), address);
+        }
+        self.show(StoreShown { peer, incarnation, let_in: false, secured: false });
+        Err(NoLink::Newcomer)
+    }
+}

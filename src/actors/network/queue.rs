@@ -1,0 +1,181 @@
+//! The frames that wait for the connection with a peer.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::Instant;
+
+use super::frames::Frame;
+use crate::paxos::liaison::ShopMessage;
+use crate::paxos::{Commit, Message};
+use crate::types::{Hash, NodeId};
+
+/// Time for which a shop counts as involved after it was asked for its log or its money, or has had entries in a block.
+const INVOLVED_FOR: Duration = Duration::from_millis(500);
+
+/// The sending end of a connection. Dropping it closes the connection.
+pub(super) struct SendQueue {
+    peer: NodeId,
+    queue: mpsc::Sender<Queued>,
+    bulky: BulkyPermits,
+    shown: ShownBlocks,
+    involved_until: Instant,
+}
+
+/// A frame in the queue.
+pub(super) struct Queued {
+    pub(super) frame: Frame,
+    /// True if nobody waits for the frame, so that it may leave a moment later, together with others.
+    pub(super) may_wait: bool,
+    /// A bulky message holds its permit until it is sent.
+    permit: Option<OwnedSemaphorePermit>,
+}
+
+impl Queued {
+    /// Lets the next message of the same kind into the queue.
+    pub(super) fn release_permit(&mut self) {
+        self.permit = None;
+    }
+}
+
+impl SendQueue {
+    pub(super) fn new(peer: NodeId, queue: mpsc::Sender<Queued>) -> Self {
+        Self { peer, queue, bulky: BulkyPermits::new(), shown: ShownBlocks::default(), involved_until: Instant::now() }
+    }
+
+    /// Queues a message, and shows it to `record`. Returns false if the queue is full, or still has a bulky message of
+    /// the same kind.
+    ///
+    /// A peer that is `one_of_many` shops gets the blocks in which it is not involved after the nodes that wait for them.
+    pub(super) fn push_message(&mut self, message: Message, one_of_many: bool, record: impl FnOnce(&Message)) -> bool {
+        let may_wait = one_of_many && self.may_wait(&message);
+        let message = self.shown.shorten(message);
+        let permit = self.bulky.of(&message).map(|kind| kind.clone().try_acquire_owned()).transpose();
+        let (Ok(permit), Ok(slot)) = (permit, self.queue.try_reserve()) else { return false };
+        if let Message::Accept(accept) = &message {
+            self.shown.record(accept.block.hash());
+        }
+        record(&message);
+        slot.send(Queued { frame: Frame::Paxos(message), may_wait, permit });
+        true
+    }
+
+    /// Queues any other frame. Returns false if the queue is full.
+    pub(super) fn push(&mut self, frame: Frame) -> bool {
+        if matches!(frame, Frame::Shop(ShopMessage::Pull(_))) {
+            self.involved_until = Instant::now() + INVOLVED_FOR;
+        }
+        self.queue.try_send(Queued { frame, may_wait: false, permit: None }).is_ok()
+    }
+
+    fn may_wait(&mut self, message: &Message) -> bool {
+        let is_involved = match message {
+            Message::Prepare(_) => true,
+            Message::Accept(accept) => accept.block.run_of(self.peer).is_some(),
+            Message::Commit(_) => false,
+            _ => return false,
+        };
+        let now = Instant::now();
+        if is_involved {
+            self.involved_until = now + INVOLVED_FOR;
+        }
+        self.involved_until < now
+    }
+}
+
+/// Hashes of the last blocks that this connection has brought to the peer in an ACCEPT. A later COMMIT need not contain
+/// these blocks again. If the peer was too busy to keep one, it notices at the next HELLO that it lacks a block.
+#[derive(Default)]
+struct ShownBlocks(VecDeque<Hash>);
+
+/// The number of remembered blocks: one at the current height, and one at the next.
+const SHOWN_MAX: usize = 2;
+
+impl ShownBlocks {
+    /// Removes the block from a COMMIT if the peer has already received it.
+    fn shorten(&self, message: Message) -> Message {
+        match message {
+            Message::Commit(commit) if self.0.contains(&commit.hash) => {
+                Message::Commit(Commit { block: None, ..commit })
+            }
+            message => message,
+        }
+    }
+
+    fn record(&mut self, hash: Hash) {
+        if !self.0.contains(&hash) {
+            self.0.truncate(SHOWN_MAX - 1);
+            self.0.push_front(hash);
+        }
+    }
+}
+
+/// Permits for messages with logs and blocks: one of each kind may be in the queue. Senders repeat these messages until
+/// they are answered, so on a slow connection the repetitions would only delay the answers.
+struct BulkyPermits([Arc<Semaphore>; 4]);
+
+impl BulkyPermits {
+    fn new() -> Self {
+        Self([1; 4].map(|one| Arc::new(Semaphore::new(one))))
+    }
+
+    /// Returns the permits for the kind of a message, if it is bulky.
+    fn of(&self, message: &Message) -> Option<&Arc<Semaphore>> {
+        let [promise, accept, blocks, commit] = &self.0;
+        Some(match message {
+            Message::Promise(_) => promise,
+            Message::Accept(_) => accept,
+            Message::BlocksResponse(_) => blocks,
+            // A peer that misses a block learns the height from the next HELLO, and fetches the block.
+            Message::Commit(Commit { block: Some(_), .. }) => commit,
+            _ => return None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::LogOffer;
+    use crate::paxos::{Promise, ReconcileRequest};
+    use crate::types::{Ballot, CollectionNumber, Height, Seq};
+
+    #[test]
+    fn only_one_bulky_message_of_each_kind_is_queued() {
+        let ballot = Ballot { round: 1, node: "A".parse().unwrap() };
+        let log = LogOffer { first: Seq(1), operations: Vec::new(), ..LogOffer::default() };
+        let promise = |number| {
+            let collection = CollectionNumber(number);
+            Message::Promise(Promise { ballot, height: Height(1), collection, accepted: None, log: log.clone() })
+        };
+        let bulky = BulkyPermits::new();
+        let first = bulky.admit(promise(1));
+        assert!(first.is_some() && bulky.admit(promise(2)).is_none());
+        assert!(bulky.admit(Message::BlocksResponse(crate::paxos::BlocksResponse { blocks: Vec::new() })).is_some());
+        assert!(bulky.admit(Message::ReconcileRequest(ReconcileRequest {})).is_some());
+        drop(first);
+        assert!(bulky.admit(promise(3)).is_some());
+    }
+
+    #[test]
+    fn a_commit_brings_no_block_that_the_peer_was_shown_before() {
+        let blocks = crate::node::testing::chain(4);
+        let commit = |of: usize, has_block: bool| {
+            let block = has_block.then(|| blocks[of].clone());
+            Message::Commit(Commit { height: blocks[of].height(), hash: blocks[of].hash(), block })
+        };
+        let mut shown = ShownBlocks::default();
+        assert_eq!(shown.shorten(commit(0, true)), commit(0, true));
+        for of in [0, 0, 1, 1] {
+            shown.record(blocks[of].hash());
+        }
+        for of in [0, 1] {
+            assert_eq!(shown.shorten(commit(of, true)), commit(of, false));
+        }
+        shown.record(blocks[2].hash());
+        assert_eq!(shown.shorten(commit(0, true)), commit(0, true), "what was shown long ago may be forgotten there");
+        assert_eq!(shown.shorten(commit(2, true)), commit(2, false));
+    }
+}

@@ -1,0 +1,130 @@
+//! `paxbank invite`: writes the one file with which a shop joins the bank (D4).
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+
+use super::NodesArgs;
+use crate::cli::node::flags::{address, peer};
+use crate::cli::node::kept::FROM_VOTERS;
+use crate::cli::{Failure, Finished, Report, certs};
+use crate::client::StatusReport;
+use crate::types::shell::paxbank;
+use crate::types::{Hash, NodeId, nodes_text};
+use crate::wire::members::name_is_used_up;
+
+const EXAMPLES: &str = "Examples:
+  paxbank invite keys north             at head office; take north.toml to the shop
+  paxbank node --config north.toml      in the shop
+  paxbank members add north             at head office
+
+  For tills on other machines of the shop, and a voter whose address is another one from outside:
+  paxbank invite keys north --http-listen 192.168.1.10:8080 --peer A=bank.example:7001";
+
+const NOTES: &str =
+    "Exit status: 0 written, 2 wrong use, or a file that cannot be read or written, 3 no node reachable.";
+
+/// The first line of the file. A file without it is not overwritten.
+const HEADER: &str = "# Written by paxbank invite. This file has the key of a node: only its user may read it.";
+
+/// Writes NAME.toml, with the identity and all settings of a shop that only dials out.
+///
+/// The shop gets the genesis and the access file from the voters. Run it again after paxbank certs renew.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct Invite {
+    /// Folder that paxbank certs new has made.
+    folder: PathBuf,
+    /// Name of the shop, with further host names under which its tills reach it.
+    #[arg(value_name = "NAME[=HOST,...]", value_parser = shop)]
+    shop: (NodeId, Vec<String>),
+    /// A voter, and its address for peers as the shop reaches it [default: the address that the voter reports].
+    #[arg(long = "peer", value_name = "NAME=HOST:PORT", value_delimiter = ',', value_parser = peer)]
+    peers: Vec<(NodeId, String)>,
+    /// Address on which the shop accepts its own clients.
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8001", value_parser = address)]
+    client_listen: String,
+    /// Address on which the shop serves HTTP.
+    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    http_listen: Option<String>,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+fn shop(text: &str) -> Result<(NodeId, Vec<String>), String> {
+    match text.contains('=') {
+        true => certs::node(text),
+        false => Ok((text.parse().map_err(|error| format!("{error}"))?, Vec::new())),
+    }
+}
+
+impl Invite {
+    pub(super) async fn run(self) -> Result<Finished, Failure> {
+        let (name, client) = (self.shop.0, self.nodes.client()?);
+        let voters = self.voter_addresses(&client.direct_status().await?).map_err(Failure::usage)?;
+        let bank = client.cluster().ok_or_else(|| Failure::usage("no node has named its bank; try again"))?;
+        let file = PathBuf::from(format!("{name}.toml"));
+        if file.exists() && !std::fs::read_to_string(&file).is_ok_and(|text| text.starts_with(HEADER)) {
+            return Err(Failure::usage(format!("{name}.toml exists, and is no invitation; move it away")));
+        }
+        let identity = certs::node_identity(&self.folder, name, &self.hosts()).map_err(Failure::usage)?;
+        certs::write_file(&file, &self.text(bank, &voters, &identity), 0o600).map_err(Failure::usage)?;
+        let (start, add) = (paxbank("node --config").arg(file.display()), paxbank("members add").arg(name));
+        let human = format!(
+            "{name}.toml has the key of {name}. Take it to the shop, and run there: {start}\nThen run here: {add}"
+        );
+        Ok(Report { human, json: json!({ "invited": name, "file": file, "bank": bank, "voters": voters }) }.into())
+    }
+
+    /// Checks that the bank can take the shop, and returns the addresses that it will dial.
+    fn voter_addresses(&self, report: &StatusReport) -> Result<BTreeMap<NodeId, String>, String> {
+        let (name, statuses) = (self.shop.0, || report.nodes.values().flatten());
+        let voters = report.voters().ok_or("a shop has no vote; name the voters first, with paxbank members voters")?;
+        if voters.contains(&name) {
+            return Err(format!("{name} is a voter; give the shop another name"));
+        }
+        if statuses().any(|status| status.heirs.contains_key(&name)) {
+            return Err(name_is_used_up(name));
+        }
+        if statuses().all(|status| status.access.as_ref().is_none_or(|access| access.ends_s.is_none())) {
+            return Err("this bank has no certificates; start the shop with --dial-out, --bank and --peer".to_owned());
+        }
+        if let Some((other, _)) = self.peers.iter().find(|(peer, _)| !voters.contains(peer)) {
+            return Err(format!("--peer names {other}, and the voters are {}", nodes_text(voters)));
+        }
+        let reported = statuses().filter(|status| voters.contains(&status.node));
+        let reported = reported.filter_map(|status| Some((status.node, status.access.as_ref()?.peers_at.clone()?)));
+        let addresses: BTreeMap<_, _> = reported.chain(self.peers.iter().cloned()).collect();
+        match addresses.is_empty() {
+            true => Err("no voter has reported its address; start one, with this version of paxbank".to_owned()),
+            false => Ok(addresses),
+        }
+    }
+
+    /// Returns the hosts for the certificate, which browsers and tills check.
+    fn hosts(&self) -> Vec<String> {
+        let names_host = |at: &&String| !at.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
+        let listens = self.http_listen.iter().chain([&self.client_listen]).filter(names_host);
+        self.shop.1.iter().chain(listens).cloned().chain(["localhost", "127.0.0.1"].map(str::to_owned)).collect()
+    }
+
+    fn text(&self, bank: Hash, voters: &BTreeMap<NodeId, String>, identity: &str) -> String {
+        let peers: Vec<_> = voters.iter().map(|(voter, at)| format!("{voter}={at}")).collect();
+        // These values are the same in JSON and in TOML.
+        let settings = [
+            ("id", json!(self.shop.0)),
+            ("bank", json!(bank.to_string())),
+            ("dial-out", json!(true)),
+            ("peer", json!(peers)),
+            ("client-listen", json!(self.client_listen)),
+            ("http-listen", json!(self.http_listen)),
+            ("access", json!(FROM_VOTERS)),
+        ];
+        let given = settings.iter().filter(|(_, value)| !value.is_null());
+        let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).collect();
+        format!("{HEADER}\n{lines}identity = '''\n{identity}'''\n")
+    }
+}

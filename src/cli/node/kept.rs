@@ -1,0 +1,114 @@
+//! The settings of the voters, which a shop keeps beside its store, so that it can start while its line is down (D4).
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tracing::warn;
+
+use super::flags::NodeFlags;
+use crate::actors::network::settings::{ToldSettings, VoterAddresses};
+use crate::cli::Failure;
+use crate::cli::certs::write_file;
+use crate::store::durable::create_parents;
+use crate::wire::access::identity::Fingerprint;
+
+/// The value of `--access` with which a node takes the access file of the voters.
+pub(in crate::cli) const FROM_VOTERS: &str = "voters";
+
+/// Pause after a file could not be written.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// The files with the settings of the voters.
+#[derive(Clone)]
+pub(super) struct KeptSettings {
+    voters: PathBuf,
+    /// The copy of the access file, if the node takes that from the voters.
+    pub(super) access: Option<PathBuf>,
+}
+
+/// The content of the file about the voters.
+#[derive(Default, Serialize, Deserialize)]
+struct KeptVoters {
+    addresses: VoterAddresses,
+    /// The certificates that any voter has withdrawn.
+    withdrawn: BTreeSet<String>,
+}
+
+impl NodeFlags {
+    /// Returns the files with the settings of the voters, if this node depends on them.
+    pub(super) fn kept_settings(&self) -> Result<Option<KeptSettings>, Failure> {
+        // A file of that name is an ordinary access file.
+        let takes_access = self.access.as_deref().is_some_and(|file| file == Path::new(FROM_VOTERS) && !file.is_file());
+        let directory = self.store()?.directory().cloned().unwrap_or_default();
+        let file = |name| directory.join(format!("{}.{name}", self.id));
+        let kept = KeptSettings { voters: file("voters.json"), access: takes_access.then(|| file("access.toml")) };
+        Ok((takes_access || self.dial_out).then_some(kept))
+    }
+}
+
+impl KeptSettings {
+    /// Reads the file about the voters. If it is missing or damaged, they tell its content again.
+    fn read(&self) -> KeptVoters {
+        std::fs::read(&self.voters).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+    }
+
+    pub(super) fn addresses(&self) -> VoterAddresses {
+        self.read().addresses
+    }
+
+    pub(super) fn withdrawn(&self) -> BTreeSet<Fingerprint> {
+        self.read().withdrawn.iter().filter_map(|fingerprint| fingerprint.parse().ok()).collect()
+    }
+
+    pub(super) fn set_addresses(&self, addresses: VoterAddresses) -> Result<(), String> {
+        self.write(&KeptVoters { addresses, ..self.read() })
+    }
+
+    /// Starts a thread that writes what the voters tell, until the sender is dropped.
+    pub(super) fn start_keeper(self) -> Result<mpsc::Sender<ToldSettings>, Failure> {
+        let (sender, news) = mpsc::channel();
+        let keep_all = move || {
+            let mut unwritten = None;
+            loop {
+                match news.recv_timeout(if unwritten.is_some() { RETRY_DELAY } else { Duration::MAX }) {
+                    Ok(told) => unwritten = news.try_iter().last().or(Some(told)),
+                    Err(RecvTimeoutError::Timeout) => {}
+                    Err(RecvTimeoutError::Disconnected) => return,
+                }
+                match unwritten.as_ref().map(|told| self.keep(told)) {
+                    Some(Err(why)) => warn!("{why}; the new settings of the voters are not in force; retrying"),
+                    _ => unwritten = None,
+                }
+            }
+        };
+        let keeper = std::thread::Builder::new().name("settings".to_owned()).spawn(keep_all);
+        keeper.map(|_| sender).map_err(|error| Failure::usage(format!("no thread can be started: {error}")))
+    }
+
+    fn keep(&self, told: &ToldSettings) -> Result<(), String> {
+        let mut kept = KeptVoters { addresses: told.addresses(), ..self.read() };
+        if let (Some(file), Some(text)) = (&self.access, told.agreed_access()) {
+            update(file, text)?;
+            // Only a majority takes a withdrawal back.
+            kept.withdrawn.clear();
+        }
+        kept.withdrawn.extend(told.by_voter.values().flat_map(|settings| settings.withdrawn.iter().cloned()));
+        self.write(&kept)
+    }
+
+    fn write(&self, kept: &KeptVoters) -> Result<(), String> {
+        update(&self.voters, &serde_json::to_string_pretty(kept).map_err(|error| error.to_string())?)
+    }
+}
+
+/// Replaces a file, unless it has this text.
+fn update(file: &Path, text: &str) -> Result<(), String> {
+    if std::fs::read_to_string(file).is_ok_and(|before| before == text) {
+        return Ok(());
+    }
+    create_parents(file).map_err(|error| format!("{} cannot be written: {error}", file.display()))?;
+    write_file(file, text, 0o600)
+}

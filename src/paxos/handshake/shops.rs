@@ -1,0 +1,43 @@
+//! A link in a bank with shops: the messages of the liaison, and sites that are added while the process runs.
+
+use super::{Effects, Link, LinkAction, act};
+use crate::ledger::Addition;
+use crate::paxos::KnownOfYou;
+use crate::paxos::liaison::{SHOP_PROTOCOL, ShopMessage};
+use crate::types::{Height, NodeId};
+
+impl Link {
+    /// Like [`Link::send`]. A peer of an earlier release only gets PULL, in the form that it knows.
+    pub(crate) fn send_shop(&self, message: ShopMessage) -> Effects {
+        match message {
+            message if self.is_up() && self.version >= SHOP_PROTOCOL => vec![act(LinkAction::SendShop(message))],
+            ShopMessage::Pull(pull) if pull.giver == self.peer => self.pull(pull.lacks),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Like [`Link::receive`]. Drops what an earlier process of the peer has numbered.
+    pub(crate) fn receive_shop(&mut self, message: ShopMessage) -> Effects {
+        let Some((epoch, _)) = self.greeted else { return Vec::new() };
+        let is_current = match &message {
+            ShopMessage::Settle(settle) => settle.number.epoch == epoch,
+            ShopMessage::Roster(roster) => roster.version.epoch == epoch,
+            ShopMessage::Settled(_) | ShopMessage::Pull(_) | ShopMessage::RosterRequest { .. } => true,
+        };
+        let mut effects = self.on_bytes();
+        effects.extend(is_current.then(|| act(LinkAction::DeliverShop(message))));
+        effects
+    }
+
+    pub(super) fn on_site_added(&mut self, addition: &Addition, height: Height) -> Effects {
+        let members = self.members.after_addition(addition, height, self.own.nodes.len());
+        self.own.nodes.insert(addition.node);
+        members.map_or_else(Vec::new, |members| self.set_members(members))
+    }
+
+    /// Returns a copy of this link, which was never connected, for a site that its chain has added.
+    pub(crate) fn copy_for(&self, site: NodeId) -> Self {
+        let known = KnownOfYou { incarnation: self.members.store_of(site), ..KnownOfYou::default() };
+        Self { peer: site, known, ..self.clone() }
+    }
+}

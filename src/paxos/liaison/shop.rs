@@ -1,0 +1,270 @@
+//! The side of a shop: it has a voter settle in its place, and waits for one settlement at a time (D1).
+
+use std::collections::BTreeSet;
+
+use super::view::ShopView;
+use super::{LiaisonTimer, Pull, Serial, Settle, Settled, ShopMessage, Steps, send};
+use crate::ledger::home::Demand;
+use crate::ledger::{ArrivalNumber, Lack};
+use crate::paxos::roles::{RoleMessage, Step, ToLiaison};
+use crate::paxos::{CollectionOutcome, Prepare};
+use crate::types::{Amount, Ballot, CollectionNumber, Epoch, Height, NodeId};
+
+/// Number of settlements for an order that ask only the sites with its money: one opens the share, one brings the money,
+/// and one is in reserve.
+const GATHERINGS_MAX: u32 = 3;
+
+/// Number of silent repetitions after which a shop turns to the next voter. It doubles with each turn, because the voter
+/// may only wait for a slow site.
+const SILENCES_MIN: u32 = 3;
+const SILENCES_MAX: u32 = 24;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct ShopSide {
+    me: NodeId,
+    pub(super) view: ShopView,
+    height: Height,
+    /// The last ballot of another node that this shop's acceptor has promised.
+    promised: Option<Ballot>,
+    /// True while the proposer of that ballot is believed to have it, and so to take offers (R6).
+    takes_offers: bool,
+    /// The voter to ask first. All shops prefer the proposer, so that voters do not compete for the ballot.
+    preferred: NodeId,
+    last_number: Serial,
+    /// The sites that were asked for the money of waiting orders since the last SETTLE.
+    givers: BTreeSet<NodeId>,
+    /// The oldest waiting order, and the number of settlements that it has seen.
+    oldest: (ArrivalNumber, u32),
+    phase: ShopPhase,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum ShopPhase {
+    Quiet,
+    /// The log was offered for the next height.
+    Offered,
+    Asking(OpenSettle),
+    /// SETTLED has arrived, and this shop lacks blocks up to its height.
+    Applying(Height, CollectionOutcome),
+}
+
+/// A SETTLE without an answer.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct OpenSettle {
+    settle: Settle,
+    /// The last request that had arrived when the SETTLE got its number (R9).
+    began: ArrivalNumber,
+    /// The voter that was asked last. `None` while the shop is cut off.
+    voter: Option<NodeId>,
+    /// Number of repetitions since that voter's last PREPARE.
+    silences: u32,
+    silences_max: u32,
+    is_overdue: bool,
+}
+
+/// Lets the ledger look at its orders again. It refuses none, and asks for the money that they lack by now.
+fn no_result() -> Step<LiaisonTimer> {
+    Step::Send(RoleMessage::DelegationDone(CollectionOutcome { began: 0, not_heard: None }))
+}
+
+impl ShopSide {
+    pub(super) fn new(
+        me: NodeId,
+        epoch: Epoch,
+        voters: &BTreeSet<NodeId>,
+        height: Height,
+        promised: Option<Ballot>,
+    ) -> Self {
+        let proposer = promised.and_then(|ballot| voters.get(&ballot.node));
+        Self {
+            me,
+            view: ShopView::new(me, voters.clone()),
+            height,
+            promised,
+            takes_offers: false,
+            preferred: proposer.or(voters.first()).copied().unwrap_or(me),
+            last_number: Serial { epoch, count: 0 },
+            givers: BTreeSet::new(),
+            oldest: (0, 0),
+            phase: ShopPhase::Quiet,
+        }
+    }
+
+    pub(super) fn handle(&mut self, message: ToLiaison) -> Steps {
+        let mut steps = Vec::new();
+        match message {
+            ToLiaison::Delegate(demand) => steps = self.on_demand(demand),
+            ToLiaison::DelegatePull(giver, lacks) => steps.push(self.pull(giver, lacks)),
+            ToLiaison::Delivered(voter, ShopMessage::Settled(settled)) => steps = self.on_settled(voter, settled),
+            ToLiaison::Delivered(voter, ShopMessage::Roster(roster)) => steps = self.view.on_roster(voter, roster),
+            ToLiaison::Chosen(height) => steps = self.on_chosen(height),
+            ToLiaison::Promised(ballot) => {
+                (self.promised, self.takes_offers, self.preferred) = (Some(ballot), true, ballot.node);
+                steps = self.replace_offer();
+            }
+            ToLiaison::Idle => steps = self.replace_offer(),
+            ToLiaison::Prepare(from) => match &mut self.phase {
+                ShopPhase::Asking(open) if open.voter == Some(from) => open.silences = 0,
+                _ => {}
+            },
+            // A roster may have named the site before the ledger knew it.
+            ToLiaison::SiteAdded(site) => steps = self.view.report([site]),
+            ToLiaison::HelloHeard(hello) => self.view.on_hello(hello.peer, hello.newest),
+            ToLiaison::LinkChanged(link) => {
+                // The proposer may have restarted.
+                self.takes_offers &= link.up || self.promised.is_none_or(|ballot| ballot.node != link.peer);
+                steps = self.view.on_link(link.peer, link.up);
+            }
+            _ => {}
+        }
+        steps.extend(self.find_voter());
+        steps
+    }
+
+    /// Starts a settlement, unless one is in progress. At its end the ledger can ask again.
+    fn on_demand(&mut self, demand: Demand) -> Steps {
+        if self.phase != ShopPhase::Quiet {
+            return Vec::new();
+        }
+        if self.view.has_only_old_voters() {
+            return vec![Step::Send(RoleMessage::Settle(demand.last()))];
+        }
+        match demand {
+            Demand::OwnLog => self.offer().unwrap_or_else(|| self.ask(None)),
+            Demand::Money { oldest, last } => {
+                self.oldest = (oldest, if self.oldest.0 == oldest { self.oldest.1.saturating_add(1) } else { 1 });
+                self.ask((self.oldest.1 > GATHERINGS_MAX).then_some(last))
+            }
+            Demand::AllLogs(last) => self.ask(Some(last)),
+        }
+    }
+
+    /// Has the acceptor offer the log, as if the proposer had asked for it (R6). Returns `None` if none is known.
+    fn offer(&mut self) -> Option<Steps> {
+        let ballot = self.ballot_for_offers()?;
+        let prepare = Prepare { ballot, height: self.height.next(), collection: CollectionNumber::UNASKED };
+        self.phase = ShopPhase::Offered;
+        Some(vec![Step::Send(RoleMessage::Delivered(ballot.node, prepare.into())), Step::Own(LiaisonTimer::Repeat)])
+    }
+
+    /// Sends SETTLE in place of an offer that the proposer may have dropped.
+    fn replace_offer(&mut self) -> Steps {
+        if self.phase == ShopPhase::Offered { self.ask(None) } else { Vec::new() }
+    }
+
+    /// Sends a new SETTLE. It asks for all logs if requests up to `began` may have to be refused.
+    fn ask(&mut self, began: Option<ArrivalNumber>) -> Steps {
+        self.last_number.count += 1;
+        let givers = std::mem::take(&mut self.givers);
+        let open = OpenSettle {
+            settle: Settle { number: self.last_number, only: began.is_none().then_some(givers) },
+            began: began.unwrap_or_default(),
+            voter: self.contact(),
+            silences: 0,
+            silences_max: SILENCES_MIN,
+            is_overdue: false,
+        };
+        let steps = open.send();
+        self.phase = ShopPhase::Asking(open);
+        steps
+    }
+
+    /// Sends PULL through the voter that gets the SETTLE, so that it reaches the giver before the PREPARE.
+    fn pull(&mut self, giver: NodeId, lacks: Vec<Lack>) -> Step<LiaisonTimer> {
+        if lacks.iter().any(|lack| lack.lacks > Amount::ZERO) {
+            self.givers.insert(giver);
+        }
+        match self.contact().and_then(|contact| self.view.way_to(giver, contact)) {
+            Some(voter) => send(voter, ShopMessage::Pull(Pull { by: self.me, giver, lacks })),
+            None => Step::Send(RoleMessage::Lacks(giver, lacks)),
+        }
+    }
+
+    fn on_settled(&mut self, voter: NodeId, Settled { number, height, not_heard }: Settled) -> Steps {
+        let ShopPhase::Asking(open) = &self.phase else { return Vec::new() };
+        if open.settle.number != number {
+            return Vec::new();
+        }
+        self.takes_offers |= self.promised.is_some_and(|ballot| ballot.node == voter);
+        // Without this shop's log, the chain may lack the very entries for which an order waits.
+        let not_heard = not_heard.filter(|not_heard| !not_heard.contains(&self.me));
+        self.phase = ShopPhase::Applying(height, CollectionOutcome { began: open.began, not_heard });
+        self.end_if_applied()
+    }
+
+    fn on_chosen(&mut self, height: Height) -> Steps {
+        self.height = self.height.max(height);
+        match &self.phase {
+            ShopPhase::Offered => self.end(no_result()),
+            // A refusal may wait for seconds for a site that hangs. Other customers get their money meanwhile.
+            ShopPhase::Asking(open) if open.is_overdue => vec![no_result()],
+            _ => self.end_if_applied(),
+        }
+    }
+
+    fn end_if_applied(&mut self) -> Steps {
+        match &self.phase {
+            ShopPhase::Applying(height, outcome) if *height <= self.height => {
+                self.end(Step::Send(RoleMessage::DelegationDone(outcome.clone())))
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn end(&mut self, result: Step<LiaisonTimer>) -> Steps {
+        self.phase = ShopPhase::Quiet;
+        vec![result]
+    }
+
+    /// Handles the end of [`LiaisonTimer::Repeat`].
+    pub(super) fn on_silence(&mut self) -> Steps {
+        match &mut self.phase {
+            ShopPhase::Quiet => Vec::new(),
+            ShopPhase::Offered => self.ask(None),
+
+            ShopPhase::Applying(height, _) => vec![Step::Send(RoleMessage::Gap(*height))],
+            ShopPhase::Asking(open) => {
+                (open.silences, open.is_overdue) = (open.silences + 1, true);
+                let silent = open.voter.filter(|_| open.silences >= open.silences_max);
+                if let Some(next) = silent.and_then(|silent| self.view.serving_voters(silent).nth(1)) {
+                    (self.preferred, open.voter) = (next, Some(next));
+                    (open.silences, open.silences_max) = (0, SILENCES_MAX.min(2 * open.silences_max));
+                }
+                open.send().into_iter().chain([no_result()]).collect()
+            }
+        }
+    }
+
+    /// Turns to another voter if the one that this shop waits for has no link or no majority.
+    fn find_voter(&mut self) -> Steps {
+        let (contact, takes_offers) = (self.contact(), self.ballot_for_offers().is_some());
+        match &mut self.phase {
+            ShopPhase::Offered if !takes_offers => self.ask(None),
+            ShopPhase::Asking(_) if self.view.has_only_old_voters() => self.end(no_result()),
+            ShopPhase::Asking(open) if !open.voter.is_some_and(|voter| self.view.serves(voter)) => {
+                (open.voter, open.silences) = (contact, 0);
+                open.send()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn contact(&self) -> Option<NodeId> {
+        self.view.serving_voters(self.preferred).next()
+    }
+
+    fn ballot_for_offers(&self) -> Option<Ballot> {
+        self.promised.filter(|ballot| self.takes_offers && self.contact() == Some(ballot.node))
+    }
+}
+
+impl OpenSettle {
+    fn send(&self) -> Steps {
+        let Some(voter) = self.voter else { return Vec::new() };
+        vec![send(voter, ShopMessage::Settle(self.settle.clone())), Step::Own(LiaisonTimer::Repeat)]
+    }
+}
+
+#[cfg(test)]
+#[path = "shop_tests.rs"]
+mod tests;

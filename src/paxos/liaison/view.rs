@@ -1,0 +1,134 @@
+//! The sites that a shop reaches: over its own links, and through the voters, according to their rosters (D2).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{LiaisonTimer, Roster, SHOP_PROTOCOL, ShopMessage, SiteState, Steps, send};
+use crate::ledger::block::NODES_EVER_MAX;
+use crate::paxos::roles::{RoleMessage, Step};
+use crate::types::NodeId;
+
+/// A site, as the voters describe it to a shop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RelayedSite {
+    pub site: NodeId,
+    /// A voter that has a link with the site, or else any that knows it, and the state that this voter reports.
+    pub report: Option<(NodeId, SiteState)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct ShopView {
+    me: NodeId,
+    voters: BTreeSet<NodeId>,
+    /// The peers with a link.
+    linked: BTreeSet<NodeId>,
+    /// The peers whose programs know no SETTLE.
+    old: BTreeSet<NodeId>,
+    /// The complete rosters of voters with a link.
+    rosters: BTreeMap<NodeId, Roster>,
+}
+
+impl ShopView {
+    pub(super) fn new(me: NodeId, voters: BTreeSet<NodeId>) -> Self {
+        Self { me, voters, linked: BTreeSet::new(), old: BTreeSet::new(), rosters: BTreeMap::new() }
+    }
+
+    /// Returns the voters that can be asked for a settlement, in a circle that begins at `first`.
+    pub(super) fn serving_voters(&self, first: NodeId) -> impl Iterator<Item = NodeId> {
+        self.voters.range(first..).chain(self.voters.range(..first)).copied().filter(|voter| self.serves(*voter))
+    }
+
+    pub(super) fn serves(&self, voter: NodeId) -> bool {
+        self.has_useful_link(voter) && !self.old.contains(&voter)
+    }
+
+    /// Returns true if only voters of earlier releases are left, with which a shop must propose by itself.
+    pub(super) fn has_only_old_voters(&self) -> bool {
+        self.serving_voters(self.me).next().is_none()
+            && self.voters.intersection(&self.old).any(|voter| self.linked.contains(voter))
+    }
+
+    /// Returns the voter that passes a message on to a site: `contact` if it can. `None` for the shop's own link.
+    pub(super) fn way_to(&self, site: NodeId, contact: NodeId) -> Option<NodeId> {
+        let reaches = |voter: &NodeId| self.rosters.get(voter).is_some_and(|roster| is_on(roster, site));
+        match reaches(&contact) {
+            false if self.linked.contains(&site) => None,
+            _ => self.serving_voters(contact).find(reaches).or(Some(contact)),
+        }
+    }
+
+    pub(super) fn on_hello(&mut self, peer: NodeId, newest: u32) {
+        match newest < SHOP_PROTOCOL {
+            true => self.old.insert(peer),
+            false => self.old.remove(&peer),
+        };
+    }
+
+    pub(super) fn on_link(&mut self, peer: NodeId, is_up: bool) -> Steps {
+        if !is_up {
+            self.linked.remove(&peer);
+            let sites = self.rosters.remove(&peer).into_iter().flat_map(|roster| roster.sites.into_keys());
+            return self.report(sites.chain([peer]));
+        }
+        self.linked.insert(peer);
+        let mut steps = self.report([peer]);
+        if self.voters.contains(&peer) {
+            steps.extend(self.poll());
+        }
+        steps
+    }
+
+    pub(super) fn on_roster(&mut self, voter: NodeId, mut new: Roster) -> Steps {
+        if !self.voters.contains(&voter) || !self.linked.contains(&voter) {
+            return Vec::new();
+        }
+        let known = self.rosters.get(&voter).map(|known| known.version);
+        let count = known.filter(|known| known.epoch == new.version.epoch).map(|known| known.count);
+        if count >= Some(new.version.count) || count.unwrap_or(0) < new.since {
+            // The message is late, or follows one that was lost. The next poll brings what is missing.
+            return Vec::new();
+        }
+        let mut changed: BTreeSet<_> = new.sites.keys().copied().chain([voter]).collect();
+        if let Some(mut old) = self.rosters.remove(&voter) {
+            if count.is_none() || old.has_majority != new.has_majority {
+                changed.extend(old.sites.keys());
+            }
+            if count.is_some() && old.sites.len() < NODES_EVER_MAX {
+                old.sites.extend(new.sites);
+                new.sites = old.sites;
+            }
+        }
+        self.rosters.insert(voter, new);
+        self.report(changed)
+    }
+
+    /// Asks each voter for the changes of its roster that this shop has missed.
+    pub(super) fn poll(&self) -> Steps {
+        let request = |voter| ShopMessage::RosterRequest { has: self.rosters.get(voter).map(|roster| roster.version) };
+        let requests = self.voters.intersection(&self.linked).map(|voter| send(*voter, request(voter)));
+        requests.chain([Step::Own(LiaisonTimer::Poll)]).collect()
+    }
+
+    /// Returns true if the shop has a link with a peer, unless that is a voter without a majority.
+    fn has_useful_link(&self, peer: NodeId) -> bool {
+        self.linked.contains(&peer) && self.rosters.get(&peer).is_none_or(|roster| roster.has_majority)
+    }
+
+    /// Tells the ledger whether money can come from these sites, and the status what the voters say of them.
+    pub(super) fn report(&self, sites: impl IntoIterator<Item = NodeId>) -> Steps {
+        let (mut reachable, mut relayed) = (Vec::new(), Vec::new());
+        for site in sites.into_iter().filter(|site| *site != self.me) {
+            let is_relayed = self.rosters.values().any(|roster| roster.has_majority && is_on(roster, site));
+            reachable.push((site, is_relayed || self.has_useful_link(site)));
+            let reports = self.rosters.iter().filter_map(|(voter, roster)| Some((*voter, roster.sites.get(&site)?)));
+            let report = reports.max_by_key(|(_, state)| state.is_on).map(|(voter, state)| (voter, state.clone()));
+            relayed.push(RelayedSite { site, report });
+        }
+        // Gains come first, so that the ledger is not cut off in between.
+        reachable.sort_by_key(|(_, is_reachable)| !is_reachable);
+        vec![Step::Send(RoleMessage::Reachable(reachable)), Step::Send(RoleMessage::Relayed(relayed))]
+    }
+}
+
+fn is_on(roster: &Roster, site: NodeId) -> bool {
+    roster.sites.get(&site).is_some_and(|site| site.is_on)
+}
