@@ -72,6 +72,7 @@ mod repeats;
 mod search;
 mod service;
 mod socket;
+mod sums;
 mod units;
 mod unsettled;
 mod upgrade;

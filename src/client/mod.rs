@@ -89,6 +89,7 @@ mod status;
 mod steady;
 mod survey;
 mod transfers;
+mod turnover;
 mod units;
 mod upgrade;
 mod voters;
@@ -125,7 +126,7 @@ pub use receipt::Receipt;
 pub use recorded::{balance_line, outcome_line, receipt_line};
 #[doc(hidden)]
 pub use released::{BalancingPayment, Draft, DraftError};
-pub use report::{PeriodReport, PeriodSums, ReportLine, ReportQuery};
+pub use report::{PeriodReport, ReportLine, ReportQuery};
 pub(crate) use sending::Delivery;
 pub use sending::Legs;
 pub use statements::{PastBalance, StatementPages, WholeStatement};
@@ -136,8 +137,8 @@ pub use crate::ledger::{
 };
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, ListedAccount, ListedPayment,
-    MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, State, StatementEntry,
-    StatementPage, Status, Transfer,
+    MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, PeriodSums, ReadLevel, Referred, Sellers,
+    State, StatementEntry, StatementPage, Status, Transfer, Turnover, TurnoverLine, TurnoverPage, TurnoverQuery,
 };
 
 use crate::types::entropy::Entropy;

@@ -1,13 +1,17 @@
-//! Reports: the credits and debits of all accounts in a period, summed up from the whole chain.
+//! Reports: the credits and debits of all accounts in a period. A node sums them up from its index. If it
+//! cannot, the client reads its whole chain.
 
 mod tally;
 
 use std::ops::Range;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use self::tally::PeriodTally;
-use super::{Client, ClientError, FromNode, Gaps};
+use super::{Client, ClientError, FromNode, Gaps, PeriodSums, moment_after};
 use crate::types::{Height, NodeId, Seq, Unit, UnitTable};
+use crate::wire::client::{CallBody, ReplyBody, ReportCall};
 
 /// A request for a report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,14 +21,20 @@ pub struct ReportQuery {
     pub period_ms: Range<u64>,
     /// Sums up all accounts of each home in one line.
     pub by_site: bool,
-    /// Reads the chain of the node at the client's first address, and adds the unsettled entries of that node.
+    /// Asks the node at the client's first address, and adds the unsettled entries of that node.
     pub unsettled: bool,
+    /// Only the accounts of this home.
+    pub site: Option<NodeId>,
+    /// Only the lines whose name contains this text. Case does not matter.
+    pub contains: Option<Box<str>>,
+    /// Only the lines with credits, debits or advances.
+    pub moved: bool,
 }
 
 impl ReportQuery {
     /// Returns a query for the settled entries of a period, with a line for each account.
     pub fn new(period_ms: Range<u64>) -> Self {
-        Self { period_ms, by_site: false, unsettled: false }
+        Self { period_ms, by_site: false, unsettled: false, site: None, contains: None, moved: false }
     }
 }
 
@@ -58,40 +68,6 @@ pub struct ReportLine {
     pub sums: PeriodSums,
 }
 
-/// Sums of a period, in the smallest part of their unit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PeriodSums {
-    /// The balance before the period. It is negative if more had gone out than come in, by the times of the entries.
-    pub before: i128,
-    /// Payments that came in.
-    pub credits: i128,
-    /// Payments that went out.
-    pub debits: i128,
-    /// Advances and repayments that came in, minus those that went out. They are no turnover (A6).
-    pub advances: i128,
-    /// The part of `credits` that no block has yet.
-    pub unsettled_credits: i128,
-    /// The part of `debits` that no block has yet.
-    pub unsettled_debits: i128,
-}
-
-impl PeriodSums {
-    /// Returns the balance after the period.
-    pub fn after(&self) -> i128 {
-        self.before + self.credits - self.debits + self.advances
-    }
-
-    fn add(&mut self, other: &Self) {
-        self.before += other.before;
-        self.credits += other.credits;
-        self.debits += other.debits;
-        self.advances += other.advances;
-        self.unsettled_credits += other.unsettled_credits;
-        self.unsettled_debits += other.unsettled_debits;
-    }
-}
-
 impl PeriodReport {
     /// Returns the sums of all lines of a unit, as a line with the name `all`.
     pub fn total(&self, unit: Unit) -> ReportLine {
@@ -102,8 +78,10 @@ impl PeriodReport {
 }
 
 impl Client {
-    /// Sums up a period. Reads the whole chain, so the client needs the right to read all accounts. Each page of the
-    /// chain may take `page_within`.
+    /// Sums up a period for the accounts that this client may read. Each page may take `page_within`.
+    ///
+    /// If the node has no index or runs 0.5.0 or older, the client reads its whole chain, and needs the right to read
+    /// all accounts.
     ///
     /// # Errors
     /// [`ClientError`].
@@ -113,6 +91,53 @@ impl Client {
         page_within: Duration,
     ) -> Result<FromNode<PeriodReport>, ClientError> {
         let node = self.node_for_report(query, page_within).await?;
+        let tally = match self.tally_pages(node, query, page_within).await {
+            Ok(tally) => tally,
+            // Without the right to read the chain, the first error says more.
+            Err(error) => self
+                .tally_chain(node, query, page_within)
+                .await
+                .map_err(|other| if other.code() == "bad_call" { error } else { other })?,
+        };
+        let gaps = Gaps::of(&self.status_of(node, page_within).await?);
+        let units = self.directory.units.table();
+        let lines = units.iter().flat_map(|unit| tally.lines(query, &units, unit)).collect();
+        let (query, height, has_advances) = (query.clone(), tally.height, tally.has_advances);
+        Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps } })
+    }
+
+    async fn tally_pages(
+        &self,
+        node: NodeId,
+        query: &ReportQuery,
+        page_within: Duration,
+    ) -> Result<PeriodTally, ClientError> {
+        let Range { start: from_ms, end: to_ms } = query.period_ms;
+        let mut call = ReportCall { from_ms, to_ms, site: query.site, unsettled: query.unsettled, after: None };
+        let mut tally = PeriodTally::default();
+        loop {
+            let until = moment_after(Instant::now(), page_within);
+            let page =
+                match self.try_for(node, until, until, CallBody::Report(call)).await.map_err(|(error, _)| error)? {
+                    ReplyBody::Report(page) if page.lines.iter().all(|(_, sums)| sums.is_plausible()) => page,
+                    _ => return Err(self.unexpected_response(node, "a report")),
+                };
+            self.record_height(page.height);
+            tally.add_page(&page);
+            match page.next {
+                None => return Ok(tally),
+                next if next == call.after => return Err(self.unexpected_response(node, "the next lines")),
+                next => call.after = next,
+            }
+        }
+    }
+
+    async fn tally_chain(
+        &self,
+        node: NodeId,
+        query: &ReportQuery,
+        page_within: Duration,
+    ) -> Result<PeriodTally, ClientError> {
         let mut tally = PeriodTally::new(&self.genesis(Some(node), page_within).await?.told, query.period_ms.clone());
         // The log is read first. An entry that leaves it in the meantime is in the chain.
         let (mut log, mut log_pages) = (Vec::new(), self.log(node, page_within));
@@ -122,11 +147,11 @@ impl Client {
             log.push(page);
         }
         let mut pages = self.chain(Some(node), Height(1), None, page_within);
-        let (mut height, mut settled) = (Height(0), Seq(0));
+        let mut settled = Seq(0);
         while let Some(blocks) = pages.next().await? {
             for block in blocks {
                 let own = block.runs().iter().filter(|run| run.origin == node).flat_map(|run| run.entries());
-                (height, settled) = (block.height(), own.last().map_or(settled, |entry| entry.seq));
+                settled = own.last().map_or(settled, |entry| entry.seq);
                 tally.add_block(&block);
             }
         }
@@ -135,11 +160,7 @@ impl Client {
                 tally.add_unsettled(entry, time_ms, extras.details(entry.seq));
             }
         }
-        let gaps = Gaps::of(&self.status_of(node, page_within).await?);
-        let units = self.directory.units.table();
-        let lines = units.iter().flat_map(|unit| tally.lines(query.by_site, &units, unit)).collect();
-        let (query, has_advances) = (query.clone(), tally.has_advances);
-        Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps } })
+        Ok(tally)
     }
 
     /// Prefers the node with the longest chain, because others may lack the last blocks of a period that just ended.

@@ -35,6 +35,7 @@ mod queries;
 mod report;
 mod tables;
 mod tour;
+mod turnover;
 mod units;
 mod waiting;
 mod watch;
@@ -202,6 +203,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(tables::download_accounts)
                 .service(report::get_report)
                 .service(report::download_report)
+                .service(turnover::get_turnover)
                 .service(accounts::set_state)
                 .service(accounts::get_balance)
                 .service(debts::get_debts)

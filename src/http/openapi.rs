@@ -17,11 +17,13 @@ struct Rest;
 
 /// Parameters that a route got after its first release, by its path. Generated clients take parameters by their
 /// position, so these follow all others, in this order.
-const LATER_PARAMETERS: [(&str, &[&str]); 4] = [
+const LATER_PARAMETERS: [(&str, &[&str]); 6] = [
     ("/v1/accounts", &["wait", "contains", "state", "seen"]),
     ("/v1/accounts/{account}/entries", &["unsettled"]),
     ("/v1/accounts/{account}/statement", &["unsettled"]),
     ("/v1/payments", &["unsettled"]),
+    ("/v1/report", &["site", "contains", "moved"]),
+    ("/v1/report.csv", &["site", "contains", "moved"]),
 ];
 
 /// Returns the document for all routes.

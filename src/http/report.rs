@@ -16,9 +16,8 @@ use super::waiting::TimeoutParams;
 use crate::client::json::{GapsJson, ReportLineJson};
 use crate::client::{FromNode, PeriodReport, ReportQuery};
 use crate::types::{Height, NodeId};
-use crate::wire::client::CallBody;
 
-/// Permits for reports in progress. Each keeps a store busy, and has all accounts in memory.
+/// Permits for reports in progress. Each has all its accounts in memory.
 static REPORTS: Semaphore = Semaphore::const_new(2);
 
 /// The subject of each line.
@@ -49,6 +48,16 @@ pub(super) struct ReportParams {
     #[serde(default)]
     #[param(default = false)]
     unsettled: bool,
+    /// Only the accounts of this home.
+    #[param(required = false)]
+    site: Option<NodeId>,
+    /// Only the lines whose name contains this text. Case does not matter.
+    #[param(required = false)]
+    contains: Option<String>,
+    /// Only the lines with credits, debits or advances.
+    #[serde(default)]
+    #[param(default = false)]
+    moved: bool,
 }
 
 /// The sums of a period.
@@ -61,7 +70,7 @@ pub(super) struct ReportResponse {
     to_ms: u64,
     /// Height of the chain that the report covers.
     height: Height,
-    /// The node whose chain was read.
+    /// The node that answered.
     node: NodeId,
     /// Present if that node lacks links or blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -74,8 +83,8 @@ pub(super) struct ReportResponse {
 
 /// Sums up all accounts for a period: balance before, credits, debits, balance after.
 ///
-/// The whole chain is read for that, so the caller needs the right to read all accounts, and the timeout is for each
-/// page of the chain. Transfers between the sites of an account are left out.
+/// The report has the accounts that the caller may read. The timeout is for each part that the node sums up.
+/// Transfers between the sites of an account are left out.
 #[utoipa::path(
     tag = "accounts",
     params(ReportParams, TimeoutParams),
@@ -120,17 +129,17 @@ pub(super) async fn download_report(
 
 async fn make_report(
     caller: &HttpCaller,
-    &ReportParams { from_ms, to_ms, by, unsettled }: &ReportParams,
+    &ReportParams { from_ms, to_ms, by, unsettled, site, ref contains, moved }: &ReportParams,
     within: Duration,
 ) -> Result<FromNode<PeriodReport>, Problem> {
     if from_ms.0 > to_ms.0 {
         return Err(Problem::usage("from_ms is after to_ms; give the earlier time first"));
     }
-    // A caller without the right must not take a permit.
-    caller.check(&CallBody::Genesis { after: None })?;
     let Ok(Ok(_permit)) = timeout(within, REPORTS.acquire()).await else {
         return Err(Problem::busy("other reports are in progress; retry"));
     };
-    let query = ReportQuery { period_ms: from_ms.0..to_ms.0, by_site: by == LinesBy::Site, unsettled };
+    let contains = contains.as_deref().map(Into::into);
+    let query =
+        ReportQuery { period_ms: from_ms.0..to_ms.0, by_site: by == LinesBy::Site, unsettled, site, contains, moved };
     Ok(caller.client().await?.report(&query, within).await?)
 }

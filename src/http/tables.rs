@@ -52,16 +52,19 @@ pub(super) struct TableParams {
 impl TableParams {
     /// Returns the form of the table, and the zone of its times.
     pub(super) fn form(&self) -> Result<(Dialect, TimeZone), Problem> {
-        let zone = self.zone.as_ref().map_or(Ok(TimeZone::UTC), |name| TimeZoneDatabase::bundled().get(name));
-        let zone =
-            zone.map_err(|_| Problem::usage("zone: there is no such time zone; give one such as Europe/Berlin"))?;
         let dialect = match self.reader {
             TableReader::Programs => Dialect::Programs,
             TableReader::Excel => Dialect::Excel,
             TableReader::ExcelSemicolon => Dialect::ExcelSemicolon,
         };
-        Ok((dialect, zone))
+        Ok((dialect, time_zone(self.zone.as_deref())?))
     }
+}
+
+/// Returns the time zone of the parameter `zone`.
+pub(super) fn time_zone(name: Option<&str>) -> Result<TimeZone, Problem> {
+    let zone = name.map_or(Ok(TimeZone::UTC), |name| TimeZoneDatabase::bundled().get(name));
+    zone.map_err(|_| Problem::usage("zone: there is no such time zone; give one such as Europe/Berlin"))
 }
 
 /// Returns all settled accounts that the caller may read and that meet the conditions, as CSV.

@@ -3,9 +3,9 @@
 use std::fmt::Display;
 
 use super::client::{
-    CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Transfer,
+    CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
-use super::version::LISTS_UNSETTLED;
+use super::version::{LISTS_UNSETTLED, SUMS_UP};
 use crate::ledger::{Details, LEVEL_SIXTH};
 use crate::types::{AccountId, FurtherUnit, TransferId};
 
@@ -132,6 +132,12 @@ impl CallBody {
             Self::Accounts(query) => ("accounts", 6, Right::Known, About(&query.prefix), Lookup),
             Self::Payments(query) if query.reads_log() => ("payments", LISTS_UNSETTLED, Right::Known, Name, Lookup),
             Self::Payments(_) => ("payments", 6, Right::Known, Name, Lookup),
+            Self::Report(_) => ("report", SUMS_UP, Right::Known, Name, Lookup),
+            Self::Turnover(query) => match &query.of {
+                Sellers::All => ("turnover", SUMS_UP, Right::ReadAll, Name, Lookup),
+                Sellers::Account(account) => ("turnover", SUMS_UP, Right::Read(*account), About(account), Lookup),
+                Sellers::Named(name) => ("turnover", SUMS_UP, Right::Known, About(name), Lookup),
+            },
             Self::Upgrade { .. } => ("upgrade", 4, Right::Members, Name, Question),
             Self::Unit { unit, .. } => ("unit", 5, Right::Members, About(unit), Question),
             Self::FurtherUnit { further, .. } => ("unit", 6, Right::Members, About(further), Question),

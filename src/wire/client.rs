@@ -28,9 +28,11 @@ pub use super::lists::{
 pub use super::members::{MemberStatus, PeerStatus, PeerStatuses};
 pub use super::outcome::Outcome;
 pub use super::recall::{Condition, Known, RECALLED_MAX};
+pub use super::report::{PeriodSums, ReportCall, ReportCursor, ReportPage};
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::statement::{Referred, STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 pub use super::status::{Levels, State, Status};
+pub use super::turnover::{Sellers, Turnover, TurnoverLine, TurnoverPage, TurnoverQuery};
 pub(crate) use super::version::{
     BALANCES, DECIDES_ALONE, KNOWS_FURTHER_UNITS, ORDERS, READS_EXTENDED, RECALLS, STANDS_IN,
 };
@@ -320,6 +322,10 @@ pub enum CallBody {
     Accounts(AccountsQuery),
     /// Lists the settled payments that the client may read. Answered by [`ReplyBody::Payments`]. Version 6.
     Payments(Box<PaymentsQuery>),
+    /// Reads a page of a report. Answered by [`ReplyBody::Report`]. Version 8.
+    Report(ReportCall),
+    /// Reads the turnover of periods. Answered by [`ReplyBody::Turnover`]. Version 8.
+    Turnover(TurnoverQuery),
     /// Raises the chain to the newest format level that this node reads. Answered by [`ReplyBody::Upgraded`] when that level
     /// is in force. Version 4.
     Upgrade {
@@ -610,6 +616,10 @@ pub enum ReplyBody {
     Accounts(AccountsPage),
     /// Answer to [`CallBody::Payments`]: at most [`LIST_PAGE_MAX`] payments.
     Payments(PaymentsPage),
+    /// Answer to [`CallBody::Report`].
+    Report(ReportPage),
+    /// Answer to [`CallBody::Turnover`].
+    Turnover(TurnoverPage),
     /// Answer to [`CallBody::HoldPage`].
     HoldPage {
         /// The holds of this node, and the settled ones of all others.

@@ -28,6 +28,7 @@ pub(crate) mod lists;
 pub(crate) mod members;
 mod outcome;
 mod recall;
+pub(crate) mod report;
 mod sent;
 #[doc(hidden)]
 pub mod simulated;
@@ -35,6 +36,7 @@ pub mod simulated;
 pub mod socket;
 mod statement;
 mod status;
+pub(crate) mod turnover;
 pub(crate) mod version;
 mod welcome;
 

@@ -24,7 +24,7 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 ///   balances, holds and statements of an account at all sites; further units.
 /// - 7: chains of format level 5; names of accounts with more than 32 bytes or with a colon; units with more than
 ///   two decimals; advances; the calls `debts` and `recall`; named voters, and banks of more than 15 nodes.
-/// - 8: chains of format level 6; the calls `order`, `account` and `used`.
+/// - 8: chains of format level 6; the calls `order`, `account`, `used`, `report` and `turnover`.
 pub const CLIENT_PROTOCOL_NEWEST: u32 = 8;
 
 /// Lowest version with which a node refuses payments after their deadline.
@@ -66,6 +66,9 @@ pub(crate) const BALANCES: u32 = 7;
 
 /// Lowest version with which one call has legs with any options, and every request can have a reference.
 pub(crate) const ORDERS: u32 = 8;
+
+/// Lowest version with which a node sums up reports and turnover.
+pub(crate) const SUMS_UP: u32 = 8;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

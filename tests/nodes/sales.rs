@@ -140,6 +140,13 @@ async fn a7_a_site_that_is_cut_off_names_the_missing_sites_and_lists_its_own_sal
     let sums = columns(&report["lines"], &["site", "credits", "unsettled_credits", "unsettled_debits", "after"]);
     assert_eq!(sums, json!([["A", 40, 0, 9, 90], ["B", 0, 0, 0, 100], ["C", 10, 9, 0, 110]]));
 
+    let turnover = async |more: &str| {
+        let (_, told) = http.get(&format!("/v1/turnover?{ALWAYS_MS}&by=site{more}")).await;
+        columns(&told["lines"], &["site", "payments", "amount", "unsettled"])
+    };
+    assert_eq!(turnover("").await, json!([["A", 1, 40, 0], ["C", 1, 1, 0]]));
+    assert_eq!(turnover("&unsettled=true&account=C").await, json!([["C", 4, 10, 3]]));
+
     succeeds(&bank, &format!("open new@C --wait local {at_c}")).await;
     succeeds(&bank, &format!("transfer C new@C 7 {at_c}")).await;
     let statement = succeeds(&bank, &format!("statement new@C --unsettled {at_c}")).await;
@@ -192,4 +199,38 @@ async fn a7_a_client_gets_only_the_unsettled_entries_that_it_may_read() {
     }
     assert_eq!(ask("reader", "statement A --unsettled").await["entries"][0]["debit"], 3);
     assert!(ask("reader", "statement B --unsettled").await.to_string().contains("may not read"));
+    for (client, expected) in [("reader", json!([["A@A", 3]])), ("nobody", json!([]))] {
+        let report = ask(client, &format!("report {ALWAYS} --unsettled")).await;
+        assert_eq!(columns(&report["lines"], &["account", "debits"]), expected);
+    }
+}
+
+#[tokio::test]
+async fn turnover_counts_several_payers_once_and_a_report_selects_its_lines() {
+    let bank = http::bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    for command in ["open ann@A", "open sales@A", "transfer A ann@A 10"] {
+        succeeds(&bank, &format!("{command} --wait settled")).await;
+    }
+    let pay = async |body| http.post("/v1/transfers?wait=settled", &body).await.1;
+    let sale = pay(json!({ "from": ["ann@A", "A"], "to": "sales@A", "amount": 30 })).await;
+    pay(json!({ "from": "sales@A", "to": ["ann@A", "A"], "amount": 25, "refund_of": sale["id"] })).await;
+
+    // Days in Nepal begin at 18:15 UTC.
+    let (day_ms, midnight_ms) = (86_400_000, 65_700_000);
+    let today_ms = paxos_banking::wire::wall_clock_ms() / day_ms * day_ms;
+    let days = format!("from_ms={}&to_ms={}", today_ms - 2 * day_ms, today_ms + 2 * day_ms);
+    let (_, told) = http.get(&format!("/v1/turnover?{days}&zone=Asia/Kathmandu&name=sales")).await;
+    assert_eq!(columns(&told["totals"], &["payments", "amount", "refunds", "refunded"]), json!([[1, 30, 1, 25]]));
+    assert_eq!(told["lines"][0]["from_ms"].as_u64().unwrap() % day_ms, midnight_ms);
+    for wrong in ["from_ms=1&to_ms=900000", "from_ms=900000&to_ms=0", ALWAYS_MS, &format!("{days}&name=a@A")] {
+        assert_eq!(http.get(&format!("/v1/turnover?{wrong}")).await.0, 400, "{wrong}");
+    }
+    for (flags, names) in [
+        ("--site B", json!([["B@B"]])),
+        ("--contains NN@", json!([["ann@A"]])),
+        ("--moved", json!([["A@A"], ["ann@A"], ["sales@A"]])),
+    ] {
+        assert_eq!(columns(&succeeds(&bank, &format!("report {ALWAYS} {flags}")).await["lines"], &["account"]), names);
+    }
 }

@@ -12,9 +12,9 @@ use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, Transfer
 use paxos_banking::wire::client::{
     AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallFrame,
     CallLeg, Condition, Failure, FailureCode, Gaps, GenesisPage, HoldPage, Known, Levels, ListedAccount, ListedPayment,
-    LogEntry, MemberStatus, Outcome, PaymentsPage, PaymentsQuery, PeerStatus, ReadLevel, Referred, Reply, ReplyBody,
-    ReplyFrame, SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer, Welcome,
-    newest_in,
+    LogEntry, MemberStatus, Outcome, PaymentsPage, PaymentsQuery, PeerStatus, PeriodSums, ReadLevel, Referred, Reply,
+    ReplyBody, ReplyFrame, ReportCall, ReportCursor, ReportPage, SentMessage, State, StatementEntry, StatementPage,
+    StatementQuery, Status, Transfer, TurnoverLine, TurnoverPage, TurnoverQuery, Welcome, newest_in,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -114,6 +114,8 @@ fn asks() -> Vec<Example> {
             account: account("A"), after: Some((account("A"), id('V'))), count: 100, seen: Height(2),
         },
         Debts: "call.debts" => CallBody::Debts { float: account("B"), after: None, count: 100, seen: Height(2) },
+        Report: "call.report" => CallBody::Report(report_call()),
+        Turnover: "call.turnover" => CallBody::Turnover(TurnoverQuery::new(vec![0, 900_000])),
         Log: "call.log" => CallBody::Log { from: Seq(1) },
         Chain: "call.chain" => CallBody::Chain { from: Height(1), to: Height(300) },
         Genesis: "call.genesis" => CallBody::Genesis { after: Some(account("A")) },
@@ -219,6 +221,26 @@ fn whole_balance() -> WholeBalance {
     let mut own = part("alice@A", "A", 30, 0);
     (own.amount, own.spendable) = (Amount::new(25), Some(Amount::new(25)));
     WholeBalance::new(own.account, Height(2), AccountState::Open, vec![own, part("alice..A@B", "B", 10, 4)])
+}
+
+fn report_call() -> ReportCall {
+    let mut call = ReportCall::default();
+    (call.to_ms, call.site) = (900_000, Some(node("A")));
+    call
+}
+
+fn report_page() -> ReportPage {
+    let (mut page, mut sums) = (ReportPage::default(), PeriodSums::default());
+    sums.before = 100;
+    (page.lines, page.next) = (vec![(account("A"), sums)], Some(ReportCursor::default()));
+    page
+}
+
+fn turnover_page() -> TurnoverPage {
+    let (mut page, mut line) = (TurnoverPage::default(), TurnoverLine::default());
+    (line.sums.payments, line.sums.amount) = (1, 60);
+    (page.height, page.lines) = (Height(2), vec![line]);
+    page
 }
 
 fn debts_page() -> DebtsPage {
@@ -348,6 +370,8 @@ fn replies() -> Vec<Example> {
             balance: whole_balance(), peers_up: [node("B")].into(),
         },
         Debts: "reply.debts" => ReplyBody::Debts(debts_page()),
+        Report: "reply.report" => ReplyBody::Report(report_page()),
+        Turnover: "reply.turnover" => ReplyBody::Turnover(turnover_page()),
         HoldPage: "reply.hold_page" => ReplyBody::HoldPage { page: hold_page(), peers_up: [node("B")].into() },
         Log: "reply.log" => ReplyBody::Log(vec![LogEntry(Seq(1), transfer('V', "A", "B", 60))]),
         Entries: "reply.entries" => ReplyBody::Entries {

@@ -101,6 +101,8 @@ impl Answerer {
                 CallBody::Refer { reference } => self.referred(reference, reads.clone(), client_version).await,
                 CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
                 CallBody::Payments(query) => self.payments(query, reads.clone()).await,
+                CallBody::Report(call) => self.report(call, &reads).await,
+                CallBody::Turnover(query) => self.turnover(query, &reads).await,
                 CallBody::Trace { id } => self.trace(id, &reads, client_version).await,
                 CallBody::Recall { ids } => self.service.recall(ids, &reads).await,
                 CallBody::Used { account, key } => self.used(account, key).await,
@@ -270,6 +272,8 @@ impl Service {
             | CallBody::Refer { .. }
             | CallBody::Used { .. }
             | CallBody::Accounts(_)
+            | CallBody::Report(_)
+            | CallBody::Turnover(_)
             | CallBody::Payments(_) => Err(failure(FailureCode::Store, NO_INDEX)),
             // The other calls are orders, which the connection sends to the Ledger.
             _ => Err(failure(FailureCode::BadCall, "transfers and openings are not queries")),

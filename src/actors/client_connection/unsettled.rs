@@ -4,6 +4,7 @@
 //! of these between two pages. They are read from their blocks then, so that the pages skip and repeat nothing.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::caller::Reads;
 use super::questions::Answerer;
@@ -108,26 +109,41 @@ impl Service {
         LogWindow { height, before, count }: LogWindow,
         pick: impl Fn(Operation, u64, Option<&Details>) -> Option<T>,
     ) -> Result<BTreeMap<Seq, T>, Failure> {
-        let (mut found, mut refunds) = (BTreeMap::new(), RefundRelabeler::default());
+        let mut found = BTreeMap::new();
+        let visit = |seq, operation, time_ms, details: Option<&Details>| {
+            found.extend(pick(operation, time_ms, details).map(|picked| (seq, picked)));
+            if found.len() > count {
+                found.pop_first();
+            }
+        };
+        self.visit_own_entries(height, Seq(0)..before, visit).await?;
+        Ok(found)
+    }
+
+    /// Visits once each of these entries of this node that the chain lacks at `height`, with its time and details.
+    pub(super) async fn visit_own_entries(
+        &self,
+        height: Height,
+        wanted: Range<Seq>,
+        mut visitor: impl FnMut(Seq, Operation, u64, Option<&Details>),
+    ) -> Result<(), Failure> {
+        let mut refunds = RefundRelabeler::default();
         let mut visit = |Entry { origin, seq, operation }: Entry, time_ms: Option<u64>, details: Option<&Details>| {
-            if origin == self.node && seq < before {
+            if origin == self.node && wanted.contains(&seq) {
                 let time_ms = time_ms.unwrap_or_else(|| operation.id.unix_ms());
-                let picked = match refunds.relabel(&operation, details) {
-                    Some((id, details)) => pick(Operation { id, ..operation }, time_ms, Some(&details)),
-                    None => pick(operation, time_ms, details),
-                };
-                found.extend(picked.map(|picked| (seq, picked)));
-                if found.len() > count {
-                    found.pop_first();
+                match refunds.relabel(&operation, details) {
+                    Some((id, details)) => visitor(seq, Operation { id, ..operation }, time_ms, Some(&details)),
+                    None => visitor(seq, operation, time_ms, details),
                 }
             }
         };
         // The log is read first. An entry that leaves it in the meantime is in one of the blocks.
-        let mut from = Seq(0);
-        while from < before {
+        let (mut from, mut in_log) = (wanted.start, Vec::new());
+        while from < wanted.end {
             let (entries, extras) = self.log_page(from).await?;
             let Some(last) = entries.last() else { break };
             from = last.seq.next();
+            in_log.push(entries[0].seq..from);
             for (entry, time_ms) in entries.iter().zip(extras.times_ms()) {
                 visit(*entry, time_ms, extras.details(entry.seq));
             }
@@ -138,13 +154,15 @@ impl Service {
             let blocks = self.blocks(passed.next(), end).await?;
             passed = blocks.last().map_or(end, |block| block.height());
             for (entry, time_ms, details) in blocks.iter().flat_map(|block| block.entries()) {
-                visit(entry, time_ms, details);
+                if !in_log.iter().any(|page| page.contains(&entry.seq)) {
+                    visit(entry, time_ms, details);
+                }
             }
         }
-        Ok(found)
+        Ok(())
     }
 
-    async fn chain_height(&self) -> Result<Height, Failure> {
+    pub(super) async fn chain_height(&self) -> Result<Height, Failure> {
         Ok(self.account(AccountId::of_node(self.node)).await?.height)
     }
 }

@@ -10,6 +10,7 @@ use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{Failure, Finished, Output, remark};
 use crate::client::json::{self, ReportLineJson};
 use crate::client::{FromNode, PeriodReport, PeriodSums, ReportLine, ReportQuery};
+use crate::types::NodeId;
 
 const EXAMPLES: &str = "Examples:
   paxbank report --from 2026-11-01 --to 2026-11-30
@@ -18,8 +19,8 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 Each line has the balance before the period, what came in, what went out, and the balance after it, as the statement
-of the account has them. The whole chain is read for that. An account that several sites can spend has one line,
-without the moves between its sites. Accounts without a balance or payments are left out. Money that supply made
+of the account has them. An account that several sites can spend has one line, without the moves between its sites.
+Accounts that the client may not read, and those without a balance or payments, are left out. Money that supply made
 in the period comes out of the line (new money).
 
 Each unit of the bank has its own lines and sums, and they name it.
@@ -49,13 +50,22 @@ pub(in crate::cli) struct MakeReport {
     /// Print a line for each account, or for all accounts of a site.
     #[arg(long, value_enum, default_value_t)]
     by: ReportGrouping,
+    /// Only the accounts of this home, such as a shop.
+    #[arg(long, value_name = "NODE")]
+    site: Option<NodeId>,
+    /// Only the lines whose name contains this text.
+    #[arg(long, value_name = "TEXT")]
+    contains: Option<String>,
+    /// Only the lines with credits, debits or advances.
+    #[arg(long)]
+    moved: bool,
     #[command(flatten)]
     unsettled: UnsettledArgs,
     #[command(flatten)]
     csv: CsvArgs,
     #[command(flatten)]
     zone: Zone,
-    /// How long to try for each page of the chain before giving up: 500ms, 10s, 2m.
+    /// How long to try for each part of the report before giving up: 500ms, 10s, 2m.
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -76,6 +86,9 @@ impl MakeReport {
             period_ms: self.zone.period(Some(&self.from), Some(&self.to))?,
             by_site: self.by == ReportGrouping::Site,
             unsettled: self.unsettled.is_wanted,
+            site: self.site,
+            contains: self.contains.map(Into::into),
+            moved: self.moved,
         };
         let FromNode { node, told: report } = self.nodes.client()?.report(&query, self.deadline.deadline).await?;
         let (from, to, height) = (&self.from.text, &self.to.text, report.height);

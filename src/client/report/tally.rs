@@ -1,16 +1,19 @@
-//! Adds up the entries of a chain for a report.
+//! Adds up a report, from the pages of a node or from the entries of a chain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::{PeriodSums, ReportLine};
+use super::{PeriodSums, ReportLine, ReportQuery};
 use crate::ledger::{Action, Block, Change, Details, Entry, Genesis};
-use crate::types::{AccountId, Amount, Unit, UnitTable};
+use crate::types::text::SearchText;
+use crate::types::{AccountId, Amount, Height, Unit, UnitTable};
+use crate::wire::report::{Booking, ReportPage};
 
 /// The name of the line out of which new money is paid. No account or site can have it.
 const NEW_MONEY: &str = "(new money)";
 
-/// The sums of all accounts for a period, as far as the chain was read.
+/// The sums of all accounts for a period, as far as they were read.
+#[derive(Default)]
 pub(super) struct PeriodTally {
     period_ms: Range<u64>,
     by_account: BTreeMap<AccountId, PeriodSums>,
@@ -19,31 +22,28 @@ pub(super) struct PeriodTally {
     /// The money that was created in the period, by the account that got it.
     created: BTreeMap<AccountId, i128>,
     pub(super) has_advances: bool,
-}
-
-/// The columns in which a transfer counts.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Booking {
-    Settled,
-    Unsettled,
-    /// An advance or a repayment.
-    Debt,
+    pub(super) height: Height,
 }
 
 impl PeriodTally {
     pub(super) fn new(genesis: &Genesis, period_ms: Range<u64>) -> Self {
         let sums = |opening: Amount| PeriodSums { before: opening.units().into(), ..PeriodSums::default() };
         let by_account = genesis.balances().entries().map(|(account, opening)| (account, sums(*opening))).collect();
-        Self {
-            period_ms,
-            by_account,
-            opened: genesis.balances().names().collect(),
-            created: BTreeMap::new(),
-            has_advances: false,
+        Self { period_ms, by_account, opened: genesis.balances().names().collect(), ..Self::default() }
+    }
+
+    pub(super) fn add_page(&mut self, page: &ReportPage) {
+        (self.height, self.has_advances) = (page.height, self.has_advances || page.has_advances);
+        for (account, sums) in &page.lines {
+            self.by_account.entry(*account).or_default().add(sums);
+        }
+        for (account, amount) in &page.created {
+            *self.created.entry(*account).or_default() += i128::from(amount.units());
         }
     }
 
     pub(super) fn add_block(&mut self, block: &Block) {
+        self.height = block.height();
         if let Some(Change::Supply(more)) = block.change() {
             let (time_ms, amount) = (more.id.unix_ms(), i128::from(more.added().units()));
             self.book(more.to, time_ms, amount, Booking::Settled);
@@ -74,17 +74,7 @@ impl PeriodTally {
 
     /// Adds a credit to an account, or a debit if `amount` is negative.
     fn book(&mut self, account: AccountId, time_ms: u64, amount: i128, booking: Booking) {
-        let (none, credits, debits) = (PeriodSums::default(), amount.max(0), (-amount).max(0));
-        let booked = match booking {
-            _ if time_ms < self.period_ms.start => PeriodSums { before: amount, ..none },
-            _ if time_ms >= self.period_ms.end => return,
-            Booking::Debt => PeriodSums { advances: amount, ..none },
-            Booking::Settled => PeriodSums { credits, debits, ..none },
-            Booking::Unsettled => {
-                PeriodSums { credits, debits, unsettled_credits: credits, unsettled_debits: debits, ..none }
-            }
-        };
-        self.by_account.entry(account).or_default().add(&booked);
+        self.by_account.entry(account).or_default().book(&self.period_ms, time_ms, amount, booking);
     }
 
     /// Returns the purse of a share: the account of whose money the share is one site's part. An account with the name
@@ -93,21 +83,32 @@ impl PeriodTally {
         Some(account.purse()).filter(|whole| self.opened.contains(whole)).unwrap_or(account)
     }
 
-    /// Returns the lines of one of these units that have any sums.
-    pub(super) fn lines(&self, by_site: bool, units: &UnitTable, unit: Unit) -> Vec<ReportLine> {
+    /// Returns the lines of one of these units that have any sums, and meet the query.
+    pub(super) fn lines(&self, query: &ReportQuery, units: &UnitTable, unit: Unit) -> Vec<ReportLine> {
+        let is_wanted = |account: AccountId| {
+            units.of(account) == unit && query.site.is_none_or(|site| site == self.purse_of(account).home())
+        };
         let mut by_name: BTreeMap<String, PeriodSums> = BTreeMap::new();
-        for (account, sums) in self.by_account.iter().filter(|(account, _)| units.of(**account) == unit) {
+        for (account, sums) in self.by_account.iter().filter(|(account, _)| is_wanted(**account)) {
             let account = self.purse_of(*account);
-            let name =
-                if by_site { account.home().to_string() } else { format!("{}@{}", account.name(), account.home()) };
+            let name = if query.by_site {
+                account.home().to_string()
+            } else {
+                format!("{}@{}", account.name(), account.home())
+            };
             by_name.entry(name).or_default().add(sums);
         }
         // New money is paid out of a line of its own, so that each credit has its debit.
-        let created = self.created.iter().filter(|(account, _)| units.of(**account) == unit).map(|(_, sum)| sum).sum();
+        let created = self.created.iter().filter(|(account, _)| is_wanted(**account)).map(|(_, sum)| sum).sum();
         let created = PeriodSums { before: created, debits: created, ..PeriodSums::default() };
         let all = by_name.into_iter().chain([(NEW_MONEY.to_owned(), created)]);
-        let with_sums = all.filter(|(_, sums)| *sums != PeriodSums::default());
-        with_sums.map(|(name, sums)| ReportLine { name, unit, sums }).collect()
+        let part = query.contains.as_deref().map(SearchText::new);
+        all.filter(|(_, sums)| {
+            *sums != PeriodSums { before: if query.moved { sums.before } else { 0 }, ..PeriodSums::default() }
+        })
+        .filter(|(name, _)| part.as_ref().is_none_or(|part| part.is_in(name)))
+        .map(|(name, sums)| ReportLine { name, unit, sums })
+        .collect()
     }
 }
 
@@ -136,7 +137,8 @@ mod tests {
         let figures = |ReportLine { sums, .. }: &ReportLine| {
             [sums.before, sums.credits, sums.debits, sums.advances, sums.after()]
         };
-        let lines: Vec<_> = tally.lines(false, &UnitTable::default(), Unit::NONE).iter().map(figures).collect();
+        let lines: Vec<_> =
+            tally.lines(&ReportQuery::new(10..20), &UnitTable::default(), Unit::NONE).iter().map(figures).collect();
         assert_eq!(lines, [[1, 0, 5, 4, 0], [49, 0, 0, -4, 45], [0, 5, 0, 0, 5]]);
         assert!(tally.has_advances);
     }

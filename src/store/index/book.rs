@@ -17,6 +17,7 @@ use super::row::{
     encode_transfer,
 };
 use super::rows::{Rows, RowsChecksum};
+use super::sums::Summaries;
 use super::zones::ZoneMap;
 use crate::ledger::accounts::Place;
 use crate::ledger::parts::RefundRelabeler;
@@ -42,6 +43,7 @@ pub(super) struct ChainIndex {
     pub(super) key_chains: KeyChains,
     pub(super) zones: ZoneMap,
     pub(super) sorted: SortedAccounts,
+    pub(super) summaries: Summaries,
     /// The orders that were paid twice in added blocks, until they are reported.
     pub(super) paid_twice: Vec<PaidTwice>,
     pub(super) height: Height,
@@ -77,6 +79,7 @@ impl ChainIndex {
             key_chains,
             zones,
             sorted,
+            summaries: Summaries::default(),
             paid_twice,
             height: begin,
             tip,
@@ -147,6 +150,7 @@ impl ChainIndex {
     /// Empties the tables in memory.
     fn forget_rows(&mut self) {
         (self.accounts, self.chain_ends, self.key_chains, self.zones, self.sorted) = Default::default();
+        self.summaries = Summaries::default();
         // A table that grows step by step leaves gaps in the heap.
         self.accounts = Accounts::with_room_for(self.genesis.balances().len());
     }
@@ -182,6 +186,7 @@ impl ChainIndex {
                 }
             }
             Row::Supply { time_ms, side, .. } => {
+                self.zones.add(position, *time_ms);
                 let Some(account) = self.accounts.nth_mut(side.account) else { return false };
                 account.add(position, *time_ms, side.balance);
             }
@@ -190,7 +195,7 @@ impl ChainIndex {
                 None => return false,
             },
             Row::Key(row) => self.key_chains.add(position, row),
-            Row::Head { .. } | Row::Name(_) | Row::Seal { .. } | Row::Details(_) | Row::Text(_) => {}
+            Row::Head { .. } | Row::Name(_) | Row::Seal { .. } | Row::Details(_) | Row::Text(_) | Row::Sums(..) => {}
         }
         true
     }
@@ -258,6 +263,7 @@ impl ChainIndex {
         for block in blocks {
             self.add_block(block)?;
         }
+        self.summarize()?;
         self.seal(self.height, self.tip)
     }
 

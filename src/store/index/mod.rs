@@ -11,7 +11,7 @@
 //!
 //! [`row`] defines the content of the file, [`rows`] reads and writes it, and [`book`] adds blocks. [`past`],
 //! [`whole`], [`references`], [`keys`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away
-//! from the thread of the node. `actors::index` sends the blocks.
+//! from the thread of the node. `actors::index` sends the blocks. [`sums`] has reports and turnover.
 
 mod account;
 mod book;
@@ -26,6 +26,7 @@ mod references;
 mod replacements;
 mod row;
 mod rows;
+mod sums;
 #[cfg(test)]
 pub(crate) mod tests;
 mod thread;
@@ -34,4 +35,5 @@ mod zones;
 
 pub(crate) use filter::{Candidate, PaymentFilter};
 pub(crate) use names::{Names, ReadAccess};
+pub(crate) use sums::Scan;
 pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};

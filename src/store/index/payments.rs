@@ -81,7 +81,7 @@ impl ChainIndex {
     }
 
     /// Returns the position of the first row that has this height or a greater one, or the end of the file.
-    fn first_row_of(&self, height: Height) -> io::Result<u64> {
+    pub(super) fn first_row_of(&self, height: Height) -> io::Result<u64> {
         let (mut low, mut high, mut first) = (0, self.rows.len(), self.rows.len());
         while low < high {
             let middle = low.midpoint(high);

@@ -1,5 +1,6 @@
-//! The rows of an index: 72 bytes each, of ten kinds.
+//! The rows of an index: 72 bytes each, of eleven kinds.
 
+use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
 use crate::ledger::{DebtMark, Details};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, SHARE_NAME_BYTES_MAX, Seq, TransferId};
@@ -54,6 +55,8 @@ pub(super) enum Row {
     Key(KeyRow),
     /// A span, which follows the last of its entries.
     Span(Span),
+    /// A row of a summary, after the block of this height: see `sums`.
+    Sums(Height, SumsRow),
     /// The end of a batch of blocks, up to this height. The checksum covers this row and all since the previous seal.
     Seal { height: Height, tip: Hash, checksum: u64 },
 }
@@ -110,7 +113,7 @@ pub(super) struct DetailsRow {
     /// The seq of the entry at its home.
     pub(super) seq: Seq,
     pub(super) refund_of: Option<TransferId>,
-    debt: Option<DebtMark>,
+    pub(super) debt: Option<DebtMark>,
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
     /// True for each entry of a refund to several payers but the first, whose id and reference the rows have (L16).
@@ -188,6 +191,7 @@ const TEXT: u64 = 7;
 const SUPPLY: u64 = 8;
 const NAME: u64 = 9;
 const KEY: u64 = 10;
+const SUMS: u64 = 11;
 
 // The flags in a row of details.
 const IS_REFUND: u64 = 1;
@@ -204,6 +208,7 @@ impl Row {
             | Self::Transfer { height, .. }
             | Self::Supply { height, .. }
             | Self::Key(KeyRow { height, .. })
+            | Self::Sums(height, _)
             | Self::Seal { height, .. } => Some(height),
             Self::Head { .. } | Self::Name(_) | Self::Details(_) | Self::Text(_) | Self::Span(_) => None,
         }
@@ -273,6 +278,11 @@ impl Row {
                 to.number::<5>(span.before);
                 to.number::<6>(span.earliest_ms);
                 to.number::<6>(span.latest_ms);
+            }
+            Self::Sums(height, row) => {
+                to.number::<1>(SUMS);
+                to.number::<5>(height.0);
+                row.encode(&mut to);
             }
             Self::Seal { height, tip, checksum } => {
                 to.number::<1>(SEAL);
@@ -350,6 +360,7 @@ impl Row {
                 earliest_ms: from.number::<6>(),
                 latest_ms: from.number::<6>(),
             }),
+            SUMS => Self::Sums(Height(from.number::<5>()), SumsRow::decode(&mut from)?),
             SEAL => {
                 let (height, tip) = (Height(from.number::<5>()), Hash::from_bytes(from.bytes()));
                 from.at = CHECKED_BYTES;
@@ -384,14 +395,14 @@ pub(super) fn encode_transfer(
 /// Number of bytes of a seal before its checksum.
 pub(super) const CHECKED_BYTES: usize = ROW_BYTES - 8;
 
-struct Writer {
+pub(super) struct Writer {
     bytes: [u8; ROW_BYTES],
     at: usize,
 }
 
 impl Writer {
     #[inline]
-    fn bytes(&mut self, bytes: &[u8]) {
+    pub(super) fn bytes(&mut self, bytes: &[u8]) {
         self.bytes[self.at..self.at + bytes.len()].copy_from_slice(bytes);
         self.at += bytes.len();
     }
@@ -410,25 +421,25 @@ impl Writer {
     }
 
     /// Writes the low `N` bytes of a number. Larger numbers would need 2^40 rows or blocks.
-    fn number<const N: usize>(&mut self, number: u64) {
+    pub(super) fn number<const N: usize>(&mut self, number: u64) {
         self.bytes(&number.to_le_bytes()[..N]);
     }
 }
 
-struct Reader<'a> {
+pub(super) struct Reader<'a> {
     bytes: &'a [u8; ROW_BYTES],
     at: usize,
 }
 
 impl Reader<'_> {
-    fn bytes<const N: usize>(&mut self) -> [u8; N] {
+    pub(super) fn bytes<const N: usize>(&mut self) -> [u8; N] {
         let mut bytes = [0; N];
         bytes.copy_from_slice(&self.bytes[self.at..self.at + N]);
         self.at += N;
         bytes
     }
 
-    fn number<const N: usize>(&mut self) -> u64 {
+    pub(super) fn number<const N: usize>(&mut self) -> u64 {
         let mut number = [0; 8];
         number[..N].copy_from_slice(&self.bytes::<N>());
         u64::from_le_bytes(number)

@@ -15,6 +15,7 @@ use super::names::{Names, ReadAccess};
 use super::past::{BalanceScan, PAGE_READS};
 use super::references::PaidTwice;
 use super::rows::check_free_space;
+use super::sums::{Scan, ScanTurn};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
 use crate::types::text::printable;
@@ -51,6 +52,8 @@ pub(crate) enum Question {
     Referred(Box<str>, usize, MayRead, oneshot::Sender<Result<Vec<Referred>, Failure>>),
     Accounts(AccountsQuery, Box<dyn ReadAccess>, oneshot::Sender<Result<Names, Failure>>),
     Payments(Box<PaymentsQuery>, Box<dyn ReadAccess>, oneshot::Sender<Result<PaymentsPage, Failure>>),
+    /// The next turn of a report, or of a question about turnover.
+    Scan(Scan, oneshot::Sender<Result<ScanTurn, Failure>>),
 }
 
 /// A question about the settled entries of an account.
@@ -183,6 +186,9 @@ impl Worker {
                 }
                 Ok(Job::Answer(Question::Payments(query, access, reply_to))) => {
                     drop(reply_to.send(self.look_up(|index| index.payments(&query, &*access, PAGE_READS))));
+                }
+                Ok(Job::Answer(Question::Scan(scan, reply_to))) => {
+                    drop(reply_to.send(self.look_up(|index| scan.take_turn(index))));
                 }
                 Err(mpsc::TryRecvError::Empty) => {}
                 Err(mpsc::TryRecvError::Disconnected) => return,
@@ -327,6 +333,7 @@ impl Question {
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Accounts(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Payments(.., reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Scan(_, reply_to) => drop(reply_to.send(Err(failure))),
         }
     }
 
@@ -339,6 +346,7 @@ impl Question {
             Self::Referred(.., reply_to) => reply_to.is_closed(),
             Self::Accounts(.., reply_to) => reply_to.is_closed(),
             Self::Payments(.., reply_to) => reply_to.is_closed(),
+            Self::Scan(_, reply_to) => reply_to.is_closed(),
         }
     }
 
@@ -349,7 +357,7 @@ impl Question {
             Self::Accounts(query, ..) => query.seen,
             // The previous page may have come from a node with more blocks.
             Self::Payments(query, ..) => query.before.map_or(query.seen, |before| before.0.max(query.seen)),
-            Self::Past(..) | Self::Refunded(..) | Self::Referred(..) => Height(0),
+            Self::Past(..) | Self::Refunded(..) | Self::Referred(..) | Self::Scan(..) => Height(0),
         }
     }
 }

@@ -1,0 +1,140 @@
+//! Answers calls for reports and turnover. The index has the settled entries, and the log has the others (A7).
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use tokio::sync::oneshot;
+
+use super::caller::Reads;
+use super::questions::{Answerer, SEARCH, await_reply};
+use super::{Service, failure, stopped};
+use crate::actors::index::ReadPast;
+use crate::ledger::{Action, Details, Operation};
+use crate::store::index::{Question, Scan};
+use crate::types::{Amount, Height, Seq, UnitWord};
+use crate::wire::client::{
+    Failure, FailureCode, PeriodSums, ReplyBody, ReportCall, ReportCursor, ReportPage, Sellers, Turnover, TurnoverPage,
+    TurnoverQuery,
+};
+use crate::wire::report::{Booking, REPORT_PAGE_MAX};
+use crate::wire::turnover::PaymentCounter;
+
+impl Answerer {
+    pub(super) async fn report(&self, call: ReportCall, reads: &Reads) -> Result<ReplyBody, Failure> {
+        let height = self.service.chain_height().await?;
+        let first = ReportCursor { height, log: call.unsettled.then_some(Seq(0)), ..ReportCursor::default() };
+        match call.after.unwrap_or(first) {
+            cursor if cursor.height > height => {
+                let message = format!("this node is at height {height}, the report at {}", cursor.height);
+                Err(failure(FailureCode::NotReady, message))
+            }
+            ReportCursor { height, log: Some(first), .. } => {
+                self.service.unsettled_report(&call, (height, first), reads).await.map(ReplyBody::Report)
+            }
+            cursor => self.scan(Scan::report(call, cursor, Box::new(reads.clone())), height).await,
+        }
+    }
+
+    pub(super) async fn turnover(&self, query: TurnoverQuery, reads: &Reads) -> Result<ReplyBody, Failure> {
+        if let Some(mistake) = query.mistake() {
+            return Err(failure(FailureCode::BadCall, mistake));
+        }
+        if let Sellers::Account(account) = query.of {
+            self.service.check_reads_shares(account, reads).await?;
+        }
+        let height = self.service.chain_height().await?;
+        let units = self.service.ports.ordinary.units().clone();
+        let mut response = self.scan(Scan::turnover(query.clone(), units, Box::new(reads.clone())), height).await?;
+        if let (ReplyBody::Turnover(page), true) = (&mut response, query.unsettled) {
+            self.service.add_unsettled_turnover(page, &query, reads).await?;
+        }
+        Ok(response)
+    }
+
+    /// Gives a scan its turns, once the index has this height.
+    async fn scan(&self, mut scan: Scan, height: Height) -> Result<ReplyBody, Failure> {
+        let index = self.statements.as_ref().map_err(|reason| failure(FailureCode::Store, *reason))?;
+        let mut durable = Some(height);
+        loop {
+            let (reply_to, turn) = oneshot::channel();
+            let read = ReadPast { question: Question::Scan(scan, reply_to), durable: durable.take() };
+            index.send(read).await.map_err(|_| stopped())?;
+            match await_reply(turn, SEARCH).await?? {
+                ControlFlow::Continue(unfinished) => scan = unfinished,
+                ControlFlow::Break(response) => return Ok(response),
+            }
+        }
+    }
+}
+
+impl Service {
+    /// Returns a page with the entries of this node from `first` on that the chain lacks at `height`.
+    async fn unsettled_report(
+        &self,
+        call: &ReportCall,
+        (height, first): (Height, Seq),
+        reads: &Reads,
+    ) -> Result<ReportPage, Failure> {
+        let (mut lines, mut has_advances) = (BTreeMap::<_, PeriodSums>::new(), false);
+        let mut next = ReportCursor { height, ..ReportCursor::default() };
+        // The entries of a page are consecutive, and each has two lines at most.
+        let (mut entries, count) = (BTreeMap::new(), REPORT_PAGE_MAX / 2);
+        let visit = |seq, operation: Operation, time_ms, details: Option<&Details>| {
+            let is_debt = details.is_some_and(|details| details.debt.is_some());
+            entries.insert(seq, (operation.action, time_ms, is_debt));
+            if entries.len() > count {
+                next.log = entries.pop_last().map(|(seq, _)| next.log.map_or(seq, |later| later.min(seq)));
+            }
+        };
+        self.visit_own_entries(height, first..Seq(u64::MAX), visit).await?;
+        for (action, time_ms, is_debt) in entries.into_values() {
+            let Action::Transfer { from, to, amount } = action else { continue };
+            let [payer, payee] = [from, to].map(|part| self.ports.ordinary.purse_of(part));
+            let (amount, booking) =
+                (i128::from(amount.units()), if is_debt { Booking::Debt } else { Booking::Unsettled });
+            has_advances |= is_debt;
+            for (whole, part, amount) in [(payer, from, -amount), (payee, to, amount)] {
+                if payer != payee && call.covers(whole) && reads.may_read(whole) && reads.may_read(part) {
+                    lines.entry(whole).or_default().book(&(call.from_ms..call.to_ms), time_ms, amount, booking);
+                }
+            }
+        }
+        Ok(ReportPage {
+            height,
+            lines: lines.into_iter().collect(),
+            created: Vec::new(),
+            has_advances,
+            next: Some(next),
+        })
+    }
+
+    async fn add_unsettled_turnover(
+        &self,
+        page: &mut TurnoverPage,
+        query: &TurnoverQuery,
+        reads: &Reads,
+    ) -> Result<(), Failure> {
+        let (height, ordinary, mut counter) = (page.height, &self.ports.ordinary, PaymentCounter(None));
+        let visit = |_, Operation { id, action }, time_ms, details: Option<&Details>| {
+            let (Action::Transfer { from, to, amount }, Some(period)) = (action, query.period_of(time_ms)) else {
+                return;
+            };
+            let [payer, payee] = [from, to].map(|part| ordinary.purse_of(part));
+            let is_refund = details.is_some_and(|details| details.refund_of.is_some());
+            let is_payment =
+                payer != payee && amount > Amount::ZERO && details.is_none_or(|details| details.debt.is_none());
+            let seller = if is_refund { payer } else { payee };
+            if is_payment && query.of.include(seller) && reads.may_read(seller) {
+                let sums = Turnover::from(counter.count(id, seller, amount, is_refund));
+                let word = ordinary.units().further_of(seller).and(UnitWord::of(seller));
+                page.add(
+                    period,
+                    query.by_site.then(|| seller.home()),
+                    word,
+                    Turnover { unsettled: sums.payments, ..sums },
+                );
+            }
+        };
+        self.visit_own_entries(height, Seq(0)..Seq(u64::MAX), visit).await
+    }
+}

@@ -1,0 +1,150 @@
+//! Sums up the accounts for a page of a report.
+//!
+//! The scan goes back through the entries of one account after the other, and skips the spans outside the period. An
+//! account that has not moved since before the period needs no read at all.
+
+use std::io;
+use std::ops::Range;
+
+use super::entries::{Movement, take_window};
+use crate::store::index::book::ChainIndex;
+use crate::store::index::names::ReadAccess;
+use crate::store::index::past::Cursor;
+use crate::types::AccountId;
+use crate::wire::client::{PeriodSums, ReportCall, ReportCursor, ReportPage};
+use crate::wire::report::{Booking, REPORT_PAGE_MAX};
+
+/// Number of accounts and entries that are visited in one turn.
+const TURN_STEPS: u64 = if cfg!(test) { 16 } else { 512 };
+
+/// Number of turns after which a page ends.
+const PAGE_TURNS: u32 = if cfg!(test) { 8 } else { 128 };
+
+pub(super) struct ReportScan {
+    call: ReportCall,
+    access: Box<dyn ReadAccess>,
+    /// The point at which the scan continues after `walk`.
+    next: ReportCursor,
+    walk: Option<AccountWalk>,
+    /// The rows of interest: earlier ones are before the period, and later ones above the height of the report.
+    rows: Range<u64>,
+    /// The rows that may have the first advance of the bank.
+    tail: Range<u64>,
+    turns: u32,
+    page: ReportPage,
+}
+
+/// The part of an account whose entries are being read.
+struct AccountWalk {
+    whole: AccountId,
+    cursor: Cursor,
+    sums: PeriodSums,
+}
+
+impl ReportScan {
+    pub(super) fn new(call: ReportCall, next: ReportCursor, access: Box<dyn ReadAccess>) -> Self {
+        let page = ReportPage { height: next.height, ..ReportPage::default() };
+        Self { call, access, next, walk: None, rows: 0..0, tail: 0..0, turns: 0, page }
+    }
+
+    pub(super) fn begin(&mut self, index: &mut ChainIndex) -> io::Result<()> {
+        let (end, summary) = (index.first_row_of(self.page.height.next())?, index.newest_summary()?);
+        let first_zone = index.zones.ranges_before(end, self.call.from_ms..u64::MAX).last();
+        self.rows = first_zone.map_or(end, |zone| zone.start)..end;
+        self.page.has_advances = summary.has_advances;
+        if (self.next.account, self.next.entry) == (0, None) {
+            self.tail = summary.stretch_end..end;
+        }
+        Ok(())
+    }
+
+    /// Works for one turn. Returns the page once it has ended.
+    pub(super) fn advance(&mut self, index: &mut ChainIndex) -> io::Result<Option<ReportPage>> {
+        if !self.page.has_advances && !self.tail.is_empty() {
+            self.page.has_advances = index.transfers_in(take_window(&mut self.tail))?.iter().any(|one| one.is_debt);
+            return Ok(None);
+        }
+        let mut steps = 0;
+        while steps < TURN_STEPS {
+            steps += 1;
+            match self.walk.take() {
+                Some(walk) if walk.cursor.at.number == 0 => self.page.add(walk.whole, walk.sums),
+                Some(walk) => self.walk = Some(self.step(index, walk)?),
+                None => match index.newest_entry(self.next.account) {
+                    Some(newest) => steps += self.begin_account(index, newest)?,
+                    None => return Ok(Some(std::mem::take(&mut self.page))),
+                },
+            }
+        }
+        self.turns += 1;
+        if self.turns < PAGE_TURNS && self.page.lines.len() < REPORT_PAGE_MAX {
+            return Ok(None);
+        }
+        if let Some(AccountWalk { whole, cursor, sums }) = self.walk.take() {
+            self.page.add(whole, sums);
+            (self.next.account, self.next.entry) = (cursor.account, Some(cursor.at.number));
+        }
+        Ok(Some(ReportPage { next: Some(self.next), ..std::mem::take(&mut self.page) }))
+    }
+
+    /// Begins the walk through the next account, if it is wanted. Returns the number of entries that it has passed.
+    fn begin_account(&mut self, index: &ChainIndex, mut cursor: Cursor) -> io::Result<u64> {
+        let newest_wanted = self.next.entry.take().unwrap_or(u64::MAX);
+        self.next.account += 1;
+        let Some((part, _)) = index.accounts.nth(cursor.account as usize) else { return Ok(0) };
+        let whole = index.whole_of(part);
+        if !self.call.covers(whole) || !self.access.may_read(whole) || !self.access.may_read(part) {
+            return Ok(0);
+        }
+        let steps = index.rewind(&mut cursor, |at| at.position >= self.rows.end || at.number > newest_wanted)?;
+        self.walk = Some(AccountWalk { whole, cursor, sums: PeriodSums::default() });
+        Ok(steps)
+    }
+
+    /// Passes one entry, one span, or all entries that are left.
+    fn step(&mut self, index: &mut ChainIndex, mut walk: AccountWalk) -> io::Result<AccountWalk> {
+        let (cursor, period_ms) = (walk.cursor, self.call.from_ms..self.call.to_ms);
+        if cursor.at.position < self.rows.start {
+            walk.sums.before += balance_after(index, cursor)?;
+            walk.cursor.at.number = 0;
+            return Ok(walk);
+        }
+        let outside =
+            index.widest_span(cursor, |span| span.latest_ms < period_ms.start || span.earliest_ms >= period_ms.end)?;
+        // An opening balance comes before any period, so its span is skipped only if all of that does.
+        if let Some(span) = outside.filter(|span| span.before > 0 || span.latest_ms < period_ms.start) {
+            walk.cursor.at = cursor.at.before(&span);
+            if span.latest_ms < period_ms.start {
+                walk.sums.before += balance_after(index, cursor)? - balance_after(index, walk.cursor)?;
+            }
+            return Ok(walk);
+        }
+        let entry = index.bare_entry(cursor)?;
+        walk.cursor.at = entry.previous;
+        match entry.movement {
+            Movement::Opening => walk.sums.before += i128::from(entry.balance.units()),
+            Movement::Supply { amount, time_ms } => {
+                walk.sums.book(&period_ms, time_ms, amount.units().into(), Booking::Settled);
+                self.page.created.extend(period_ms.contains(&time_ms).then_some((walk.whole, amount)));
+            }
+            Movement::Transfer(transfer) => {
+                let [from, to] = index.owners(&transfer)?;
+                let sign = if transfer.accounts[0] == cursor.account { -1 } else { 1 };
+                let booking = if transfer.is_debt { Booking::Debt } else { Booking::Settled };
+                // A move between parts is no turnover. An earlier one counts, because the other part may skip it.
+                if from.account != to.account || transfer.time_ms < period_ms.start {
+                    walk.sums.book(&period_ms, transfer.time_ms, sign * i128::from(transfer.amount.units()), booking);
+                }
+            }
+        }
+        Ok(walk)
+    }
+}
+
+fn balance_after(index: &ChainIndex, cursor: Cursor) -> io::Result<i128> {
+    Ok(match index.accounts.nth(cursor.account as usize) {
+        _ if cursor.at.number == 0 => 0,
+        Some((_, account)) if account.entries() == cursor.at.number => account.balance.units().into(),
+        _ => index.bare_entry(cursor)?.balance.units().into(),
+    })
+}

@@ -1,0 +1,195 @@
+//! Compares reports and turnover with the blocks of their chain.
+
+use std::collections::BTreeMap;
+use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
+
+use tempfile::TempDir;
+
+use super::Scan;
+use crate::ledger::{Action, Block, DebtMark, Details, Extras, Operation, Run};
+use crate::store::index::book::ChainIndex;
+use crate::store::index::names::ReadAccess;
+use crate::store::index::tests::RandomChain;
+use crate::types::entropy::Entropy;
+use crate::types::{AccountId, Amount, FurtherUnit, Hash, Height, Seq, TransferId, UnitTable, UnitWord};
+use crate::wire::client::{
+    PeriodSums, ReplyBody, ReportCall, ReportCursor, Sellers, Turnover, TurnoverPage, TurnoverQuery,
+};
+use crate::wire::report::Booking;
+
+const HOUR_MS: u64 = 3_600_000;
+
+struct Everything;
+
+impl ReadAccess for Everything {
+    fn may_read(&self, _: AccountId) -> bool {
+        true
+    }
+
+    fn treats_alike(&self, _: AccountId, _: AccountId) -> bool {
+        true
+    }
+}
+
+fn units() -> UnitTable {
+    UnitTable::default().with([FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap())]).unwrap()
+}
+
+/// Returns a chain with two busy accounts, shares, and accounts of the unit `pts`.
+fn shops() -> RandomChain {
+    let named = ["shop@A", "shop@B", "shop..A@B", "c1..A@C", "pts-1@A", "pts-2@B", "x-1@A", "x-2@A"].map(str::to_owned);
+    let names = named.into_iter().chain((1..30).map(|number| format!("c{number}@A")));
+    RandomChain::of(0, names.map(|name| name.parse().unwrap()).collect())
+}
+
+/// Adds a block for each of these hours, with refunds and advances. With `is_late`, some entries are of earlier hours.
+fn trade(chain: &mut RandomChain, hours: Range<u64>, entries: usize, is_late: bool) {
+    let mut entropy = Entropy::from_seed(hours.start);
+    for hour in hours {
+        let mut below = |bound: u64| entropy.number() % bound;
+        let mut runs = BTreeMap::<_, (Vec<_>, Extras)>::new();
+        for _ in 0..entries {
+            let [from, to] = [(); 2].map(|()| {
+                let among = if below(2) == 0 { 2 } else { chain.accounts.len() as u64 };
+                chain.accounts[usize::try_from(below(among)).unwrap()]
+            });
+            let time_ms = if is_late && below(50) == 0 { below(hour + 1) } else { hour } * HOUR_MS + below(HOUR_MS);
+            let (id, amount) = (TransferId::from_parts(time_ms, below(u64::MAX).into()), Amount::new(1 + below(3)));
+            let (refund_of, debt) = [(Some(id), None), (None, Some(DebtMark::Advance))]
+                .get(usize::try_from(below(10)).unwrap())
+                .copied()
+                .unwrap_or_default();
+            if from != to && units().is_one_unit(from, to) {
+                let (operations, extras) = runs.entry(from.home()).or_default();
+                extras.push(operations.len(), 1, time_ms);
+                operations.push(Operation { id, action: Action::Transfer { from, to, amount } });
+                extras.put(Seq(operations.len() as u64), Details { refund_of, debt, ..Details::default() });
+            }
+        }
+        let run = |(origin, (operations, extras))| (Run { origin, first: Seq(1), operations }, extras);
+        let ((height, parent), (runs, extras)) = (chain.tip(), runs.into_iter().map(run).unzip());
+        chain.blocks.push(Arc::new(Block::with_extras(height.next(), parent, Hash::ZERO, runs, extras).unwrap()));
+    }
+}
+
+/// Returns payer, payee, amount, time and details of all transfers between different accounts.
+fn transfers(chain: &RandomChain) -> impl Iterator<Item = (AccountId, AccountId, i128, u64, Details)> {
+    chain.blocks.iter().flat_map(|block| block.entries()).filter_map(|(entry, time_ms, details)| {
+        let Action::Transfer { from, to, amount } = entry.operation.action else { return None };
+        let (from, to, details) = (from.purse(), to.purse(), details.cloned().unwrap_or_default());
+        (from != to).then(|| (from, to, amount.units().into(), time_ms.unwrap(), details))
+    })
+}
+
+/// Returns the answer, and the number of its turns.
+fn finish(mut scan: Scan, index: &mut ChainIndex) -> (ReplyBody, usize) {
+    for turns in 1.. {
+        match scan.take_turn(index).unwrap() {
+            ControlFlow::Continue(unfinished) => scan = unfinished,
+            ControlFlow::Break(answer) => return (answer, turns),
+        }
+    }
+    unreachable!()
+}
+
+/// Returns the lines of all pages, and the number of their turns.
+fn report(index: &mut ChainIndex, height: Height, period_ms: &Range<u64>) -> (BTreeMap<AccountId, PeriodSums>, usize) {
+    let call = ReportCall { from_ms: period_ms.start, to_ms: period_ms.end, ..ReportCall::default() };
+    let (mut lines, mut all_turns) = (BTreeMap::<_, PeriodSums>::new(), 0);
+    let mut next = Some(ReportCursor { height, ..ReportCursor::default() });
+    while let Some(cursor) = next {
+        let (answer, turns) = finish(Scan::report(call, cursor, Box::new(Everything)), index);
+        let ReplyBody::Report(page) = answer else { panic!("{answer:?}") };
+        page.lines.iter().for_each(|(account, sums)| lines.entry(*account).or_default().add(sums));
+        (next, all_turns) = (page.next, all_turns + turns);
+    }
+    (lines, all_turns)
+}
+
+#[test]
+fn a_report_has_the_entries_of_its_height_whenever_they_were_settled() {
+    let (directory, mut chain) = (TempDir::new().unwrap(), shops());
+    trade(&mut chain, 0..48, 100, true);
+    let periods = [0..0, 0..u64::MAX, 7 * HOUR_MS + 1..9 * HOUR_MS, 40 * HOUR_MS..50 * HOUR_MS, 99 * HOUR_MS..u64::MAX];
+    let expected = periods.map(|period_ms| {
+        let mut lines = BTreeMap::<_, PeriodSums>::new();
+        chain.accounts.iter().for_each(|part| lines.entry(part.purse()).or_default().before += 1_000);
+        for (from, to, amount, time_ms, details) in transfers(&chain) {
+            let booking = details.debt.map_or(Booking::Settled, |_| Booking::Debt);
+            lines.entry(from).or_default().book(&period_ms, time_ms, -amount, booking);
+            lines.entry(to).or_default().book(&period_ms, time_ms, amount, booking);
+        }
+        (period_ms, lines)
+    });
+    trade(&mut chain, 48..60, 100, true);
+    let mut index = chain.open(&directory.path().join("index"));
+    chain.add_missing_blocks(&mut index);
+    for (period_ms, lines) in expected {
+        assert_eq!(report(&mut index, Height(48), &period_ms).0, lines, "{period_ms:?}");
+    }
+}
+
+#[test]
+fn a_report_costs_its_period_and_not_the_history() {
+    let (directory, mut chain) = (TempDir::new().unwrap(), shops());
+    trade(&mut chain, 0..200, 100, false);
+    let mut index = chain.open(&directory.path().join("index"));
+    chain.add_missing_blocks(&mut index);
+    let mut turns =
+        |hours: Range<u64>| report(&mut index, Height(200), &(hours.start * HOUR_MS..hours.end * HOUR_MS)).1;
+    let (all, hours) = (turns(0..200), [turns(0..1), turns(100..101), turns(199..200)]);
+    assert!(hours.iter().all(|hour| hour * 15 < all), "{hours:?} of {all}");
+}
+
+#[test]
+fn turnover_is_that_of_the_chain_for_busy_and_quiet_accounts_also_after_restarts() {
+    let (directory, mut chain) = (TempDir::new().unwrap(), shops());
+    let (path, points) = (directory.path().join("index"), "pts".parse().unwrap());
+    let mut index = chain.open(&path);
+    for hours in [0..2, 2..30, 30..49] {
+        trade(&mut chain, hours, 100, true);
+        chain.add_missing_blocks(&mut index);
+        drop(index);
+        index = chain.open(&path);
+    }
+    assert!(index.newest_summary().unwrap().start > 0, "the file has several summaries");
+    // These blocks are too many for one stretch, so the first question adds summaries.
+    trade(&mut chain, 49..150, 100, true);
+    index.add(&chain.blocks[49..]).unwrap();
+    assert!(index.lacks_summary().unwrap());
+    let named = ["shop@A", "c1@A", "pts-1@A", "nobody@A"].map(|name| Sellers::Account(name.parse().unwrap()));
+    for of in [Sellers::All, Sellers::Named("shop".into())].into_iter().chain(named) {
+        for (hours, by_site) in [((0..=150).collect(), false), (vec![3, 4, 27], false), (vec![20, 60], true)] {
+            let edges_ms = hours.iter().map(|hour| hour * HOUR_MS).collect();
+            let query = TurnoverQuery { of: of.clone(), by_site, ..TurnoverQuery::new(edges_ms) };
+            let mut expected = TurnoverPage { height: index.height, ..TurnoverPage::default() };
+            for (from, to, amount, time_ms, details) in transfers(&chain).filter(|one| one.4.debt.is_none()) {
+                let (seller, sums) = match details.refund_of {
+                    Some(_) => (from, Turnover { refunds: 1, refunded: amount, ..Turnover::default() }),
+                    None => (to, Turnover { payments: 1, amount, ..Turnover::default() }),
+                };
+                if let Some(period) = query.period_of(time_ms).filter(|_| of.include(seller)) {
+                    let word = UnitWord::of(seller).filter(|word| *word == points);
+                    expected.add(period, by_site.then(|| seller.home()), word, sums);
+                }
+            }
+            let (answer, turns) = finish(Scan::turnover(query, units(), Box::new(Everything)), &mut index);
+            assert_eq!(answer, ReplyBody::Turnover(expected), "{of:?} in {hours:?}");
+            assert!(turns <= 8, "{turns} turns");
+        }
+    }
+}
+
+#[test]
+fn a_scan_fails_if_the_index_is_built_again_between_its_turns() {
+    let (directory, mut chain) = (TempDir::new().unwrap(), shops());
+    trade(&mut chain, 0..9, 100, false);
+    let mut index = chain.open(&directory.path().join("index"));
+    index.add(&chain.blocks).unwrap();
+    let scan = Scan::turnover(TurnoverQuery::new(vec![0, HOUR_MS]), units(), Box::new(Everything));
+    let scan = scan.take_turn(&mut index).unwrap().continue_value().unwrap();
+    index.reset().unwrap();
+    chain.add_missing_blocks(&mut index);
+    assert!(matches!(finish(scan, &mut index).0, ReplyBody::Failed(_)));
+}
