@@ -11,6 +11,7 @@ use actix::{Actor, Context, Handler, Message as ActixMessage, MessageResult, Rec
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
+pub(crate) use absences::{Absences, SiteClosed};
 use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
 pub use stores::StoreShown;
@@ -30,6 +31,7 @@ use crate::wire::access::Access;
 use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
 use crate::wire::connect::is_dial_out;
 
+mod absences;
 mod room;
 mod shops;
 mod stores;
@@ -145,6 +147,7 @@ pub struct Board {
     /// The peers that this node dials. The others dial it.
     dials: BTreeSet<NodeId>,
     stores: Stores,
+    absences: Option<Absences>,
     halted: Option<HaltReason>,
     /// Senders of `WhenHalted` that wait for the halt.
     waiting: Vec<oneshot::Sender<HaltReason>>,
@@ -217,6 +220,7 @@ impl Board {
             down_since,
             dials,
             stores: Stores::default(),
+            absences: None,
             halted: None,
             waiting: Vec::new(),
             listener: None,
@@ -292,6 +296,7 @@ impl Board {
             let downtime = self.down_since.get(peer).map(Instant::elapsed);
             seen.away_ms = downtime.map(|downtime| u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX));
             seen.through = self.way_to(*peer);
+            seen.last_heard = downtime.and_then(|_| self.absences.as_ref()?.last_heard(*peer, self.status.height));
             self.stores.describe(peer, self.status.peers_up.contains(peer), &mut seen);
             (*peer, seen)
         };
@@ -443,6 +448,7 @@ impl Handler<NodeEvent> for Board {
     type Result = ();
 
     fn handle(&mut self, NodeEvent { what, .. }: NodeEvent, _: &mut Context<Self>) {
+        self.record_contact(&what);
         self.record(what);
     }
 }

@@ -26,7 +26,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tracing::{debug, info, warn};
 
 use super::accept::LogLimiter;
-use super::board::{PeerTrouble, Relayed, StoreShown};
+use super::board::{PeerTrouble, Relayed, SiteClosed, StoreShown};
 use super::liaison::{IncomingShop, ToShopNetwork};
 use super::listener::AcceptedStream;
 use super::message::{Connected, Incoming, Outgoing};
@@ -44,6 +44,7 @@ use crate::wire::connect::is_dial_out;
 mod calls;
 mod connection;
 mod dialler;
+mod farewell;
 mod frames;
 mod genesis;
 mod newcomers;
@@ -54,6 +55,7 @@ mod sent;
 pub(crate) mod settings;
 
 pub(crate) use calls::{CallShop, PlacedCall, ServeCalls};
+pub(crate) use farewell::SayFarewell;
 use frames::{CallTicket, Frame, Notice};
 pub(crate) use genesis::fetch_genesis;
 pub(crate) use newcomers::ReadNewcomer;
@@ -133,6 +135,7 @@ pub struct TcpNetwork {
     board: Recipient<PeerTrouble>,
     /// The Board, which shows operators the store of each peer that connects.
     stores: Option<Recipient<StoreShown>>,
+    farewells: Option<Recipient<SiteClosed>>,
     /// Limits the log lines about incoming connections. The field `unsaid` of a line counts those left out before it.
     lines: LogLimiter,
     /// The tasks that dial and accept peers. They end when this actor is dropped.
@@ -199,6 +202,7 @@ impl TcpNetwork {
             troubles: BTreeMap::new(),
             board,
             stores: None,
+            farewells: None,
             lines: LogLimiter::default(),
             tasks: Vec::new(),
             access: None,

@@ -136,7 +136,7 @@ pub use crate::ledger::{
     Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, PayerBalance, PaymentPart, WholeBalance,
 };
 pub use crate::wire::client::{
-    AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, ListedAccount, ListedPayment,
+    AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, LastHeard, ListedAccount, ListedPayment,
     MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, PeriodSums, ReadLevel, Referred, Sellers,
     State, StatementEntry, StatementPage, Status, Transfer, Turnover, TurnoverLine, TurnoverPage, TurnoverQuery,
 };

@@ -3,13 +3,14 @@
 
 mod tally;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use self::tally::PeriodTally;
-use super::{Client, ClientError, FromNode, Gaps, PeriodSums, moment_after};
+use super::{Client, ClientError, FromNode, Gaps, LastHeard, PeriodSums, moment_after};
 use crate::types::{Height, NodeId, Seq, Unit, UnitTable};
 use crate::wire::client::{CallBody, ReplyBody, ReportCall};
 
@@ -54,6 +55,8 @@ pub struct PeriodReport {
     pub has_advances: bool,
     /// The reasons why entries may be missing.
     pub gaps: Option<Gaps>,
+    /// The sites to which the node has no link, each with the last contact that it remembers.
+    pub sites_off: BTreeMap<NodeId, Option<LastHeard>>,
 }
 
 /// The sums of an account at all its sites, or of all accounts of a home.
@@ -91,6 +94,8 @@ impl Client {
         page_within: Duration,
     ) -> Result<FromNode<PeriodReport>, ClientError> {
         let node = self.node_for_report(query, page_within).await?;
+        // The status comes first, so that the sums have all entries of the sites that it calls closed.
+        let status = self.status_of(node, page_within).await?;
         let tally = match self.tally_pages(node, query, page_within).await {
             Ok(tally) => tally,
             // Without the right to read the chain, the first error says more.
@@ -99,11 +104,13 @@ impl Client {
                 .await
                 .map_err(|other| if other.code() == "bad_call" { error } else { other })?,
         };
-        let gaps = Gaps::of(&self.status_of(node, page_within).await?);
+        let gaps = Gaps::since(&status, query.period_ms.start);
+        let not_heard = Gaps::of(&status).unwrap_or_default().not_heard;
+        let sites_off = not_heard.into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();
         let lines = units.iter().flat_map(|unit| tally.lines(query, &units, unit)).collect();
         let (query, height, has_advances) = (query.clone(), tally.height, tally.has_advances);
-        Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps } })
+        Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps, sites_off } })
     }
 
     async fn tally_pages(

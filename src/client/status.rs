@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use super::Client;
 use super::error::{ClientError, NodeError};
 use crate::types::NodeId;
-use crate::wire::client::{CallBody, ReplyBody, SentMessage, State, Status};
+use crate::wire::client::{CallBody, LastHeard, ReplyBody, SentMessage, State, Status};
 use crate::wire::connect::{LOOKUP_WITHIN, is_dial_out};
 use crate::wire::members::name_is_used_up;
 use crate::wire::wall_clock_ms;
@@ -51,6 +51,13 @@ impl StatusReport {
         let is_linked = |node: &NodeId| self.nodes.values().flatten().any(|status| status.peers_up.contains(node));
         let silent = self.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| *node);
         silent.filter(|node| self.is_site(*node) && !is_linked(node)).collect()
+    }
+
+    /// Returns the last contact of any node with this one, unless a node has a link to it now.
+    pub fn last_heard(&self, node: NodeId) -> Option<LastHeard> {
+        let statuses = || self.nodes.values().flatten();
+        let is_linked = statuses().any(|status| status.peers_up.contains(&node));
+        statuses().filter_map(|status| status.last_heard(node)).max().filter(|_| !is_linked)
     }
 
     /// Returns [`StatusReport::failed`] without the addresses of sites that are switched off.

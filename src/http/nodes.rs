@@ -45,9 +45,9 @@ pub(super) struct Nodes {
 #[get("/status")]
 pub(super) async fn get_status(caller: HttpCaller) -> Result<web::Json<Nodes>, Problem> {
     let report = caller.client().await?.status().await?;
-    let nodes = report.nodes.iter().map(|(node, status)| (node.to_string(), StatusJson::new(status.as_ref())));
+    let nodes = report.nodes.keys().map(|node| (node.to_string(), StatusJson::new(&report, *node)));
     let voters = report.voters().cloned();
-    let failed = report.failed.into_iter().map(|(address, error)| (address, error.to_string()));
+    let failed = report.failed.iter().map(|(address, error)| (address.clone(), error.to_string()));
     Ok(web::Json(Nodes { nodes: nodes.collect(), failed: failed.collect(), voters }))
 }
 

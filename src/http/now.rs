@@ -112,7 +112,7 @@ impl Now {
             true => (before, recipients),
             false => (read(&client, of, before, can_read_all).await, BTreeSet::new()),
         };
-        let nodes = report.nodes.iter().map(|(node, status)| (*node, StatusJson::new(status.as_ref()))).collect();
+        let nodes = report.nodes.keys().map(|node| (*node, StatusJson::new(&report, *node))).collect();
         let body = serde_json::to_vec(&PageData { nodes: &nodes, shown: &shown }).unwrap_or_default();
         let body = web::Bytes::from(body);
         Ok(last

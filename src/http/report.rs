@@ -1,5 +1,6 @@
 //! Requests for the report of a period.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actix_web::{HttpResponse, get, web};
@@ -13,7 +14,7 @@ use super::clients::HttpCaller;
 use super::queries::Queries;
 use super::tables::{TableParams, attachment, lines};
 use super::waiting::TimeoutParams;
-use crate::client::json::{GapsJson, ReportLineJson};
+use crate::client::json::{GapsJson, ReportLineJson, SiteOffJson};
 use crate::client::{FromNode, PeriodReport, ReportQuery};
 use crate::types::{Height, NodeId};
 
@@ -72,7 +73,12 @@ pub(super) struct ReportResponse {
     height: Height,
     /// The node that answered.
     node: NodeId,
-    /// Present if that node lacks links or blocks.
+    /// The sites to which that node has no link.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    sites_off: BTreeMap<String, SiteOffJson>,
+    /// Present if that node lacks blocks, or a link to a site that has not stopped with everything settled since the
+    /// period began.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
     /// The lines that have a balance or a payment, ordered by unit and then by name.
@@ -101,6 +107,7 @@ pub(super) async fn get_report(
         to_ms: report.query.period_ms.end,
         height: report.height,
         node,
+        sites_off: SiteOffJson::of_report(&report),
         incomplete: GapsJson::of(node, report.gaps.as_ref()),
         lines: report.lines.iter().map(|line| ReportLineJson::new(&report, line)).collect(),
         totals: ReportLineJson::totals(&report),

@@ -13,24 +13,24 @@ use tracing::{info, warn};
 
 use super::monitor::Monitor;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
-use crate::actors::board::{BankSummary, HadLink, ReadStatus, Serve, WhenGrown, WhenHalted};
+use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Serve, WhenGrown, WhenHalted};
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth};
 use crate::actors::ledger::KeepOrdinary;
 use crate::actors::listener::Drain;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
-use crate::actors::network::{AttachTo, NetworkTiming, OwnBank, ServeCalls};
+use crate::actors::network::{AttachTo, NetworkTiming, OwnBank, SayFarewell, ServeCalls};
 use crate::actors::steady::SteadyClock;
 use crate::actors::task::Task;
 use crate::actors::{Board, ListenerActor, TcpNetwork};
 use crate::ledger::effect::HaltReason;
 use crate::ledger::{Float, Genesis};
 use crate::store::{Store, StoreError, StoreThread};
-use crate::types::NodeId;
 use crate::types::entropy::Entropy;
+use crate::types::{Height, NodeId};
 use crate::wire::access::{Access, OrdinaryAccounts};
-use crate::wire::client::{CallBody, State, Status};
+use crate::wire::client::{CallBody, ReplyBody, State, Status};
 use crate::wire::connect::dial_out_address;
 use crate::wire::wall_clock_ms;
 
@@ -86,6 +86,7 @@ pub struct MoreListeners {
 pub struct Server {
     node: Node,
     board: Addr<Board>,
+    network: Addr<TcpNetwork>,
     listener: Addr<ListenerActor>,
     index: Option<Addr<IndexActor>>,
     index_health: Option<IndexHealth>,
@@ -120,12 +121,15 @@ impl Server {
         let index = index.map(IndexActor::start);
         let board = new_board(&node, store.describe(), &addresses, &more)
             .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank);
+        let absences =
+            store.index_place().map(|index| Absences::in_file(index.with_extension("sites"), genesis.cluster()));
+        let board = board.with_absences(absences.unwrap_or_default());
         let board =
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
         let network = network.and_at(more.peers).showing(board.clone().recipient());
         let network = network.dialling_out(addresses.dials_out).keeping(more.voter_addresses, more.keeper);
-        let network = network.with_access(more.access.clone()).start();
+        let network = network.with_farewells(board.clone().recipient()).with_access(more.access.clone()).start();
         let seams = Seams {
             store: Box::new(StoreThread::spawn(store)?),
             network: network.clone().recipient(),
@@ -165,6 +169,7 @@ impl Server {
         Ok(Self {
             node,
             board,
+            network,
             listener,
             index,
             index_health,
@@ -271,20 +276,22 @@ impl Server {
     ///
     /// Takes a bounded time. Returns false if the store does not respond. Then dropping it would also block.
     pub async fn stop(self) -> bool {
-        self.end(FAREWELL).await
+        self.end(false).await
     }
 
     /// Like [`Server::stop`], but lets clients wait less, because the node starts again at once.
     pub async fn stop_to_start_again(self) -> bool {
-        self.end(BRIEF_FAREWELL).await
+        self.end(true).await
     }
 
-    async fn end(self, drain_timeout: Duration) -> bool {
+    async fn end(self, starts_again: bool) -> bool {
         let (drained, all_answered) = oneshot::channel();
         self.listener.do_send(Drain(drained));
-        if timeout(drain_timeout, all_answered).await.is_err() {
+        let are_answered = timeout(if starts_again { BRIEF_FAREWELL } else { FAREWELL }, all_answered).await.is_ok();
+        if !are_answered {
             info!("some clients have not read their responses; they will retry with the same ids");
         }
+        let settled_at = if are_answered && !starts_again { self.settled_height_of_site().await } else { None };
         let closed = match timeout(FAREWELL, self.node.close_store()).await {
             // A node that has stopped for good has already closed its store.
             Ok(Ok(()) | Err(NotRunning(_))) => true,
@@ -293,8 +300,20 @@ impl Server {
                 false
             }
         };
+        if let Some(height) = settled_at {
+            let _ = self.network.send(SayFarewell(height)).await;
+        }
         self.node.stop();
         closed
+    }
+
+    /// Returns the height of a site without a vote whose log is empty (V10).
+    async fn settled_height_of_site(&self) -> Option<Height> {
+        self.status().await.ok().filter(|status| status.is_site(status.node) && status.state == State::Ready)?;
+        match timeout(FAREWELL, self.service.answer(CallBody::Status)).await {
+            Ok(Ok(ReplyBody::Status(Status { log: Some(0), height, .. }))) => Some(height),
+            _ => None,
+        }
     }
 }
 

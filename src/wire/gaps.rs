@@ -31,6 +31,15 @@ impl Gaps {
         (gaps != Self::default()).then_some(gaps)
     }
 
+    /// Like [`Gaps::of`], for an answer about the time from `from_ms` on. A site that has stopped since with everything
+    /// settled is no gap. One that stopped before may have started without a line (V10).
+    pub fn since(status: &Status, from_ms: u64) -> Option<Self> {
+        let mut gaps = Self::of(status)?;
+        gaps.not_heard
+            .retain(|site| !status.last_heard(*site).is_some_and(|last| last.is_closed && last.at_ms >= from_ms));
+        (gaps != Self::default()).then_some(gaps)
+    }
+
     /// Returns a sentence for people about the answer of this node.
     pub fn text(&self, node: NodeId) -> String {
         let sites = nodes_text(&self.not_heard);

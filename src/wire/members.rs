@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::last_heard::LastHeard;
 use crate::types::{Height, Incarnation, NodeId, Seq};
 
 /// State of a peer, as seen by a node.
@@ -25,6 +26,9 @@ pub struct PeerStatus {
     /// The voter through which this shop reaches the peer, if it has no link of its own. Version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<NodeId>,
+    /// The last contact, while there is no link. Version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_heard: Option<LastHeard>,
 }
 
 /// A node of the bank.

@@ -23,6 +23,7 @@ pub(crate) mod forward;
 pub mod frame;
 mod gaps;
 mod genesis;
+mod last_heard;
 mod leg;
 pub(crate) mod lists;
 pub(crate) mod members;

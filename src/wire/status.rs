@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::access_status::AccessStatus;
+use super::last_heard::LastHeard;
 use super::members::PeerStatuses;
 use super::welcome::homes;
 use crate::ledger::{Totals, Voters};
@@ -111,6 +112,11 @@ impl Status {
     /// Returns true if the voters are named, and this node is none of them. Such a site may be off for any time.
     pub fn is_site(&self, node: NodeId) -> bool {
         self.named_voters().is_some_and(|voters| !voters.contains(&node))
+    }
+
+    /// Returns the last contact with a peer to which the node has no link, if it remembers any.
+    pub fn last_heard(&self, peer: NodeId) -> Option<LastHeard> {
+        self.peers.get(&peer)?.last_heard
     }
 
     /// Returns how many nodes must take part in a settlement.

@@ -110,6 +110,42 @@ impl Shops {
 }
 
 #[tokio::test]
+async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled() {
+    const REPORT: &str = "report --from 2020-01-01 --to 2099-12-31";
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.all_ready().await;
+    bank.ok("open sales@S").await;
+    bank.ok("transfer A sales@S 10 --at S").await;
+    bank.nodes.remove("S").unwrap().terminate().await;
+    bank.all_ready().await;
+    let night = bank.json(&format!("{REPORT} --site S")).await;
+    assert_eq!(
+        json!([night["incomplete"], night["sites_off"]["S"]["settled"], night["totals"][0]["credits"]]),
+        json!([null, true, 10])
+    );
+    for command in [REPORT, "status", "doctor"] {
+        bank.ends(command, 0, ": stopped with everything settled at 20").await;
+    }
+    let later = bank.json("report --from 2099-01-01 --to 2099-01-01").await;
+    assert_eq!(later["incomplete"]["not_heard"], json!(["S"]), "it may have started without a line");
+
+    bank.kill(&["A"]).await;
+    bank.run("A", &[]).await;
+    bank.all_ready().await;
+    assert_eq!(bank.json("status").await["nodes"]["S"]["off"], night["sites_off"]["S"]);
+
+    bank.run("S", &[]).await;
+    bank.all_ready().await;
+    bank.kill(&["S"]).await;
+    bank.all_ready().await;
+    assert_eq!(bank.json(REPORT).await["incomplete"]["not_heard"], json!(["S"]));
+    for command in [REPORT, "status", "doctor"] {
+        bank.ends(command, 0, "Z, and may have unsettled entries").await;
+    }
+}
+
+#[tokio::test]
 async fn v1_the_voters_settle_while_most_sites_are_off() {
     let mut bank = Shops::start().await;
     for name in ["B", "C", "S", "T"] {
@@ -140,9 +176,9 @@ async fn v1_the_voters_settle_while_most_sites_are_off() {
     bank.kill(&["T"]).await;
     bank.all_ready().await;
     let status = bank.ends("status", 0, "voters: A, B, C; sites without a vote: 0 on, 2 off (S, T)").await;
-    assert_eq!(status.lines().count(), 5, "{status}");
+    assert_eq!(status.lines().count(), 7, "{status}");
     let doctor = bank.ends("doctor", 0, "3 of 3 voters are ready").await;
-    assert!(doctor.contains("add --no-new-bank") && doctor.contains("problems: 0, warnings: 1"), "{doctor}");
+    assert!(doctor.contains("add --no-new-bank") && doctor.contains("problems: 0, warnings: 2"), "{doctor}");
     bank.ends("members voters A S T --deadline 2s", 3, "most of the new voters do not answer (S, T)").await;
     bank.kill(&["C"]).await;
     bank.ok("transfer A till@B 89 --wait settled").await;

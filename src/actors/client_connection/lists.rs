@@ -10,7 +10,7 @@ use crate::actors::message::ReadListed;
 use crate::store::index::{Names, Question, ReadAccess};
 use crate::types::AccountId;
 use crate::wire::client::{
-    AccountsPage, AccountsQuery, Failure, Gaps, PaymentsPage, PaymentsQuery, ReplyBody, StatementPage, TurnoverPage,
+    AccountsPage, AccountsQuery, Failure, Gaps, PaymentsPage, PaymentsQuery, ReplyBody, StatementPage,
 };
 use crate::wire::version::LISTS_UNSETTLED;
 
@@ -47,7 +47,6 @@ impl Answerer {
     pub(super) async fn add_gaps(&self, response: &mut ReplyBody, client_version: u32) {
         if let ReplyBody::Accounts(AccountsPage { gaps, .. })
         | ReplyBody::Payments(PaymentsPage { gaps, .. })
-        | ReplyBody::Turnover(TurnoverPage { gaps, .. })
         | ReplyBody::Statement(StatementPage { gaps, .. }) = response
             && client_version >= LISTS_UNSETTLED
         {

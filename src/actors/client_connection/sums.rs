@@ -13,8 +13,8 @@ use crate::ledger::{Action, Details, Operation};
 use crate::store::index::{Question, Scan};
 use crate::types::{Amount, Height, Seq, UnitWord};
 use crate::wire::client::{
-    Failure, FailureCode, PeriodSums, ReplyBody, ReportCall, ReportCursor, ReportPage, Sellers, Turnover, TurnoverPage,
-    TurnoverQuery,
+    Failure, FailureCode, Gaps, PeriodSums, ReplyBody, ReportCall, ReportCursor, ReportPage, Sellers, Turnover,
+    TurnoverPage, TurnoverQuery,
 };
 use crate::wire::report::{Booking, REPORT_PAGE_MAX};
 use crate::wire::turnover::PaymentCounter;
@@ -42,11 +42,15 @@ impl Answerer {
         if let Sellers::Account(account) = query.of {
             self.service.check_reads_shares(account, reads).await?;
         }
+        let gaps = Gaps::since(&self.service.board_status().await?, query.period_ms().start);
         let height = self.service.chain_height().await?;
         let units = self.service.ports.ordinary.units().clone();
         let mut response = self.scan(Scan::turnover(query.clone(), units, Box::new(reads.clone())), height).await?;
-        if let (ReplyBody::Turnover(page), true) = (&mut response, query.unsettled) {
-            self.service.add_unsettled_turnover(page, &query, reads).await?;
+        if let ReplyBody::Turnover(page) = &mut response {
+            page.gaps = gaps;
+            if query.unsettled {
+                self.service.add_unsettled_turnover(page, &query, reads).await?;
+            }
         }
         Ok(response)
     }

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::actors::accept::{LogLimiter, accept};
 use crate::actors::advice::link_refusal_text;
-use crate::actors::board::StoreShown;
+use crate::actors::board::{SiteClosed, StoreShown};
 use crate::actors::distance::Arriving;
 use crate::actors::liaison::IncomingShop;
 use crate::actors::links::LinkPort;
@@ -33,10 +33,10 @@ use crate::actors::message::{Incoming, Introduced};
 use crate::paxos::handshake::LinkRefusal;
 use crate::paxos::message::PROTOCOL_VERSION;
 use crate::paxos::{Hello, Message, Refused};
-use crate::types::NodeId;
 use crate::types::codec;
 use crate::types::shell::paxbank;
 use crate::types::text::brief;
+use crate::types::{Height, NodeId};
 use crate::wire::access::served::Whose;
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Access, Party};
@@ -82,6 +82,8 @@ pub(super) enum Ended {
     Unwelcome,
     #[error("another connection replaced it")]
     Replaced,
+    #[error("it has stopped with everything settled")]
+    Farewell(Height),
     #[error("this node stops")]
     Stopping,
 }
@@ -358,10 +360,13 @@ impl Connection {
         network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
         let ended = tokio::select! {
             biased;
-            ended = receive(from, peer, (port, shop_port), network, &timing) => ended,
+            ended = receive(from, peer, (port, shop_port), network, &timing) => ended.or_farewell(),
             ended = transmit(to, waiting, &timing) => ended,
             () = wait_until_revoked(access, shown) => Ended::Unwelcome,
         };
+        if let Ended::Farewell(height) = ended {
+            network.do_send(SiteClosed(peer, height));
+        }
         network.do_send(Closed { peer, port: port.clone(), number });
         ended
     }

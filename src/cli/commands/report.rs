@@ -8,8 +8,8 @@ use super::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::CsvArgs;
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{Failure, Finished, Output, remark};
-use crate::client::json::{self, ReportLineJson};
-use crate::client::{FromNode, PeriodReport, PeriodSums, ReportLine, ReportQuery};
+use crate::client::json::{self, ReportLineJson, SiteOffJson};
+use crate::client::{FromNode, LastHeard, PeriodReport, PeriodSums, ReportLine, ReportQuery};
 use crate::types::NodeId;
 
 const EXAMPLES: &str = "Examples:
@@ -29,7 +29,9 @@ In a bank that makes advances, they and their repayments are neither credits nor
 came in that way, minus what went out.
 
 With --unsettled, two more columns have the parts of the credits and debits that no block has yet.
-If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete.
+If the node lacks links or blocks, stderr says so and names the missing sites; JSON has that as incomplete. A site
+that has stopped with everything settled since the period began is not missing. Stderr and sites_off say when each site
+was last heard.
 
 Exit status: 0 answered, 2 wrong use, 3 no node could answer.";
 
@@ -94,6 +96,14 @@ impl MakeReport {
         let (from, to, height) = (&self.from.text, &self.to.text, report.height);
         let mut head = vec![("from", json!(from)), ("to", json!(to)), ("height", json!(height)), ("node", json!(node))];
         head.extend(report_gaps(output.into(), (node, report.gaps.as_ref()), Some(self.unsettled)));
+        match output {
+            Output::Json if report.sites_off.is_empty() => {}
+            Output::Json => head.push(("sites_off", json!(SiteOffJson::of_report(&report)))),
+            Output::Human => report
+                .sites_off
+                .iter()
+                .for_each(|(site, last)| remark(format_args!("{site}: {}", LastHeard::text(*last)))),
+        }
         let mut listing = Listing::begin(output.into(), &head, "lines");
         let log = if query.unsettled { format!(" and the log of {node}") } else { String::new() };
         let period = format!("{from} to {to}, {}, by the chain up to height {height}{log}", self.zone.name());

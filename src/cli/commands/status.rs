@@ -8,7 +8,7 @@ use serde_json::json;
 use super::NodesArgs;
 use crate::cli::{Failure, Finished, Report};
 use crate::client::json;
-use crate::client::{Client, State, Status, StatusReport};
+use crate::client::{Client, LastHeard, State, Status, StatusReport};
 use crate::types::{NodeId, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -18,7 +18,8 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Each address is asked once, all at the same time, for two seconds, or longer if a node is far away. A node is a baby
 until every peer has confirmed that it knows it, a zombie while it catches up, ready when it serves clients, stopped
-when it stopped for good. If the voters are named, they come first, and other sites that are off share one line.
+when it stopped for good. If the voters are named, they come first. Each site that is off has a line below the table:
+when it was last heard, and whether it stopped with everything settled.
 
 Exit status: 0 if any node answers, 3 if none does, 5 if a node that --nodes or PAXBANK_NODES names has stopped for
 good. A peer that such a node only lists does not count, so that a health check of one node fails for that node alone.";
@@ -49,10 +50,7 @@ pub(super) async fn ask(client: &Client) -> Result<Finished, Failure> {
 }
 
 fn report(report: &StatusReport) -> Report {
-    let nodes = report
-        .nodes
-        .iter()
-        .map(|(node, status)| (node.to_string(), json::value(&json::StatusJson::new(status.as_ref()))));
+    let nodes = report.nodes.keys().map(|node| (node.to_string(), json::value(&json::StatusJson::new(report, *node))));
     let failed = report.failed.iter().map(|(address, error)| (address.clone(), json!(error.to_string())));
     let mut json = json!({
         "nodes": nodes.collect::<serde_json::Map<_, _>>(),
@@ -63,6 +61,11 @@ fn report(report: &StatusReport) -> Report {
         json["voters"] = json!(voters);
         lines.push(roles(report, voters));
     }
+    let off = report.sites_off();
+    let absent =
+        report.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| (node, report.last_heard(*node)));
+    let absent = absent.filter(|(node, last)| last.is_some() || off.contains(node));
+    lines.extend(absent.map(|(node, last)| format!("{node}: {}", LastHeard::text(last))));
     let statuses = || report.nodes.values().flatten();
     let reasons = statuses()
         .filter_map(|status| Some((status.node, format!(", {}: {}", status.state.name(), status.reason.as_ref()?))));

@@ -42,7 +42,7 @@ pub(crate) use chain::{BlockJson, EntryJson};
 pub(crate) use debts::{DebtJson, FloatJson};
 #[cfg(feature = "cli")]
 pub(crate) use lists::{GapsJson, ListedAccountJson, ListedPaymentJson};
-pub(crate) use node::{MemberJson, SettledJson, StatusJson};
+pub(crate) use node::{MemberJson, SettledJson, SiteOffJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;

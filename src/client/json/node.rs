@@ -1,11 +1,11 @@
 //! The state of nodes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
 use super::{FurtherUnitJson, UnitJson};
-use crate::client::{self, MemberStatus};
+use crate::client::{self, LastHeard, MemberStatus, StatusReport};
 use crate::types::{AccountId, Hash, Height, NodeId};
 use crate::wire::client::AccessStatus;
 
@@ -71,6 +71,31 @@ pub(crate) struct StatusJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<Object>))]
     access: Option<AccessStatus>,
+    /// The last contact of any other node with this one. Absent while one has a link to it, and if none remembers any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    off: Option<SiteOffJson>,
+}
+
+/// The last contact with a site that is off, or cut off.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = SiteOff))]
+pub(crate) struct SiteOffJson {
+    /// The time, in milliseconds since 1970; `null` if it is not known.
+    #[cfg_attr(feature = "http", schema(required))]
+    last_heard_ms: Option<u64>,
+    /// True if the site stopped then with everything settled. It may have started since without a line.
+    settled: bool,
+}
+
+impl SiteOffJson {
+    fn new(last: Option<LastHeard>) -> Self {
+        Self { last_heard_ms: last.map(|last| last.at_ms), settled: last.is_some_and(|last| last.is_closed) }
+    }
+
+    /// Returns the sites to which the node of a report has no link.
+    pub(crate) fn of_report(report: &client::PeriodReport) -> BTreeMap<String, Self> {
+        report.sites_off.iter().map(|(site, last)| (site.to_string(), Self::new(*last))).collect()
+    }
 }
 
 /// A float of a node.
@@ -83,11 +108,13 @@ struct NodeFloatJson {
 
 impl StatusJson {
     /// Returns the state of a node. Without a status, the node is unreachable.
-    pub(crate) fn new(status: Option<&client::Status>) -> Self {
+    pub(crate) fn new(report: &StatusReport, node: NodeId) -> Self {
+        let status = report.nodes.get(&node).and_then(Option::as_ref);
         let known = status.cloned();
         let further_units = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.further_units);
         let floats = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.floats);
         Self {
+            off: report.last_heard(node).map(|last| SiteOffJson::new(Some(last))),
             floats: floats.map(|float| NodeFloatJson { float: *float }).collect(),
             state: status.map_or("unreachable", |status| status.state.name()),
             height: status.map(|status| status.height),

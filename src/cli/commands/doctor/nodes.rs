@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{CheckResults, access};
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
-use crate::client::{Client, NodeError, STATUS_WITHIN, State, Status, StatusReport};
+use crate::client::{Client, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
 use crate::ledger::{LEVEL_NEWEST, LEVEL_WITH_UNIT};
 use crate::types::{Height, NodeId, nodes_text};
@@ -65,15 +65,24 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     check_clocks(report, findings);
     access::check_all(&statuses, findings);
     if report.voters().is_some() {
-        check_sites(&statuses, &off, findings);
+        check_sites(&statuses, report, findings);
         findings.merge_nodes();
     }
 }
 
 /// Names the sites without a vote that are off, and checks that their absence cannot lead to a second bank (V7, V8).
-fn check_sites(statuses: &[&Status], off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
-    if !off.is_empty() {
-        findings.ok("bank", format!("sites without a vote that are off: {}", nodes_text(off)));
+fn check_sites(statuses: &[&Status], report: &StatusReport, findings: &mut CheckResults) {
+    for site in report.sites_off() {
+        let last = report.last_heard(site);
+        let message = format!("site {site} is off: {}", LastHeard::text(last));
+        match last.is_some_and(|last| last.is_closed) {
+            true => findings.ok("bank", message),
+            false => findings.warning(
+                "bank",
+                message,
+                "start it, or repair its line; until then, reports may lack its last sales",
+            ),
+        }
     }
     for status in statuses.iter().filter(|status| status.access.as_ref().is_some_and(|access| access.may_begin_anew)) {
         let message =

@@ -1,0 +1,156 @@
+//! Remembers when each peer was last heard, and whether it stopped with everything settled (V10).
+//!
+//! A bank with named voters keeps this in a small file, because voters may restart while shops are off. The file is
+//! never synced. Without it, a site counts as not heard.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use actix::{Context, Handler, Message as ActixMessage};
+use serde::{Deserialize, Serialize};
+use tracing::debug;
+
+use super::Board;
+use crate::actors::message::{Happened, HelloHeard, LinkChanged};
+use crate::types::{Hash, Height, NodeId, codec};
+use crate::wire::client::LastHeard;
+use crate::wire::wall_clock_ms;
+
+/// The interval at which the times of connected peers are saved. Other changes are saved at once.
+const SAVE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// A peer has stopped, and the chain has all its entries at this height.
+#[derive(Clone, Copy, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct SiteClosed(pub(crate) NodeId, pub(crate) Height);
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+struct Contact {
+    heard_ms: u64,
+    closed_at: Option<Height>,
+}
+
+type Contacts = BTreeMap<NodeId, Contact>;
+
+#[derive(Default)]
+pub(crate) struct Absences {
+    contacts: Contacts,
+    /// The thread that writes the file, so that the Board never waits for a disk.
+    writer: Option<mpsc::SyncSender<Contacts>>,
+    /// The time of the last save; 0 if a change waits for the next.
+    saved_ms: u64,
+}
+
+impl Absences {
+    /// Reads the file, unless it is damaged or of another bank, and keeps it up to date from now on.
+    pub(crate) fn in_file(path: PathBuf, cluster: Hash) -> Self {
+        let saved = std::fs::read(&path).ok().and_then(|bytes| codec::decode::<(Hash, Contacts)>(&bytes).ok());
+        let contacts = saved.filter(|(bank, _)| *bank == cluster).map(|(_, contacts)| contacts).unwrap_or_default();
+        let (writer, versions) = mpsc::sync_channel::<Contacts>(256);
+        let write = move || {
+            while let Ok(first) = versions.recv() {
+                let newest = versions.try_iter().last().unwrap_or(first);
+                let new = path.with_extension("sites-new");
+                let mut bytes = Vec::new();
+                codec::encode_into(&mut bytes, &(cluster, newest));
+                let written = std::fs::write(&new, bytes);
+                if let Err(error) = written.and_then(|()| std::fs::rename(&new, &path)) {
+                    debug!(%error, "the times at which sites were heard are not saved");
+                    // An outdated farewell must not outlast a restart.
+                    drop(std::fs::remove_file(&path));
+                }
+            }
+        };
+        let thread = std::thread::Builder::new().name("sites".to_owned()).spawn(write);
+        Self { contacts, writer: thread.ok().map(|_| writer), saved_ms: 0 }
+    }
+
+    /// Returns what a node at this height knows of a peer to which it has no link.
+    pub(super) fn last_heard(&self, peer: NodeId, height: Height) -> Option<LastHeard> {
+        let Contact { heard_ms, closed_at } = *self.contacts.get(&peer)?;
+        Some(LastHeard { at_ms: heard_ms, is_closed: closed_at.is_some_and(|closed_at| closed_at <= height) })
+    }
+
+    fn record(&mut self, event: &Happened) {
+        match event {
+            Happened::Heard(HelloHeard { peer, .. }) => {
+                self.contacts.entry(*peer).or_default().heard_ms = wall_clock_ms()
+            }
+            Happened::Link(LinkChanged { peer, up: true, .. }) => self.set(*peer, None),
+            Happened::Link(_) => self.saved_ms = 0,
+            // The site has run again while this node was away.
+            Happened::Applied(block) => {
+                for run in block.runs() {
+                    if let Some(contact) = self.contacts.get_mut(&run.origin)
+                        && contact.closed_at.take_if(|closed_at| *closed_at < block.height()).is_some()
+                    {
+                        self.saved_ms = 0;
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn set(&mut self, peer: NodeId, closed_at: Option<Height>) {
+        self.contacts.insert(peer, Contact { heard_ms: wall_clock_ms(), closed_at });
+        self.saved_ms = 0;
+    }
+
+    fn save_if_due(&mut self) {
+        let now_ms = wall_clock_ms();
+        let is_due = Duration::from_millis(now_ms.abs_diff(self.saved_ms)) >= SAVE_INTERVAL;
+        if is_due && self.writer.as_ref().is_some_and(|writer| writer.try_send(self.contacts.clone()).is_ok()) {
+            self.saved_ms = now_ms;
+        }
+    }
+}
+
+impl Board {
+    /// Adds to the status when each peer without a link was last heard.
+    #[must_use]
+    pub(crate) fn with_absences(self, absences: Absences) -> Self {
+        Self { absences: Some(absences), ..self }
+    }
+
+    pub(super) fn record_contact(&mut self, event: &Happened) {
+        self.change_absences(|absences| absences.record(event));
+    }
+
+    fn change_absences(&mut self, change: impl FnOnce(&mut Absences)) {
+        let Some(absences) = &mut self.absences else { return };
+        change(absences);
+        if !self.voters.is_empty() {
+            absences.save_if_due();
+        }
+    }
+}
+
+impl Handler<SiteClosed> for Board {
+    type Result = ();
+
+    fn handle(&mut self, SiteClosed(peer, height): SiteClosed, _: &mut Context<Self>) {
+        self.change_absences(|absences| absences.set(peer, Some(height)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::testing::chain;
+
+    #[test]
+    fn v10_a_site_is_closed_from_its_last_block_on_until_it_has_a_later_one() {
+        let (blocks, mut absences) = (chain(2), Absences::default());
+        let site = blocks[1].runs()[0].origin;
+        let is_closed = |absences: &Absences, height| absences.last_heard(site, Height(height)).unwrap().is_closed;
+        absences.set(site, Some(Height(1)));
+        assert!(!is_closed(&absences, 0));
+        absences.record(&Happened::Applied(blocks[0].clone()));
+        assert!(is_closed(&absences, 1));
+        absences.record(&Happened::Applied(blocks[1].clone()));
+        assert!(!is_closed(&absences, 2));
+    }
+}

@@ -1,0 +1,37 @@
+//! The last news of a site that is off (V10).
+
+use std::fmt;
+use std::time::{Duration, UNIX_EPOCH};
+
+use serde::{Deserialize, Serialize};
+
+/// The last moment that RFC 3339 can write.
+const YEAR_9999_MS: u64 = 253_402_300_799_000;
+
+/// The last contact with a site to which a node has no link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LastHeard {
+    /// The time by the clock of the node, in milliseconds since 1970.
+    pub at_ms: u64,
+    /// The site stopped then, and the node's chain has all its entries. It may have started since without a line.
+    pub is_closed: bool,
+}
+
+#[cfg(feature = "cli")]
+impl LastHeard {
+    /// Describes a site that may never have been heard.
+    pub(crate) fn text(last: Option<Self>) -> String {
+        last.map_or_else(|| "not heard lately, and may have unsettled entries".to_owned(), |last| last.to_string())
+    }
+}
+
+impl fmt::Display for LastHeard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(self.at_ms.min(YEAR_9999_MS)));
+        match self.is_closed {
+            true => write!(f, "stopped with everything settled at {time}"),
+            false => write!(f, "last heard at {time}, and may have unsettled entries"),
+        }
+    }
+}
