@@ -15,6 +15,7 @@ use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor,
 use crate::ledger::AccountState;
 use crate::types::{AccountId, Amount, Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
+use crate::wire::lists::QUERY_ACCOUNTS_MAX;
 
 /// Conditions of a list of accounts.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -146,6 +147,9 @@ pub(super) struct PaymentConditions {
     #[serde(default)]
     #[param(default = false)]
     unsettled: bool,
+    /// Only payments out of or into one of these accounts: at most 64, with commas between them.
+    #[param(required = false)]
+    accounts: Option<String>,
 }
 
 /// Parameters of a page of payments.
@@ -166,12 +170,19 @@ pub(super) struct PaymentPaging {
 }
 
 impl PaymentConditions {
-    pub(super) fn query(self) -> PaymentsQuery {
+    pub(super) fn query(self) -> Result<PaymentsQuery, Problem> {
+        let accounts: Result<Vec<AccountId>, _> =
+            self.accounts.iter().flat_map(|all| all.split(',')).map(str::parse).collect();
+        let accounts = accounts.map_err(|error| Problem::usage(format!("accounts: {error}")))?;
+        if accounts.len() > QUERY_ACCOUNTS_MAX {
+            return Err(Problem::usage(format!("accounts: give at most {QUERY_ACCOUNTS_MAX}")));
+        }
         let Self { from_ms, to_ms, account, payer, payee, reference, note, unsettled, .. } = self;
         let all = PaymentsQuery::default();
         let amounts =
             |bound: Option<NumberParam>| [bound, self.amount].into_iter().flatten().map(|amount| Amount::new(amount.0));
-        PaymentsQuery {
+        Ok(PaymentsQuery {
+            accounts,
             from_ms: from_ms.0,
             to_ms: to_ms.map_or(all.to_ms, |to_ms| to_ms.0),
             account,
@@ -183,7 +194,7 @@ impl PaymentConditions {
             max_amount: amounts(self.max_amount).fold(all.max_amount, Ord::min),
             unsettled,
             ..all
-        }
+        })
     }
 }
 
@@ -222,7 +233,7 @@ pub(super) async fn list_payments(
     let Queries(conditions, PaymentPaging { before, count, within_ms }) = params;
     let before = before.map(|before| before.parse()).transpose();
     let before = before.map_err(|error: CursorError| Problem::usage(format!("before: {error}")))?;
-    let (within, all) = (within_ms.0, conditions.query());
+    let (within, all) = (within_ms.0, conditions.query()?);
     let query = PaymentsQuery { before, count: check_count(count.unwrap_or(all.count))?, ..all };
     let client = caller.client().await?;
     if let Some(PaymentCursor(height, ..)) = query.before {

@@ -17,11 +17,12 @@ struct Rest;
 
 /// Parameters that a route got after its first release, by its path. Generated clients take parameters by their
 /// position, so these follow all others, in this order.
-const LATER_PARAMETERS: [(&str, &[&str]); 6] = [
+const LATER_PARAMETERS: [(&str, &[&str]); 7] = [
     ("/v1/accounts", &["wait", "contains", "state", "seen"]),
     ("/v1/accounts/{account}/entries", &["unsettled"]),
     ("/v1/accounts/{account}/statement", &["unsettled"]),
-    ("/v1/payments", &["unsettled"]),
+    ("/v1/payments", &["unsettled", "accounts"]),
+    ("/v1/payments.csv", &["accounts"]),
     ("/v1/report", &["site", "contains", "moved"]),
     ("/v1/report.csv", &["site", "contains", "moved"]),
 ];

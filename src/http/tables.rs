@@ -122,7 +122,7 @@ pub(super) async fn download_payments(
             Ok(TablePart { node, gaps: page.gaps, rows, next })
         }
     };
-    download("payments", header, PaymentsQuery { count: LIST_PAGE_MAX as u64, ..conditions.query() }, fetch).await
+    download("payments", header, PaymentsQuery { count: LIST_PAGE_MAX as u64, ..conditions.query()? }, fetch).await
 }
 
 /// The rows of one page, and the query for the next.

@@ -130,6 +130,7 @@ impl CallBody {
             }
             Self::Refer { reference } => ("find", 4, Right::Known, About(reference), Lookup),
             Self::Accounts(query) => ("accounts", 6, Right::Known, About(&query.prefix), Lookup),
+            Self::Payments(query) if !query.accounts.is_empty() => ("payments", SUMS_UP, Right::Known, Name, Lookup),
             Self::Payments(query) if query.reads_log() => ("payments", LISTS_UNSETTLED, Right::Known, Name, Lookup),
             Self::Payments(_) => ("payments", 6, Right::Known, Name, Lookup),
             Self::Report(_) => ("report", SUMS_UP, Right::Known, Name, Lookup),

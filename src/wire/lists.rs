@@ -16,6 +16,10 @@ pub const LIST_PAGE_MAX: usize = 1_000;
 /// Number of accounts or payments in a page, unless the query has another.
 const LIST_PAGE_DEFAULT: u64 = 100;
 
+/// Maximum number of [`PaymentsQuery::accounts`].
+#[cfg(feature = "node")]
+pub(crate) const QUERY_ACCOUNTS_MAX: usize = 64;
+
 /// A query for accounts. The default is the first page of all accounts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -83,12 +87,19 @@ pub struct ListedAccount {
     pub total: Amount,
     /// The sum of its open holds.
     pub held: Amount,
+    /// The sum of its open advances. Version 8.
+    #[serde(default, skip_serializing_if = "is_nothing")]
+    pub owed: Amount,
+}
+
+fn is_nothing(amount: &Amount) -> bool {
+    *amount == Amount::ZERO
 }
 
 impl ListedAccount {
     /// Returns an open account without holds.
     pub fn new(account: AccountId, total: Amount) -> Self {
-        Self { account, state: AccountState::Open, total, held: Amount::ZERO }
+        Self { account, state: AccountState::Open, total, held: Amount::ZERO, owed: Amount::ZERO }
     }
 }
 
@@ -103,6 +114,9 @@ pub struct PaymentsQuery {
     pub to_ms: u64,
     /// Account that paid or was paid, at any site.
     pub account: Option<AccountId>,
+    /// Accounts of which one paid or was paid, such as those of a customer: at most 64. Version 8.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub accounts: Vec<AccountId>,
     /// Account that paid, at any site.
     pub payer: Option<AccountId>,
     /// Account that was paid.
@@ -140,6 +154,7 @@ impl Default for PaymentsQuery {
             from_ms: 0,
             to_ms: u64::MAX,
             account: None,
+            accounts: Vec::new(),
             payer: None,
             payee: None,
             reference: None,

@@ -67,7 +67,7 @@ pub(crate) const BALANCES: u32 = 7;
 /// Lowest version with which one call has legs with any options, and every request can have a reference.
 pub(crate) const ORDERS: u32 = 8;
 
-/// Lowest version with which a node sums up reports and turnover.
+/// Lowest version with which a node sums up reports and turnover, and lists the payments of several accounts.
 pub(crate) const SUMS_UP: u32 = 8;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.

@@ -68,7 +68,10 @@ async fn lists_and_reports_are_the_same_tables_on_the_command_line_and_over_http
         assert_eq!(http.get(&format!("/v1/{path}")).await, (200, json!(table)), "{path}");
         tables.push(table);
     }
-    assert_eq!(tables[..2], ["account,state,total,held,unit\nann@A,open,35,0,\n", "account,state,total,held,unit\n"]);
+    assert_eq!(
+        tables[..2],
+        ["account,state,total,held,unit,owed\nann@A,open,35,0,,0\n", "account,state,total,held,unit,owed\n"]
+    );
     assert!(
         tables[2].starts_with("time_utc,from,at,to,amount,unit,reference,note,refund_of,refunded,id,height,status")
     );

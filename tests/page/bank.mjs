@@ -47,12 +47,12 @@ export function directory(test) {
 /** A node with these arguments: where it serves the page, its peers and its clients. It ends with the test. */
 export async function node(test, ...words) {
     const listens = ['http', 'peer', 'client'].flatMap((kind) => [`--${kind}-listen`, '127.0.0.1:0']);
-    const child = spawn(PAXBANK, ['node', '--log-format', 'json', ...listens, ...words], { stdio: ['ignore', 'ignore', 'pipe'] });
+    const child = spawn(PAXBANK, ['node', '--log-format', 'json', ...listens, ...words], { env: { ...process.env, ...test.env }, stdio: ['ignore', 'ignore', 'pipe'] });
     const ended = new Promise((done) => { child.once('exit', done); });
     test.after(() => { child.kill('SIGKILL'); return ended; });
     const logged = async (text) => JSON.parse(await firstLine(child.stderr, (one) => one.includes(text)));
     const [{ message }, { peers, clients }] = await Promise.all([logged('HTTP is served at'), logged('"message":"listening"')]);
-    return { at: message.split(' ').pop(), peers, clients };
+    return { at: message.split(' ').pop(), peers, clients, stop: (signal) => child.kill(signal) && ended };
 }
 
 /** A line to a port that is named later. It can be cut, and ends with the test. */

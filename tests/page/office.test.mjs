@@ -1,26 +1,17 @@
 // The back office of a real bank: three shops with 3,000 cards, seen at shop C.
 
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 
-import { close, directory, get, line, node, open, post, says, shoot } from './bank.mjs';
+import { close, directory, get, line, node, open, post, says } from './bank.mjs';
+import { csv, fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
 
 after(close);
 
 const NAMES = ['A', 'B', 'C'];
-const [WIDE, PHONE] = [{ width: 1280, height: 900 }, { width: 360, height: 740 }];
-
-/** A zone in which it is about noon, so that no test runs into the next day. */
-const hours = new Date().getUTCHours() - 12;
-const timezoneId = `Etc/GMT${hours < 0 ? '' : '+'}${hours}`;
 
 const card = (number) => `card-${String(number).padStart(4, '0')}@${NAMES[number % 3]}`;
-
-async function until(holds) {
-    for (const end = Date.now() + 60_000; !await holds(); await sleep(200)) assert.ok(Date.now() < end, `never: ${holds}`);
-}
 
 /** Starts the bank. Each card has 50.00. `cut` takes the lines between C and the others away, or brings them back. */
 async function shops(test, cards) {
@@ -49,33 +40,6 @@ async function shops(test, cards) {
         await until(async () => (await states())[2].peers_up.length === (isCut ? 0 : 2));
     };
     return { at, cut, total: async (account) => (await get(at, `/v1/accounts/${account}?read=fresh`)).total };
-}
-
-const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
-const visit = (page, name) => page.getByRole('navigation').getByRole('link', { name }).click();
-const tile = (page, title) => page.locator('.tile', { has: page.getByRole('heading', { name: title }) });
-const rows = (page) => page.locator('.list tbody tr');
-const hasRows = (page, count) => page.waitForFunction((wanted) => document.querySelectorAll('.rows[aria-busy=false] tbody tr').length === wanted, count);
-
-async function fill(page, values) {
-    for (const [label, value] of Object.entries(values)) await page.getByLabel(label).fill(value);
-}
-
-async function csv(page) {
-    const saved = page.waitForEvent('download');
-    await press(page, 'Download CSV');
-    return readFileSync(await (await saved).path(), 'utf8').trim().split(/\r?\n/);
-}
-
-/** Checks that the page fits a phone, and keeps pictures of both sizes. */
-async function look(page, name) {
-    const before = page.viewportSize();
-    for (const [size, viewport] of Object.entries({ wide: WIDE, phone: PHONE })) {
-        await page.setViewportSize(viewport);
-        assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), viewport.width, `${name} is not scrolled sideways`);
-        await shoot(page, `office-${name}-${size}`);
-    }
-    await page.setViewportSize(before);
 }
 
 test('the lists and the report of a bank with 3,000 cards', async (test) => {
@@ -154,9 +118,11 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await visit(page, 'Report');
         await says(tile(page, 'Turnover'), /79\.90\sEUR62 accounts/);
         await look(page, 'report');
+        assert.equal((await csv(page)).length, 1 + 62);
         await fill(page, { Search: 'shop' });
         await hasRows(page, 2);
         assert.deepEqual(await rows(page).last().getByRole('cell').allTextContents(), ['shop@C', '0.00', '50.00', '', '50.00\u00a0EUR']);
+        assert.equal((await csv(page)).length, 1 + 2);
         await fill(page, { Search: '' });
         await page.getByLabel('Lines').selectOption('site');
         await hasRows(page, 3);
@@ -242,6 +208,10 @@ test('a clerk with a phone serves customers', async (test) => {
         await visit(page, 'Advances');
         await says(rows(page), /card-0000@A12\.00/);
         await look(page, 'advances');
+        await visit(page, 'Shops');
+        await says(rows(page).last(), /^Ccut off.*unsettlednow12\.00\sEUR12\.00\sEUR188\.00/);
+        await rows(page).getByRole('link', { name: '12.00' }).click();
+        await says(rows(page), 'card-0000@A');
         await rows(page).getByRole('link').click();
         await says(page.locator('.balance'), /50\.00\sEUR in all\. owes 12\.00.*A did not answer/);
         await page.getByText('unsettled', { exact: true }).first().waitFor();

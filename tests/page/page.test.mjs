@@ -251,7 +251,6 @@ test('a payment is refunded in parts, once for each click, and not beyond its am
     await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30, reference: 'R-7' });
     const page = await open(test, `${at}/#/payments/R-7`);
     const [amount, refund] = [page.getByLabel('Amount'), page.getByRole('button', { name: 'Refund' })];
-    await page.getByRole('link', { name: 'Refund…' }).click();
     await page.getByText('Give money back').click();
     assert.equal(await amount.inputValue(), '30');
     await amount.fill('10');
@@ -380,7 +379,7 @@ test('a token shows and lets do what it grants, and no more', async (test) => {
     const saved = page.waitForEvent('download');
     await page.getByRole('button', { name: 'Download CSV' }).click();
     assert.match(readFileSync(await (await saved).path(), 'utf8'), /^"?A(@A)?\W/m);
-    assert.equal(await page.getByRole('button', { name: 'New card' }).or(page.getByRole('link', { name: 'Report' })).count(), 0);
+    assert.equal(await page.getByRole('button', { name: 'New card' }).count(), 0);
     await page.getByRole('link', { name: 'A', exact: true }).click();
     await page.getByRole('button', { name: 'Pay out' }).waitFor();
     assert.equal(await page.getByRole('button', { name: /Replace|Freeze/ }).count(), 0);

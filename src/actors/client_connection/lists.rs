@@ -5,13 +5,14 @@ use tokio::sync::oneshot;
 
 use super::caller::Reads;
 use super::questions::{Answerer, PATIENCE, SEARCH, await_reply};
-use super::stopped;
+use super::{failure, stopped};
 use crate::actors::message::ReadListed;
 use crate::store::index::{Names, Question, ReadAccess};
 use crate::types::AccountId;
 use crate::wire::client::{
-    AccountsPage, AccountsQuery, Failure, Gaps, PaymentsPage, PaymentsQuery, ReplyBody, StatementPage,
+    AccountsPage, AccountsQuery, Failure, FailureCode, Gaps, PaymentsPage, PaymentsQuery, ReplyBody, StatementPage,
 };
+use crate::wire::lists::QUERY_ACCOUNTS_MAX;
 use crate::wire::version::LISTS_UNSETTLED;
 
 impl Answerer {
@@ -27,6 +28,9 @@ impl Answerer {
     }
 
     pub(super) async fn payments(&self, query: Box<PaymentsQuery>, reads: Reads) -> Result<ReplyBody, Failure> {
+        if query.accounts.len() > QUERY_ACCOUNTS_MAX {
+            return Err(failure(FailureCode::BadCall, format!("a list is of {QUERY_ACCOUNTS_MAX} accounts at most")));
+        }
         Ok(ReplyBody::Payments(match query.reads_log() {
             true => self.unsettled_payments(&query, reads).await?,
             false => self.settled_payments(query, reads).await?,

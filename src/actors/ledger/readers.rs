@@ -105,7 +105,8 @@ impl Handler<ReadListed> for LedgerActor {
                 bank.parts_of(account).filter(|(part, _)| *part == account || may_read(*part)).collect();
             let total = sum(parts.iter().map(|(_, at)| *bank.balances().at(*at)));
             let held = sum(parts.iter().map(|(part, _)| bank.marks().held_of(*part)));
-            ListedAccount { account, state: self.core.state_of(account), total, held }
+            let owed = sum(parts.iter().map(|(part, _)| bank.marks().debts().owed_by(*part)));
+            ListedAccount { account, state: self.core.state_of(account), total, held, owed }
         };
         let page = AccountsPage {
             height: bank.height(),

@@ -128,7 +128,7 @@ impl RowForm for AccountRows {
         if let Some(dialect) = self.csv {
             return dialect.account_row(listed);
         }
-        let ListedAccount { account, state, total, held } = *listed;
+        let ListedAccount { account, state, total, held, .. } = *listed;
         let [total, held] = [total, held].map(|amount| Unit::of(account).digits(amount).to_string());
         let row = self.columns([&account.to_string(), state.name(), &total, &held]);
         match UnitTable::spoken(|units| units.further_of(account)) {

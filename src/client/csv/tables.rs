@@ -48,13 +48,14 @@ impl PeriodReport {
 
 impl Dialect {
     pub(crate) fn accounts_header(self) -> String {
-        self.header(["account", "state", "total", "held", "unit"])
+        self.header(["account", "state", "total", "held", "unit", "owed"])
     }
 
     pub(crate) fn account_row(self, listed: &ListedAccount) -> String {
         let unit = Unit::of(listed.account);
-        let [total, held] = [listed.total, listed.held].map(|amount| self.sum(unit, amount.units().into()));
-        self.row([self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name())])
+        let [total, held, owed] =
+            [listed.total, listed.held, listed.owed].map(|amount| self.sum(unit, amount.units().into()));
+        self.row([self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name()), owed])
     }
 
     pub(crate) fn payments_header(self, zone: &TimeZone) -> String {

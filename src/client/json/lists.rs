@@ -52,6 +52,10 @@ pub(crate) struct ListedAccountJson {
     held: Amount,
     /// `held` as a text.
     held_text: Digits,
+    /// The sum of its open advances.
+    owed: Amount,
+    /// `owed` as a text.
+    owed_text: Digits,
     /// The unit of the amounts. Absent for the bank's own unit.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<UnitJson>,
@@ -59,7 +63,7 @@ pub(crate) struct ListedAccountJson {
 
 impl From<&ListedAccount> for ListedAccountJson {
     fn from(listed: &ListedAccount) -> Self {
-        let ListedAccount { account, state, total, held } = *listed;
+        let ListedAccount { account, state, total, held, owed } = *listed;
         Self {
             account,
             state,
@@ -67,6 +71,8 @@ impl From<&ListedAccount> for ListedAccountJson {
             total_text: Digits(total),
             held,
             held_text: Digits(held),
+            owed,
+            owed_text: Digits(owed),
             unit: UnitJson::further_of(account),
         }
     }

@@ -2,12 +2,13 @@
 
 import { ask, order } from './ask.js';
 import { payOutForm, replaceForm, topUpForm } from './counter.js';
-import { accountLink, digitsOf, el, isolated, list, moment, put, sleep, sum } from './dom.js';
+import { accountLink, digitsOf, el, isolated, lineUp, list, moment, put, sleep, sum } from './dom.js';
 import { drawer } from './forms.js';
 import { holdsOf } from './holds.js';
 import { badge } from './list.js';
 import { addressOf } from './payments.js';
 import { mayDebit, mayFreeze } from './rights.js';
+import { uuidIn } from './uuid.js';
 
 /** How often the newest entries are read again. */
 const LOOK_MS = 2000;
@@ -32,6 +33,8 @@ export function account(root, visit) {
     });
     const rest = el('div', { hidden: true }, state, said, actions, holds.element, warning, el('div', { class: 'wide' }, table), older);
     root.append(el('h1', {}, `Account ${name}`), balance, rest);
+    const uuid = uuidIn(name);
+    if (uuid) balance.before(el('p', {}, el('a', { href: `#/accounts/${uuid}` }, 'All accounts of this customer')));
 
     const path = `/v1/accounts/${encodeURIComponent(name)}`;
     let known;
@@ -55,6 +58,7 @@ export function account(root, visit) {
             const told = await page(next);
             entries.append(...told.entries.map((entry) => row(entry, name)));
             turn(told);
+            lineUp(table);
         } catch (error) {
             put(balance, el('p', { role: 'alert' }, error.message));
         }
@@ -81,7 +85,7 @@ export function account(root, visit) {
             turn(first);
         }
         newest = first.entries[0]?.number ?? 0;
-        table.hidden = false;
+        lineUp(table).hidden = false;
     };
     (async () => {
         while (open) {

@@ -6,13 +6,18 @@ import { accountLink, el, sum } from './dom.js';
 import { choice, drawer, field, valuesOf } from './forms.js';
 import { badge, pagedList, readPage, table } from './list.js';
 import { nameAndHome } from './rights.js';
+import { isUuid } from './uuid.js';
 
 /** @type {Column<ListedAccount>[]} */
 const COLUMNS = [
     { head: 'Account', role: 'title', cell: ({ account, state }) => [accountLink(account), state !== 'open' && badge(state, 'bad')] },
     { head: 'Held', role: 'figure', cell: ({ account, held_text: held }) => held !== '0' && sum(held, account) },
+    { head: 'Owes', role: 'figure', cell: ({ account, owed_text: owed }) => owed !== '0' && sum(owed, account) },
     { head: 'Balance', role: 'sum', cell: ({ account, total_text: total }) => sum(total, account) },
 ];
+
+/** @param {ListedAccount[]} rows */
+export const accountTable = (rows) => table(COLUMNS, rows);
 
 /** @type {(values: Record<string, string>) => Record<string, string>} */
 const parameters = ({ search, state }) => ({ ...(search && { contains: search }), ...(state && { state }) });
@@ -23,15 +28,20 @@ const parameters = ({ search, state }) => ({ ...(search && { contains: search })
  */
 export function accounts(root, visit) {
     const { rights, query, site } = visit;
+    if (isUuid(query.get('search') ?? '')) return location.replace(`#/accounts/${query.get('search')}`);
     const { form, element } = pagedList({
         query,
-        filters: [field('Search', 'search', { type: 'search', placeholder: 'Part of a name' }),
+        filters: [field('Search', 'search', { type: 'search', placeholder: 'Part of a name, or a UUID' }),
             choice('State', 'state', { '': 'all', open: 'open', frozen: 'frozen', closed: 'closed' })],
         read: (values, position) => readPage('accounts', parameters(values), position),
-        show: (/** @type {ListedAccount[]} */ rows) => table(COLUMNS, rows),
+        show: accountTable,
         empty: ({ search }) => ['No account was found.',
             search && [' A new one is listed once it is settled: try ', accountLink(search.includes('@') ? search : `${search}@${site}`), '.']].flat(),
         csv: { name: 'accounts', parameters: async (values) => parameters(values) },
+    });
+    form.addEventListener('input', () => {
+        const { search } = valuesOf(form);
+        if (isUuid(search)) location.hash = `#/accounts/${search}`;
     });
     // A scanner types a card's number and Enter.
     form.addEventListener('submit', async () => {

@@ -7,7 +7,7 @@ import { choice } from './forms.js';
 import { pagedList, readPage, ROWS, table, tile } from './list.js';
 
 /** @type {(float: string, parameters: Record<string, string>) => Promise<Debts>} */
-const debtsTo = (float, parameters) => ask(`/v1/accounts/${encodeURIComponent(float)}/debts?${new URLSearchParams({ ...parameters, within_ms: '4000' })}`);
+export const debtsTo = (float, parameters) => ask(`/v1/accounts/${encodeURIComponent(float)}/debts?${new URLSearchParams({ ...parameters, within_ms: '4000' })}`);
 
 /**
  * Returns the floats that the reader may read, first those of this site. A site that does not answer cannot name its
@@ -16,7 +16,7 @@ const debtsTo = (float, parameters) => ask(`/v1/accounts/${encodeURIComponent(fl
  */
 export async function findFloats(site) {
     /** @type {[{ nodes: Record<string, NodeStatus> }, Page<ListedAccount>]} */
-    const [{ nodes }, { rows }] = await Promise.all([ask('/v1/status'), readPage('accounts', { prefix: 'float' }, {}, 200)]);
+    const [{ nodes }, { rows }] = await Promise.all([ask('/v1/status'), readPage('accounts', { prefix: 'float' }, {}, 1000)]);
     const all = [...Object.values(nodes).flatMap((node) => node.floats ?? []).map((one) => one.float),
         ...rows.map((one) => one.account).filter((account) => account.startsWith('float@'))];
     const own = all.filter((float) => float.endsWith(`@${site}`));

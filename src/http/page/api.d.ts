@@ -32,6 +32,7 @@ interface NodeStatus {
     voters?: string[];
     floats?: { float: string }[];
     reason?: string;
+    off?: { last_heard_ms: number; settled: boolean };
 }
 
 interface Reason {
@@ -55,7 +56,7 @@ interface Outcome {
     out_of_reach_at?: string[];
 }
 
-interface ListedAccount { account: string; state: string; total_text: string; held_text: string }
+interface ListedAccount { account: string; state: string; total_text: string; held_text: string; owed_text: string }
 
 interface ListedPayment {
     id: string;
@@ -71,6 +72,29 @@ interface ListedPayment {
     note?: string;
     refund_of?: string;
     refunded_text?: string;
+}
+
+/** A payment with the rows of all its payers, or a refund with those of all its payees. */
+interface WholePayment extends ListedPayment { parts: ListedPayment[] }
+
+interface TurnoverLine {
+    from_ms: number;
+    site?: string;
+    unit?: Unit;
+    payments: number;
+    unsettled: number;
+    refunds: number;
+    amount_text: string;
+    refunded_text: string;
+}
+
+interface Turnover { lines: TurnoverLine[]; totals: TurnoverLine[]; incomplete?: { message: string } }
+
+interface PeriodReport {
+    lines: ReportLine[];
+    totals: ReportLine[];
+    incomplete?: { message: string };
+    sites_off?: Record<string, { last_heard_ms: number | null; settled: boolean }>;
 }
 
 interface ReportLine {

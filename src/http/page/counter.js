@@ -2,8 +2,8 @@
 // The work at a shop's counter: a sale, a new card, a top-up, a pay-out, and a card that was lost.
 
 import { Failed } from './ask.js';
-import { accountLink, el, list, smallest, sum, typed, unitName } from './dom.js';
-import { accountField, accountOf, amountField, field, taskForm } from './forms.js';
+import { accountLink, el, list, put, smallest, sum, typed, unitName } from './dom.js';
+import { accountField, accountOf, amountField, field, reasonField, taskForm, valuesOf } from './forms.js';
 import { nameAndHome } from './rights.js';
 
 /** @typedef {import('./forms.js').Step} Step */
@@ -17,6 +17,26 @@ export const shop = {
     /** @type {(role: 'sales' | 'cash', account: string) => void} */
     set: (role, account) => localStorage.setItem(`paxbank-${role}`, account),
 };
+
+/**
+ * Returns the form that chooses whose sales are shown.
+ * @type {(site: string, changed: () => void) => HTMLFormElement}
+ */
+export function shopForm(site, changed) {
+    const failure = el('span', { role: 'alert' });
+    const choose = async (/** @type {Event} */ event) => {
+        event.preventDefault();
+        const { shop: text } = valuesOf(form);
+        await Promise.resolve(text && accountOf(text, site)).then((account) => {
+            shop.set('sales', account);
+            put(failure);
+            changed();
+        }, (error) => put(failure, error.message));
+    };
+    const form = el('form', { class: 'whose', submit: choose, change: choose },
+        accountField('Sales of', 'shop', { required: false, value: shop.get('sales'), placeholder: 'your shop’s account' }), failure);
+    return form;
+}
 
 /** @type {(label: string, role: 'sales' | 'cash', attributes?: object) => HTMLElement[]} */
 const shopField = (label, role, attributes) => accountField(label, 'shop', { value: shop.get(role), 'data-keep': true, ...attributes });
@@ -59,9 +79,9 @@ export const saleForm = ({ site }) => taskForm('Charge the card',
  * Loads a card. Out of an account of this site, that works while the site is cut off, and the card can pay here at once.
  * @type {(card: string, values: Record<string, string>, site: string, step: Step) => Promise<string>}
  */
-async function load(card, { amount, shop: payer }, site, step) {
+async function load(card, { amount, shop: payer, reason }, site, step) {
     const from = await accountOf(payer, site);
-    const topUp = { from, to: card, ...money(amount, payer), note: 'top-up', ...(nameAndHome(from)[1] === site && { at: site, to_at: site, alone: true }) };
+    const topUp = { from, to: card, ...money(amount, payer), note: reason || 'top-up', ...(nameAndHome(from)[1] === site && { at: site, to_at: site, alone: true }) };
     await step(PAY, topUp);
     shop.set('cash', from);
     return sum(topUp.amount, card);
@@ -96,7 +116,7 @@ export const newCardForm = ({ site, rights }) => taskForm('Open the card',
     });
 
 /** @type {(card: string, visit: Visit) => HTMLElement} */
-export const topUpForm = (card, { site }) => taskForm('Load the card', moneyFields('Paid from', 'cash'),
+export const topUpForm = (card, { site }) => taskForm('Load the card', [moneyFields('Paid from', 'cash'), reasonField()],
     async (values, step) => `${await load(card, values, site, step)} is loaded.`);
 
 /**

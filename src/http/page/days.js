@@ -23,6 +23,15 @@ export const period = (first, last) => ({
 });
 
 /**
+ * Returns the first and the last day of a day's month.
+ * @type {(day: string) => [string, string]}
+ */
+export function monthOf(day) {
+    const [year, month] = day.split('-').map(Number);
+    return [dayOf(new Date(year, month - 1, 1).getTime()), dayOf(new Date(year, month, 0).getTime())];
+}
+
+/**
  * Returns a short text for a moment: only the time if it is today.
  * @param {number} ms
  */

@@ -88,6 +88,28 @@ export const certain = (digits) => (new RegExp(`^${DOUBTFUL}`).test(digits) ? `$
 /** The same with its unit: `12.50 EUR`. */
 export const sum = (amount, account) => `${digitsOf(amount, account)}${unitName(account) && `\u00a0${unitName(account)}`}`;
 
+/** Puts the decimal points of each column of a table below each other, whatever decimals and units follow them. */
+export function lineUp(table) {
+    const columns = [];
+    for (const holder of table.querySelectorAll('td:is(.sum, .figure), td:is(.sum, .figure) :is(a, div)')) {
+        const [, whole, rest] = /^(-?[\d\u202f]+)((?:\.\d+)?(?:\u00a0.+)?)$/.exec(holder.textContent) ?? [];
+        if (whole && !holder.querySelector('a, div')) (columns[holder.closest('td').cellIndex] ??= []).push({ holder, whole, rest });
+    }
+    // Capitals are wider than digits, and points and spaces are narrower.
+    const width = ({ rest: text }) => text.length + text.replace(/[^A-Z]/g, '').length / 5 - text.replace(/[^.\u00a0]/g, '').length / 2;
+    const shape = ({ rest }) => rest.replace(/\d/g, '0');
+    for (const amounts of columns.filter((column) => new Set(column.map(shape)).size > 1)) {
+        const widest = Math.max(...amounts.map(width));
+        for (const { holder, whole, rest } of amounts) {
+            holder.replaceChildren(whole, el('span', { class: 'decimals' }, rest));
+            holder.lastChild.style.width = `${widest}ch`;
+            // A screen reader would read two numbers.
+            holder.ariaLabel = whole + rest;
+        }
+    }
+    return table;
+}
+
 /** What can be typed beside the name of the unit: there `50` is 50.00. */
 export const typed = (account) => {
     const unit = unitOf(account);

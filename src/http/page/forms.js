@@ -20,6 +20,9 @@ export const choice = (label, name, options) => el('label', {}, label,
  */
 export const amountField = (value, account) => field(`Amount${unitName(account) && ` (${unitName(account)})`}`, 'amount', { required: true, value, ...typed(account) });
 
+/** Returns the field for the note of a top-up or a refund. */
+export const reasonField = () => field('Reason (optional)', 'reason', { maxlength: 140 });
+
 /** @type {(prefix: string, count: number) => Promise<string[]>} */
 async function accountsWith(prefix, count) {
     const { accounts } = await ask(`/v1/accounts?${new URLSearchParams({ prefix, count: String(count), within_ms: '4000' })}`);
@@ -106,9 +109,9 @@ class Task {
  * @param {string} button
  * @param {unknown[]} fields
  * @param {(values: Record<string, string>, step: Step) => Promise<unknown>} run
+ * @param {HTMLElement} said Shows the result. Several forms may share it.
  */
-export function taskForm(button, fields, run) {
-    const said = el('p', { class: 'said', role: 'status' });
+export function taskForm(button, fields, run, said = el('p', { class: 'said', role: 'status' })) {
     let [task, isBusy] = [new Task(), false];
     const form = el('form', { class: 'task', submit: async (/** @type {Event} */ event) => {
         event.preventDefault();

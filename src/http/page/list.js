@@ -2,7 +2,7 @@
 // Tables with filters, pages and a download.
 
 import { ask, download } from './ask.js';
-import { el, grouped, put } from './dom.js';
+import { el, grouped, lineUp, put } from './dom.js';
 import { valuesOf } from './forms.js';
 
 /** Number of rows on a page. */
@@ -16,9 +16,9 @@ const TYPING_MS = 250;
  * @param {Column<Row>[]} columns
  * @param {Row[]} rows
  */
-export const table = (columns, rows) => el('table', { class: 'list' },
+export const table = (columns, rows) => lineUp(el('table', { class: 'list' },
     el('thead', {}, el('tr', {}, columns.map(({ head, role }) => el('th', { scope: 'col', class: role }, head)))),
-    el('tbody', {}, rows.map((row) => el('tr', {}, columns.map(({ head, role, cell }) => el('td', { class: role, 'data-head': head }, cell(row)))))));
+    el('tbody', {}, rows.map((row) => el('tr', {}, columns.map(({ head, role, cell }) => el('td', { class: role, 'data-head': head }, cell(row))))))));
 
 /** @type {(text: string, kind?: string) => HTMLElement} */
 export const badge = (text, kind = '') => el('span', { class: `badge ${kind}` }, text);
@@ -65,11 +65,12 @@ export function slice(rows, { skip = '0' }) {
  */
 function filterForm(fields, query, changed) {
     let timer = 0;
+    const [address] = location.hash.split('?');
     const apply = () => {
         clearTimeout(timer);
-        if (!form.isConnected || !form.checkValidity()) return;
+        if (!form.isConnected || location.hash.split('?')[0] !== address || !form.checkValidity()) return;
         const chosen = new URLSearchParams(Object.entries(valuesOf(form)).filter(([, value]) => value));
-        history.replaceState(null, '', `${location.hash.split('?')[0]}${String(chosen) && `?${chosen}`}`);
+        history.replaceState(null, '', `${address}${String(chosen) && `?${chosen}`}`);
         changed();
     };
     const form = el('form', { class: 'filters', role: 'search',

@@ -5,16 +5,18 @@ import { account } from './account.js';
 import { accounts } from './accounts.js';
 import { advances } from './advances.js';
 import { ask, learnClock, token } from './ask.js';
+import { customer } from './customer.js';
 import { countIn, el, put } from './dom.js';
 import { payment } from './payment.js';
 import { payments } from './payments.js';
 import { report } from './report.js';
-import { readsAll } from './rights.js';
+import { shops } from './shops.js';
 import { today } from './today.js';
 import { tour } from './tour.js';
+import { isUuid } from './uuid.js';
 import { watch } from './watch.js';
 
-const PAGES = new Map(Object.entries({ today, accounts, payments, report, advances, watch, tour }));
+const PAGES = new Map(Object.entries({ today, accounts, payments, shops, report, advances, watch, tour }));
 
 /** The pages of one row of a list. */
 const DETAILS = new Map(Object.entries({ accounts: account, payments: payment }));
@@ -35,7 +37,7 @@ async function show() {
     const root = el('div');
     put(document.getElementById('main'), root);
     document.getElementById('trouble').hidden = true;
-    const page = (rest && DETAILS.get(name)) || PAGES.get(name);
+    const page = (name === 'accounts' && isUuid(rest) && customer) || (rest && DETAILS.get(name)) || PAGES.get(name);
     // The tour needs no rights, and its own bank counts in whole numbers.
     if (page === tour) countIn(null);
     const rights = page === tour ? null : await signedIn(root);
@@ -60,7 +62,6 @@ async function signedIn(root) {
         const rights = await ask('/v1/rights');
         countIn(rights);
         ask('/page/now.json').then(({ nodes }) => learnClock(nodes), () => {});
-        document.querySelector('nav [href="#/report"]').hidden = !readsAll(rights);
         put(who, rights.client && [`${rights.client} `, el('button', { click: () => { sessionStorage.clear(); show(); } }, 'Sign out')]);
         return rights;
     } catch (error) {

@@ -1,36 +1,50 @@
 // The page with the outcome of a payment, by its id or its reference, and its refund.
 
 import { ask, timeOf } from './ask.js';
-import { accountLink, accountText, count, el, isolated, moment, put, sum } from './dom.js';
-import { isId } from './payments.js';
-import { refundForm } from './refund.js';
+import { accountLink, accountText, count, el, isolated, lineUp, moment, put, sum } from './dom.js';
+import { isId, wholePayments } from './payments.js';
+import { refundForm, refundList, refundsOf } from './refund.js';
 
 export function payment(root, { rest: name, query, rights }) {
     const [found, said] = [el('div', { role: 'status' }, el('p', {}, 'Asking…')), el('p', { role: 'status' })];
     root.append(el('h1', {}, 'Payment'), found, said);
     const search = isId(name) ? ask(`/v1/transfers/${name}?${query}`).then((one) => ({ payments: [one, ...(one.others ?? [])], not_heard: [] }))
-        : ask(`/v1/transfers?reference=${encodeURIComponent(name)}`);
-    const withRefund = (one) => {
-        const shown = card(one, refundForm(one, rights, said, (back) => shown.replaceWith(withRefund({ ...one, refunded_text: String(back) }))));
+        : ask(`/v1/transfers?reference=${encodeURIComponent(name)}`).then(async (told) => ({ ...told, payments: await Promise.all(wholePayments(told.payments).map(lookUp)) }));
+    const withRefund = (one, made = []) => {
+        const shown = card(one);
+        refundsOf(one, made).then((refunds) => {
+            const listed = refunds.reduce((all, refund) => all + BigInt(refund.amount_text), 0n);
+            // The outcome counts only settled refunds.
+            const back = listed > BigInt(one.refunded_text ?? 0) ? listed : BigInt(one.refunded_text ?? 0);
+            const now = { ...one, refunded_text: back ? String(back) : undefined };
+            const done = (refund) => shown.replaceWith(withRefund({ ...one, refunded_text: String(back + BigInt(refund.amount_text)) }, [refund, ...made]));
+            put(shown, [...card(now).children], back > 0n && refundList(one, refunds, back - listed), refundForm(now, rights, said, done));
+        });
         return shown;
     };
     search.then(({ payments, not_heard: missing }) => put(found,
-        payments.length ? payments.map(withRefund) : el('p', {}, 'No payment with the reference ', isolated(name), ' was found.'),
+        payments.length ? payments.map((one) => withRefund(one)) : el('p', {}, 'No payment with the reference ', isolated(name), ' was found.'),
         missing.length > 0 && el('p', { role: 'alert' }, `Not asked: ${missing.join(', ')}. What was approved there and is not settled may be missing.`)),
     (error) => put(found, el('p', { role: 'alert' }, error.message)));
 }
 
-function card(one, refund) {
+/** Returns the outcome of a payment that was found by its reference. Only that has its payers in their order. */
+async function lookUp(found) {
+    const [from, at] = [found.from_account ?? found.from, found.at ?? found.from.split('@').pop()];
+    const told = await ask(`/v1/transfers/${found.id}?${new URLSearchParams({ from, at, within_ms: 4000 })}`).catch(() => null);
+    return told?.outcome === 'approved' ? { ...told, duplicate_of: found.duplicate_of } : found;
+}
+
+function card(one) {
     const fact = (name, value) => value != null && [el('dt', {}, name), el('dd', {}, value)];
     return el('article', { class: 'payment' }, el('h2', {}, what(one)), el('p', {}, el('strong', {}, outcome(one))),
         el('dl', {},
             fact('From', accountsOf(one, 'from')), fact('To', accountsOf(one, 'to')),
             fact('Time', (one.amount_text || one.hold_text || one.state) && moment(one.time_ms ?? timeOf(one.id))), fact('Held until', one.until_ms && moment(one.until_ms)),
             fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, one.from_hold)),
-            fact('Made together with', one.together && count(one.together - 1, 'more payment')), fact('Reference', isolated(one.reference)), fact('Note', isolated(one.note)),
+            fact('Made together with', one.parts ? null : one.together && count(one.together - 1, 'more payment')), fact('Reference', isolated(one.reference)), fact('Note', isolated(one.note)),
             fact('Gives back', one.refund_of && el('a', { href: `#/payments/${one.refund_of}` }, one.refund_of)), fact('Id', el('code', {}, one.id)),
-            fact('Paid twice', one.duplicate_of && el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another site was first'))),
-        refund);
+            fact('Paid twice', one.duplicate_of && el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another site was first'))));
 }
 
 /** Returns the different accounts on one side of a payment. */
@@ -39,11 +53,11 @@ const namesOf = (one, side) => [...new Set((one.parts ?? [one]).map((part) => pa
 /** Returns links to the accounts on one side of a payment. Each of several has its amount. */
 function accountsOf(one, side) {
     if (namesOf(one, side).length < 2) return one[side] && accountLink(one[side]);
-    return one.parts.map((part) => el('div', {}, accountLink(part[side]), ` ${sum(part.amount_text, one)}`));
+    return lineUp(el('table', { class: 'parts' }, one.parts.map((part) => el('tr', {}, el('td', {}, accountLink(part[side])), el('td', { class: 'sum' }, sum(part.amount_text, one))))));
 }
 
 function what(one) {
-    const [payers, payees] = ['from', 'to'].map((side) => one[side] && namesOf(one, side).map((name) => accountText(name)).join(', '));
+    const [payers, payees] = ['from', 'to'].map((side) => one[side] && (namesOf(one, side).length > 1 ? count(namesOf(one, side).length, 'account') : accountText(one[side])));
     if (one.open) return `Opening of ${one.open}`;
     if (one.state) return `${one.account} is to be ${one.state}`;
     if (one.hold === 0) return `End of a hold of ${one.from} for ${one.to}`;

@@ -5,8 +5,9 @@ import { period, when } from './days.js';
 import { accountLink, el, isolated, smallest, sum, typed } from './dom.js';
 import { Failed } from './ask.js';
 import { accountField, accountOf, field, valuesOf } from './forms.js';
-import { badge, pagedList, readPage, table } from './list.js';
+import { badge, pagedList, readPage, ROWS, table } from './list.js';
 import { nameAndHome } from './rights.js';
+import { accountsOfCustomer, isUuid, uuidIn } from './uuid.js';
 
 /**
  * Returns the address of a payment's page. With payer and site, only that site is asked, which may be cut off.
@@ -14,17 +15,73 @@ import { nameAndHome } from './rights.js';
  */
 export const addressOf = ({ id, from, at }) => `#/payments/${id}?${new URLSearchParams({ from, at: at ?? nameAndHome(from)[1] })}`;
 
-/** @type {Column<ListedPayment>[]} */
+/**
+ * Puts the rows of each payment with several payers together, and those of each refund to them.
+ * @type {(rows: ListedPayment[]) => WholePayment[]}
+ */
+export function wholePayments(rows) {
+    /** @type {Map<string, ListedPayment[]>} */
+    const byPayment = new Map();
+    for (const row of rows) {
+        const key = [row.id, row.time_ms, row.at ?? nameAndHome(row.from)[1], row.refund_of ? row.from : row.to].join();
+        byPayment.set(key, [row, ...byPayment.get(key) ?? []]);
+    }
+    return [...byPayment.values()].map((parts) => {
+        /** @param {'amount_text' | 'refunded_text'} name */
+        const total = (name) => parts.reduce((all, part) => all + BigInt(part[name] ?? 0), 0n);
+        return { ...parts[0], parts, amount_text: String(total('amount_text')), refunded_text: total('refunded_text') ? String(total('refunded_text')) : undefined };
+    });
+}
+
+/**
+ * Reads a page of whole payments. The rows that were read beyond it are a part of the next position.
+ * @param {Record<string, string>} parameters
+ * @param {Record<string, string>} position
+ * @returns {Promise<Page<WholePayment>>}
+ */
+export async function readPayments(parameters, { ahead = '{ "rows": [], "next": {} }' }, count = ROWS) {
+    /** @type {Page<ListedPayment>} */
+    let read = JSON.parse(ahead);
+    // Only the beginning of the next payment shows that the last one is whole.
+    while (read.next && wholePayments(read.rows).length <= count) {
+        /** @type {Page<ListedPayment>} */
+        const more = await readPage('payments', parameters, read.next, count + 1);
+        read = { ...more, rows: [...read.rows, ...more.rows] };
+    }
+    const rows = wholePayments(read.rows).slice(0, count);
+    const rest = read.rows.filter((row) => !rows.some(({ parts }) => parts.includes(row)));
+    return { rows, next: rest.length ? { ahead: JSON.stringify({ ...read, rows: rest }) } : null, warning: read.warning };
+}
+
+/** @param {(values: Record<string, string>) => Promise<Record<string, string>>} parameters */
+export const paymentsCsv = (parameters) => ({
+    name: 'payments',
+    parameters: async (/** @type {Record<string, string>} */ values) => ({ ...await parameters(values), zone: new Intl.DateTimeFormat().resolvedOptions().timeZone }),
+});
+
+/** @type {(payment: WholePayment, side: 'from' | 'to') => unknown[]} */
+const links = ({ parts }, side) => [...new Set(parts.map((part) => part[side]))].flatMap((account) => [', ', shortLink(account)]).slice(1);
+
+/**
+ * Returns the link to an account, with only the ends of its UUID.
+ * @param {string} account
+ */
+function shortLink(account) {
+    const [link, uuid] = [accountLink(account), uuidIn(account)];
+    return uuid ? Object.assign(link, { title: account, textContent: account.replace(uuid, `${uuid.slice(0, 4)}…${uuid.slice(-6)}`) }) : link;
+}
+
+/** @type {Column<WholePayment>[]} */
 const COLUMNS = [
     { head: 'When', cell: (one) => el('a', { href: addressOf(one) }, when(one.time_ms)) },
-    { head: 'From and to', role: 'title', cell: ({ from, to }) => [accountLink(from), ' → ', accountLink(to)] },
+    { head: 'From and to', role: 'title', cell: (one) => [...links(one, 'from'), ' → ', ...links(one, 'to')] },
     { head: 'What for', cell: (one) => [
         ...[one.at && `at ${one.at}`, isolated(one.reference), isolated(one.note)].filter(Boolean).flatMap((part) => [' · ', part]).slice(1),
         one.refund_of && badge('refund'), one.refunded_text && badge(`${sum(one.refunded_text, one)} refunded`), one.unsettled && badge('unsettled', 'waits')] },
     { head: 'Amount', role: 'sum', cell: (one) => el('a', { href: addressOf(one) }, sum(one.amount_text, one)) },
 ];
 
-/** @param {ListedPayment[]} rows */
+/** @param {WholePayment[]} rows */
 export const paymentTable = (rows) => table(COLUMNS, rows);
 
 /** @param {string} text */
@@ -32,12 +89,17 @@ export const isId = (text) => /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i.test(text);
 
 /** @type {(values: Record<string, string>, site: string) => Promise<Record<string, string>>} */
 async function parameters({ reference, account, note, first, last, min, max }, site) {
-    const whose = account && await accountOf(account, site);
+    // A UUID that is no order number names a customer.
+    const isCustomer = !account && isUuid(reference) && !(await readPage('payments', { reference, unsettled: 'true' }, {}, 1)).rows.length;
+    const found = isCustomer ? await accountsOfCustomer(reference).catch((error) => (error.status === 404 ? [] : Promise.reject(error)))
+        : isUuid(account) ? await accountsOfCustomer(account) : [];
+    const accounts = found.map((one) => one.account).join();
+    const whose = account && !accounts ? await accountOf(account, site) : '';
     const amount = (/** @type {string} */ text) => {
         if (text && !new RegExp(`^(?:${typed(whose).pattern})$`, 'u').test(text)) throw new Failed(400, `An amount is ${typed(whose).title}.`);
         return text && smallest(text, whose);
     };
-    const all = { reference, account: whose, note, min_amount: amount(min), max_amount: amount(max), ...period(first, last), unsettled: 'true' };
+    const all = { reference: isCustomer && accounts ? '' : reference, account: whose, accounts, note, min_amount: amount(min), max_amount: amount(max), ...period(first, last), unsettled: 'true' };
     return Object.fromEntries(Object.entries(all).filter(([, value]) => value));
 }
 
@@ -47,16 +109,16 @@ async function parameters({ reference, account, note, first, last, min, max }, s
  */
 export function payments(root, { query, site }) {
     const more = el('details', { open: matchMedia('(min-width: 48rem)').matches }, el('summary', {}, 'More filters'), el('div', {},
-        accountField('Account', 'account', { required: false }), field('Note contains', 'note'),
+        accountField('Account or UUID', 'account', { required: false }), field('Note contains', 'note'),
         field('First day', 'first', { type: 'date' }), field('Last day', 'last', { type: 'date' }),
         field('At least', 'min', { inputmode: 'decimal' }), field('At most', 'max', { inputmode: 'decimal' })));
     const { form, element } = pagedList({
         query,
-        filters: [field('Order number or id', 'reference', { type: 'search', maxlength: 64 }), more],
-        read: async (values, position) => readPage('payments', await parameters(values, site), position),
+        filters: [field('Order number, id or UUID', 'reference', { type: 'search', maxlength: 64 }), more],
+        read: async (values, position) => readPayments(await parameters(values, site), position),
         show: paymentTable,
         empty: ({ reference }) => ['No payment was found.', reference && [' ', el('a', { href: `#/payments/${encodeURIComponent(reference)}` }, 'Ask all sites')]].flat(),
-        csv: { name: 'payments', parameters: async (values) => ({ ...await parameters(values, site), zone: new Intl.DateTimeFormat().resolvedOptions().timeZone }) },
+        csv: paymentsCsv((values) => parameters(values, site)),
     });
     form.addEventListener('submit', () => {
         const { reference } = valuesOf(form);

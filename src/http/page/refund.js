@@ -1,8 +1,11 @@
-// A form that gives back a payment, wholly or in part.
+// The refunds of a payment, and the form that gives it back, wholly or in part.
 
-import { order } from './ask.js';
-import { certain, digitsOf, el, smallest, sum, unitName } from './dom.js';
-import { amountField, field, once } from './forms.js';
+import { ask, order } from './ask.js';
+import { when } from './days.js';
+import { certain, digitsOf, el, isolated, smallest, sum, unitName, wholeOf } from './dom.js';
+import { amountField, field, once, reasonField } from './forms.js';
+import { table } from './list.js';
+import { addressOf, wholePayments } from './payments.js';
 import { mayDebit, nameAndHome } from './rights.js';
 
 /** What is left to give back of a payment; 0 for anything else, such as a hold, a refusal or a refund. */
@@ -10,11 +13,29 @@ function refundable({ outcome = 'approved', amount_text: amount, refunded_text: 
     return outcome === 'approved' && amount && !refunds ? BigInt(amount) - BigInt(back) : 0n;
 }
 
-/** The form for a payment, if the reader may pay out of its payee's account. `said` gets the outcome, and `done` the sum of all refunds after another one. */
+/** Returns the refunds to the payers of a payment, as far as the node lists them, and those that this page has `made`. */
+export async function refundsOf(payment, made) {
+    if (!refundable({ ...payment, refunded_text: '0' })) return [];
+    const accounts = (payment.parts ?? [payment]).map((part) => wholeOf(part.from)).join();
+    // The clock of the refunding site may be behind.
+    const conditions = { payer: wholeOf(payment.to), accounts, from_ms: Math.max(0, (payment.time_ms ?? 0) - 3_600_000), unsettled: true, within_ms: 2000 };
+    const { payments } = await ask(`/v1/payments?${new URLSearchParams({ ...conditions, count: 1000 })}`).catch(() => ({ payments: [] }));
+    const listed = wholePayments(payments.filter((row) => row.refund_of === payment.id));
+    return [...made.filter(({ id }) => !listed.some((one) => one.id === id)), ...listed];
+}
+
+/** Returns the table of refunds. `rest` is the sum of others, such as those to a replacement card. */
+export const refundList = (payment, refunds, rest) => table([
+    { head: 'When', role: 'title', cell: (one) => (one.id ? el('a', { href: addressOf(one) }, `Refund, ${when(one.time_ms)}`) : 'Other refunds') },
+    { head: 'Reason', cell: (one) => isolated(one.note) },
+    { head: 'Amount', role: 'sum', cell: (one) => sum(one.amount_text, payment) },
+], rest ? [...refunds, { amount_text: String(rest) }] : refunds);
+
+/** The form for a payment, if the reader may pay out of its payee's account. `said` gets the outcome, and `done` each refund that is made. */
 export function refundForm(payment, rights, said, done) {
     const left = refundable(payment);
     if (left <= 0n || !mayDebit(rights, payment.to)) return null;
-    // A search by reference does not report earlier refunds. The payment's own page does.
+    // A search by reference does not report the order of the payers. The payment's own page does.
     if (!payment.outcome) return el('p', {}, el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
     // The payee's own site decides, also while it is cut off. The money returns to the site that paid it.
     const site = payment.to.includes('..') ? {} : { at: nameAndHome(payment.to)[1], alone: true };
@@ -22,14 +43,18 @@ export function refundForm(payment, rights, said, done) {
     const send = once();
     const form = el('form', { class: 'pay', 'aria-label': 'Refund', submit: async (event) => {
         event.preventDefault();
-        const { amount, card } = Object.fromEntries(new FormData(form));
+        const { amount, card, reason } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and gives nothing back.
         form.elements.amount.value = '';
-        const refund = { from: payment.to, to: card.trim() || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, ...site };
-        const outcome = await send(refund, (one) => order(said, '/v1/transfers?within_ms=8000', one, `${sum(refund.amount, payment.to)} is given back.`));
-        if (outcome === 'approved') done(BigInt(payment.refunded_text ?? 0) + BigInt(refund.amount));
+        const refund = { from: payment.to, to: card.trim() || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, note: reason.trim(), ...site };
+        let id;
+        const outcome = await send(refund, (one) => {
+            ({ id } = one);
+            return order(said, '/v1/transfers?within_ms=8000', one, `${sum(refund.amount, payment.to)} is given back.`);
+        });
+        if (outcome === 'approved') done({ ...refund, id, amount_text: refund.amount, time_ms: Date.now() });
         else form.elements.amount.value = amount;
-    } }, amountField(certain(digitsOf(left, payment.to)), payment.to),
+    } }, amountField(certain(digitsOf(left, payment.to)), payment.to), reasonField(),
     field('To a replacement card', 'card', { placeholder: 'optional', pattern: '.+@.+', title: 'such as card-1002@A' }), el('button', {}, 'Refund'));
     return el('details', {}, el('summary', {}, 'Give money back'), form);
 }

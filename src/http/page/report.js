@@ -2,13 +2,18 @@
 // The report of a day, or of several: the balance of each account before and after, and its turnover.
 
 import { ask } from './ask.js';
-import { dayOf, period } from './days.js';
-import { accountLink, count, digitsOf, el, put, sum } from './dom.js';
+import { shop } from './counter.js';
+import { dayOf, monthOf, period, when } from './days.js';
+import { accountLink, count, digitsOf, el, list, put, sum } from './dom.js';
 import { choice, field } from './forms.js';
 import { pagedList, slice, table, tile } from './list.js';
+import { nameAndHome, readsAll } from './rights.js';
+import { charts, daysOf, hoursOf, readTurnover } from './turnover.js';
 
 /** @type {(values: Record<string, string>) => Record<string, string>} */
-const parameters = ({ first, last, by }) => ({ ...period(first, last || first), by: by || 'account', unsettled: 'true' });
+const parameters = ({ first, last, by, site, search }) => ({
+    ...period(first, last || first), ...(by ? { by } : { moved: 'true' }), ...(site && { site }), ...(search && { contains: search }), unsettled: 'true',
+});
 
 /** @param {ReportLine} line */
 const hasMoved = (line) => [line.credits_text, line.debits_text, line.advances_text ?? '0'].some((figure) => figure !== '0');
@@ -30,37 +35,74 @@ function lineTable(lines) {
 }
 
 /**
+ * Returns the pictures of a day and its month, or of several days.
+ * @type {(values: Record<string, string>, account: string) => Promise<HTMLElement[]>}
+ */
+async function picturesOf({ first, last }, account) {
+    const [whose, isOneDay] = [account ? `Sales of ${account}` : 'All payments', !last || last === first];
+    const [from, to] = isOneDay ? monthOf(first) : [first, last];
+    const [byHour, byDay] = await Promise.all([isOneDay && readTurnover(first, first, 'hour', { account }), readTurnover(from, to, 'day', { account })]);
+    return [...(byHour ? charts(`${whose} by hour`, hoursOf(first), byHour) : []), ...charts(`${whose} by day`, daysOf(from, to), byDay)];
+}
+
+/**
+ * Returns sentences about the sites that are off.
+ * @param {PeriodReport} report
+ */
+function sitesOff({ sites_off: off = {} }) {
+    /** @type {(title: string, isSettled: boolean) => string | false} */
+    const sentence = (title, isSettled) => {
+        const sites = Object.entries(off).filter(([, { settled }]) => settled === isSettled);
+        return sites.length > 0 && `${title}: ${list(sites.map(([name, { last_heard_ms: ms }]) => `${name} (${ms ? when(ms) : 'unknown'})`))}. `;
+    };
+    return [sentence('Last heard', false), sentence('Closed with everything settled', true)];
+}
+
+/**
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
-export function report(root, { query }) {
-    const totals = el('div', { class: 'tiles' });
-    /** The node reads its whole chain for a report, so the pages and the search use the last one. */
-    let last = { path: '', answer: Promise.resolve({ lines: /** @type {ReportLine[]} */ ([]), totals: /** @type {ReportLine[]} */ ([]), incomplete: { message: '' } }) };
+export function report(root, { query, rights }) {
+    const [totals, pictures, off] = [el('div', { class: 'tiles' }), el('div', { class: 'charts' }), el('p', { class: 'hint' })];
+    /** @type {{ path: string, answer: Promise<PeriodReport> } | undefined} All pages of the list use one answer. */
+    let last;
+    /** The pictures do not wait for the lines. They are left out where they would have other accounts than these. */
+    const draw = async (/** @type {Record<string, string>} */ values, /** @type {string} */ path) => {
+        const sales = shop.get('sales');
+        const account = sales && values.site ? `${nameAndHome(sales)[0]}@${values.site}` : sales;
+        const fits = !values.search && (account || (readsAll(rights) && !values.site));
+        const drawn = fits && await picturesOf(values, account).catch((error) => el('p', { class: 'hint' }, `No picture: ${error.message}`));
+        if (path === last?.path) put(pictures, drawn);
+    };
     const { form, element } = pagedList({
         query,
         filters: [field('Day', 'first', { type: 'date', required: true, value: dayOf(Date.now()) }), field('Until (optional)', 'last', { type: 'date' }),
-            choice('Lines', 'by', { '': 'with turnover', account: 'all accounts', site: 'by site' }), field('Search', 'search', { type: 'search' })],
+            choice('Lines', 'by', { '': 'with turnover', account: 'all accounts', site: 'by site' }), field('Shop', 'site', { placeholder: 'all' }),
+            field('Search', 'search', { type: 'search' })],
         read: async (values, position) => {
             const path = `/v1/report?${new URLSearchParams({ ...parameters(values), within_ms: '60000' })}`;
-            if (path !== last.path) last = { path, answer: ask(path, undefined, 120_000) };
+            if (path !== last?.path) {
+                last = { path, answer: ask(path, undefined, 120_000) };
+                draw(values, path);
+            }
             const told = await last.answer.catch((error) => {
-                last.path = '';
-                put(totals);
+                if (path !== last?.path) throw error;
+                last = undefined;
+                for (const part of [totals, pictures, off]) put(part);
                 throw error;
             });
-            if (path === last.path) {
+            if (path === last?.path) {
+                put(off, sitesOff(told));
                 put(totals, told.totals.flatMap((total) => [
                     tile('Turnover', sum(total.credits_text, total), count(told.lines.filter((line) => line.unit?.name === total.unit?.name && hasMoved(line)).length, values.by === 'site' ? 'site' : 'account')),
-                    tile('All balances', sum(total.after_text, total), 'at the end')]));
+                    tile('Balances', sum(total.after_text, total), 'of these lines, at the end')]));
             }
-            const isShown = (/** @type {ReportLine} */ line) => (values.by || hasMoved(line)) && (line.account ?? line.site ?? '').toLowerCase().includes(values.search.toLowerCase());
-            return { ...slice(told.lines.filter(isShown), position), warning: told.incomplete?.message };
+            return { ...slice(told.lines, position), warning: told.incomplete?.message };
         },
         show: lineTable,
         empty: ({ search }) => (search ? 'No line was found.' : 'No money moved in this period.'),
         csv: { name: 'report', parameters: async (values) => parameters(values) },
     });
-    form.after(totals);
+    form.after(totals, pictures, off);
     root.append(el('h1', {}, 'Report'), element);
 }

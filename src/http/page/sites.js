@@ -1,5 +1,5 @@
 // @ts-check
-// The state of all sites in little space: the voters one by one, and up to 63 others as a row of names.
+// The state of all sites in little space: the voters one by one, and the others as a row of names.
 
 import { count, el } from './dom.js';
 import { tile } from './list.js';
@@ -10,7 +10,7 @@ import { tile } from './list.js';
 export const STATES = { ready: 'ready', zombie: 'catching up', baby: 'new', stopped: 'stopped', unreachable: 'off' };
 
 /** @type {(one: string, other: string) => number} */
-const byNumber = new Intl.Collator('en', { numeric: true }).compare;
+export const byNumber = new Intl.Collator('en', { numeric: true }).compare;
 
 /**
  * Returns the nodes that vote, as the one with the longest chain knows them. All vote unless voters were named.
@@ -32,8 +32,8 @@ export function isCutOff(name, nodes) {
 
 /** @type {(name: string, nodes: Nodes) => { text: string, kind: string }} */
 function condition(name, nodes) {
-    const { state, reason } = nodes[name];
-    if (state === 'unreachable') return { text: 'no answer', kind: 'off' };
+    const { state, reason, off } = nodes[name];
+    if (state === 'unreachable') return { text: off?.settled ? 'closed with everything settled' : 'no answer', kind: 'off' };
     if (state !== 'ready') return { text: STATES[state] ?? state, kind: state === 'stopped' ? 'bad' : 'waits' };
     if (isCutOff(name, nodes)) return { text: 'cut off', kind: 'waits' };
     return reason ? { text: reason, kind: 'waits' } : { text: 'ready', kind: 'good' };

@@ -62,6 +62,8 @@ impl<'a> PaymentFilter<'a> {
         let is_wanted = from != to
             && amount > Amount::ZERO
             && is(self.query.account, &[from, debited, to, credited])
+            && (self.query.accounts.is_empty()
+                || [from, debited, to, credited].iter().any(|one| self.query.accounts.contains(one)))
             && is(self.query.payer, &[from, debited])
             && is(self.query.payee, &[to, credited])
             && (access.may_read(debited) || access.may_read(credited));

@@ -68,7 +68,10 @@ fn pages_of_payments_skip_and_repeat_nothing_while_blocks_arrive_and_nodes_take_
     let (min_amount, max_amount) = (Amount::new(20), Amount::new(30));
     type Condition<'a> = &'a dyn Fn(&ListedPayment) -> bool;
     let in_period = |payment: &ListedPayment| (200..300).contains(&payment.time_ms);
-    let cases: [(PaymentsQuery, Reader, Condition<'_>); 8] = [
+    let cases: [(PaymentsQuery, Reader, Condition<'_>); 9] = [
+        (PaymentsQuery { accounts: vec![busy, other, busy], count: 7, ..all() }, Reader::of_all(), &|one| {
+            [busy, other].iter().any(|account| [one.from, one.to].contains(account))
+        }),
         (PaymentsQuery { count: 170, ..all() }, Reader::of_all(), &|_| true),
         (PaymentsQuery { from_ms: 200, to_ms: 300, ..all() }, Reader::of_all(), &in_period),
         (PaymentsQuery { account: Some(busy), ..all() }, Reader::of_all(), &|one| one.from == busy || one.to == busy),

@@ -105,9 +105,11 @@ impl Search<'_> {
             return self.search_chain(position);
         }
         // The entries of an account that the client may not read are not followed: the cursor would reveal them.
-        let named = [self.query.account, self.query.payer, self.query.payee].into_iter().flatten();
-        let entries =
-            named.filter(|account| self.access.may_read(*account)).map(|account| self.newest_entries(account));
+        let PaymentsQuery { account, payer, payee, accounts, .. } = self.query;
+        let is_readable =
+            |named: &&[AccountId]| !named.is_empty() && named.iter().all(|one| self.access.may_read(*one));
+        let named = [account.as_slice(), payer.as_slice(), payee.as_slice(), accounts].into_iter().filter(is_readable);
+        let entries = named.map(|named| named.iter().flat_map(|one| self.newest_entries(*one)).collect::<Vec<_>>());
         match entries.min_by_key(|parts| parts.iter().map(|part| part.number).sum::<u64>()) {
             Some(parts) => self.search_entries(parts),
             None => self.search_zones(),
@@ -145,7 +147,8 @@ impl Search<'_> {
             let ends_spans = number.is_multiple_of(SPAN);
             let rows = self.index.read_entry(position, ends_spans)?;
             // The way to the beginning of the page is short, because it skips spans.
-            let is_new = position < self.end;
+            // A payment between two of the accounts is an entry of both.
+            let is_new = position < self.examined.map_or(self.end, |(_, examined)| examined);
             if is_new
                 && (self.count_reads(1).is_break()
                     || self.examine(position, rows.entry(), || rows.details()).is_break())

@@ -1,0 +1,84 @@
+// @ts-check
+// The page of a customer: all accounts whose names contain one UUID, their totals, and their payments.
+
+import { accountTable } from './accounts.js';
+import { Failed, newId } from './ask.js';
+import { count, el, list, put, sum, unitName } from './dom.js';
+import { taskForm } from './forms.js';
+import { pagedList, tile } from './list.js';
+import { paymentsCsv, paymentTable, readPayments } from './payments.js';
+import { mayFreeze } from './rights.js';
+import { accountsOfCustomer } from './uuid.js';
+
+/**
+ * Returns a tile for each unit.
+ * @param {ListedAccount[]} accounts
+ */
+const totals = (accounts) => [...new Set(accounts.map(({ account }) => unitName(account)))].map((unit) => {
+    const some = accounts.filter(({ account }) => unitName(account) === unit);
+    /** @param {'total_text' | 'held_text' | 'owed_text'} name */
+    const all = (name) => some.reduce((total, one) => total + BigInt(one[name]), 0n);
+    const [{ account }] = some;
+    const details = [count(some.length, 'account'), all('held_text') && `${sum(all('held_text'), account)} held`, all('owed_text') && `owes ${sum(all('owed_text'), account)}`];
+    return tile('Total', sum(all('total_text'), account), details.filter(Boolean).join(', '));
+});
+
+/**
+ * Changes the state of all accounts at once, so that a slow home leaves no other account paying. Throws unless all have
+ * changed. Returns a sentence.
+ * @type {(accounts: ListedAccount[], state: string, step: import('./forms.js').Step) => Promise<string>}
+ */
+async function setAll(accounts, state, step) {
+    // One of them may be a card that was lost.
+    if (state === 'open' && !confirm(`Let ${list(accounts.map(({ account }) => account))} pay again?`)) return 'Nothing was changed.';
+    const results = await Promise.allSettled(accounts.map(async (one) => {
+        // A state may be set twice. An id from an earlier try would be answered without changing the account again.
+        const told = await step(`/v1/accounts/${encodeURIComponent(one.account)}/state?within_ms=4000`, { state, id: newId() });
+        one.state = state;
+        return told;
+    }));
+    const failures = results.flatMap((result, number) => (result.status === 'rejected' ? `${accounts[number].account}: ${result.reason.message}` : []));
+    const outcomes = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+    const silent = [...new Set(outcomes.flatMap((told) => told.not_heard ?? []))];
+    const unaware = silent.length ? list(silent) : outcomes.some((told) => !told.height) && 'Other sites';
+    const done = `${count(outcomes.length, 'account is', 'accounts are')} ${state}.${unaware ? ` ${unaware} may not know it yet.` : ''}`;
+    if (failures.length) throw new Failed(409, `${done} Not changed: ${failures.join(' ')}`);
+    return done;
+}
+
+/** @type {(accounts: ListedAccount[], visit: Visit) => unknown[]} */
+function overview(accounts, { rights, query }) {
+    const [rows, said] = [el('div'), el('p', { class: 'said', role: 'status' })];
+    const changes = [['Freeze all accounts', 'open', 'frozen'], ['Open all again', 'frozen', 'open']].map(([text, from, to]) => ({
+        from,
+        form: taskForm(text, [], (_, step) => setAll(accounts.filter(({ state }) => state === from), to, step).finally(draw), said),
+    }));
+    const draw = () => {
+        put(rows, accountTable(accounts));
+        // Each button keeps its place, so that a second click cannot undo the first.
+        for (const { from, form } of changes) form.querySelector('button').disabled = !accounts.some(({ state }) => state === from);
+    };
+    draw();
+    const parameters = { accounts: accounts.map(({ account }) => account).join(), unsettled: 'true' };
+    const { element } = pagedList({
+        query,
+        filters: [],
+        read: (_, position) => readPayments(parameters, position),
+        show: paymentTable,
+        empty: () => 'No payments yet.',
+        csv: paymentsCsv(async () => parameters),
+    });
+    return [el('div', { class: 'tiles' }, totals(accounts)),
+        accounts.some(({ account }) => mayFreeze(rights, account)) && el('div', { class: 'actions' }, changes.map(({ form }) => form)),
+        said, rows, el('h2', {}, 'Payments'), element];
+}
+
+/**
+ * @param {HTMLElement} root
+ * @param {Visit} visit
+ */
+export function customer(root, visit) {
+    const found = el('div', { class: 'customer' }, el('p', {}, 'Searching…'));
+    root.append(el('h1', {}, 'Customer ', el('small', {}, visit.rest)), found);
+    accountsOfCustomer(visit.rest).then((accounts) => put(found, overview(accounts, visit)), (error) => put(found, el('p', { role: 'alert' }, error.message)));
+}

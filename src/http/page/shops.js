@@ -1,0 +1,115 @@
+// @ts-check
+// The table of all sites. Those that need a person come first.
+
+import { debtsTo, findFloats } from './advances.js';
+import { ask, Failed } from './ask.js';
+import { shop, shopForm } from './counter.js';
+import { dayOf, startOf, when } from './days.js';
+import { count, el, put, released, sleep, sum } from './dom.js';
+import { field } from './forms.js';
+import { badge, table, tile } from './list.js';
+import { nameAndHome, readsAll } from './rights.js';
+import { byNumber, isCutOff, STATES, votersOf } from './sites.js';
+import { readTurnover, turnoverTiles } from './turnover.js';
+
+const LOOK_MS = 3000;
+
+/** Each float takes a request. So many are sent at a time, and each makes the pause between two rounds longer. */
+const [FLOATS_AT_ONCE, FLOAT_PAUSE_MS] = [3, 200];
+
+/** The kinds of conditions, the most urgent first. The first two need a person. */
+const KINDS = ['bad', 'waits', 'good', 'closed'];
+
+/** @typedef {{ text: string, kind: string, why?: string }} Condition */
+/** @typedef {Condition & { name: string, votes: boolean, heard: string, turnover: TurnoverLine[], floats: Debts[] }} Shop */
+
+/** @type {(name: string, nodes: Record<string, NodeStatus>, isLinked: boolean, floats: Debts[]) => Condition} */
+function condition(name, nodes, isLinked, floats) {
+    const { state, reason, off, log } = nodes[name];
+    if (state === 'unreachable' && !isLinked) {
+        if (!off?.settled) return { text: 'cut off', kind: 'bad', why: 'or switched off; sales may be missing' };
+        // A site that starts without its line cannot say so.
+        const isOverdue = off.last_heard_ms < startOf(dayOf(Date.now()), -1);
+        return { text: 'closed', kind: isOverdue ? 'waits' : 'closed', why: `everything settled${isOverdue ? ', but not heard since' : ''}` };
+    }
+    if (state === 'stopped') return { text: STATES[state], kind: 'bad', why: reason };
+    if (isCutOff(name, nodes)) return { text: 'cut off', kind: 'bad', why: `${count(log ?? 0, 'entry', 'entries')} unsettled` };
+    if (state === 'baby' || state === 'zombie') return { text: STATES[state], kind: 'waits', why: reason };
+    const why = reason ?? (floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
+    return { text: 'on', kind: why ? 'waits' : 'good', why };
+}
+
+/** @type {(nodes: Record<string, NodeStatus>, lines: TurnoverLine[], debts: Debts[]) => Shop[]} */
+function shopsOf(nodes, lines, debts) {
+    const [voters, linked] = [votersOf(nodes), new Set(Object.values(nodes).flatMap((node) => node.peers_up ?? []))];
+    return Object.entries(nodes).map(([name, { state, off }], _, all) => {
+        const floats = debts.filter(({ float }) => nameAndHome(float)[1] === name);
+        const heard = state !== 'unreachable' || linked.has(name) ? 'now' : off ? when(off.last_heard_ms) : 'unknown';
+        const votes = voters.length < all.length && voters.includes(name);
+        return { name, votes, heard, floats, turnover: lines.filter(({ site }) => site === name), ...condition(name, nodes, linked.has(name), floats) };
+    }).sort((one, other) => KINDS.indexOf(one.kind) - KINDS.indexOf(other.kind) || byNumber(one.name, other.name));
+}
+
+/** @type {Column<Shop>[]} */
+const COLUMNS = [
+    { head: 'Site', role: 'title', cell: ({ name, votes }) => [el('a', { id: `site-${name}`, href: `#/report?${new URLSearchParams({ site: name })}` }, name), votes && el('small', {}, ' voter')] },
+    { head: 'State', cell: ({ text, kind, why }) => [badge(text, kind), why && el('small', {}, why)] },
+    { head: 'Last heard', role: 'figure', cell: ({ heard }) => heard },
+    { head: 'Today', role: 'sum', cell: ({ turnover }) => turnover.map((line) => el('div', {}, sum(line.amount_text, line))) },
+    { head: 'Open advances', role: 'figure', cell: ({ floats }) => floats.filter(({ debtors }) => debtors > 0)
+        .map(({ float, owed_text: owed }) => el('div', {}, el('a', { id: `owed-${float}`, href: `#/advances?${new URLSearchParams({ float })}` }, sum(owed, float)))) },
+    { head: 'Float', role: 'figure', cell: ({ floats }) => floats.map(({ float, balance_text: left }) => el('div', {}, sum(left, float))) },
+];
+
+/**
+ * @param {HTMLElement} root
+ * @param {Visit} visit
+ */
+export function shops(root, { rights, site }) {
+    const [notice, tiles, rows, hint] = [el('p', { class: 'notice', role: 'status', hidden: true }), el('div', { class: 'tiles' }), el('div', { class: 'rows shops' }), el('p', { class: 'hint' })];
+    /** @type {{ nodes: Record<string, NodeStatus>, turnover?: Turnover, debts: Map<string, Debts>, search: string }} */
+    const known = { nodes: {}, debts: new Map(), search: '' };
+    const draw = async () => {
+        await released();
+        const all = shopsOf(known.nodes, known.turnover?.lines ?? [], [...known.debts.values()]);
+        if (!all.length) return;
+        const number = (/** @type {string} */ wanted) => all.filter(({ kind }) => kind === wanted).length;
+        put(tiles, tile('Need attention', `${number('bad') + number('waits')} of ${all.length}`, `${number('good')} on, ${number('closed')} closed`),
+            known.turnover && turnoverTiles(known.turnover.totals, shop.get('sales')));
+        const found = all.filter(({ name }) => name.toLowerCase().includes(known.search));
+        put(rows, found.length ? table(COLUMNS, found) : el('p', { class: 'empty' }, 'No site was found.'));
+    };
+    const readSites = async () => {
+        const [today, [name]] = [dayOf(Date.now()), nameAndHome(shop.get('sales'))];
+        put(hint, name ? `Today counts the payments to the account “${name}” of each site.` : 'Name the account of one shop to count the sales of that name at each site.');
+        try {
+            known.nodes = (await ask('/v1/status')).nodes;
+            known.turnover = name || readsAll(rights) ? await readTurnover(today, today, 'site', { name }) : undefined;
+            notice.hidden = true;
+        } catch (error) {
+            if (!(error instanceof Failed)) throw error;
+            Object.assign(notice, { textContent: `These figures are not up to date: ${error.message}`, hidden: false });
+        }
+        await draw();
+    };
+    const readFloats = async () => {
+        const { all: waiting } = await findFloats(site).catch(() => ({ all: [] }));
+        await Promise.all(Array.from({ length: FLOATS_AT_ONCE }, async () => {
+            for (let float = waiting.shift(); float && root.isConnected; float = waiting.shift()) {
+                const debts = await debtsTo(float, { count: '1' }).catch(() => null);
+                if (debts) known.debts.set(float, debts);
+                else known.debts.delete(float);
+            }
+        }));
+        await draw();
+        await sleep(known.debts.size * FLOAT_PAUSE_MS);
+    };
+    const search = field('Search', 'search', { type: 'search', input: (/** @type {{ target: HTMLInputElement }} */ { target }) => {
+        known.search = target.value.trim().toLowerCase();
+        draw();
+    } });
+    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Shops'), shopForm(site, readSites)), notice, tiles, hint, el('div', { class: 'filters', role: 'search' }, search), rows);
+    [readSites, readFloats].forEach(async (read) => {
+        for (; root.isConnected; await sleep(LOOK_MS)) if (!document.hidden) await read();
+    });
+}

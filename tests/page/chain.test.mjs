@@ -1,0 +1,137 @@
+// The page as head office and a service desk use it: customers, shops and turnover.
+
+import assert from 'node:assert/strict';
+import { appendFileSync, writeFileSync } from 'node:fs';
+import { after, test } from 'node:test';
+
+import { close, directory, get, node, open, paxbank, post, says } from './bank.mjs';
+import { chain } from './chain.mjs';
+import { csv, fill, hasRows, look, press, rows, tile, timezoneId, visit } from './clerk.mjs';
+
+after(close);
+
+const ANN = '7c9e6679-7425-40de-944b-e07fc1f90ae7';
+const [PROMO, CARD, LINE, POINTS] = ['promo:', 'card:', 'line:', 'pts-'].map((kind) => `${kind}${ANN}@hq`);
+const ACCOUNTS = [`"${PROMO}" = 5.00`, `"${CARD}" = 40.00`, `"${LINE}" = 100.00`, '"bob@hq" = 50.00', '"cash@hq" = 1000.00'];
+
+test('head office of a chain', async (test) => {
+    const { hq: { at, clients }, north, south } = await chain(test, { north: 500, south: 500 }, ACCOUNTS);
+    await paxbank('unit', 'PTS:0', '--for', 'pts-*', '--yes', '--nodes', clients);
+    await post(at, '/v1/accounts', { account: POINTS });
+    await paxbank('supply', '1200', '--at', POINTS, '--nodes', clients);
+    const pay = (body) => post(at, '/v1/transfers?wait=settled&within_ms=30000', body);
+    await pay({ from: [PROMO, CARD, LINE], to: 'sales@north', amount: 1250, reference: 'order 1' });
+    await post(at, '/v1/batches?wait=settled', { transfers: Array(24).fill({ from: 'bob@hq', to: 'sales@south', amount: 100 }) });
+    const page = await open(test, `${at}/#/payments`, { timezoneId });
+
+    await test.test('several payers are one row and one card, with refunds and their reasons', async () => {
+        await hasRows(page, 25);
+        await says(rows(page).last(), /promo:.*, card:.*12\.50/);
+        assert.ok(await page.getByRole('button', { name: 'Next' }).isHidden());
+        await page.goto(`${at}/#/payments/order 1`);
+        await page.getByText('Give money back').click();
+        await says(page.locator('.payment h2'), /12\.50\sEUR from 2 accounts/);
+        await fill(page, { Amount: '9', Reason: '<b>stale</b> bread' });
+        await press(page, 'Refund');
+        await says(rows(page), /<b>stale<\/b> bread9\.00/);
+        await post(at, '/v1/settlements', {});
+        await page.reload();
+        await page.getByText('Give money back').click();
+        await says(rows(page), /bread9\.00/);
+        assert.deepEqual([await page.locator('.payment').count(), await rows(page).count(), await page.getByLabel('Amount').inputValue()], [1, 1, '3.50']);
+        await look(page, 'payment');
+    });
+
+    await test.test('a UUID leads to all accounts of a customer, and one step freezes them', async () => {
+        await page.goto(`${at}/#/accounts/${CARD}`);
+        await press(page, 'Top up');
+        await fill(page, { Amount: '10', 'Paid from': 'cash@hq', Reason: 'goodwill' });
+        await press(page, 'Load the card');
+        await says(page.locator('.said'), 'is loaded');
+        await post(at, '/v1/settlements', {});
+        await visit(page, 'Accounts');
+        await fill(page, { Search: ANN.toUpperCase() });
+        await says(tile(page, 'Total'), /151\.50\sEUR3 accounts/);
+        await says(tile(page, 'Total'), /1\s200\sPTS1 account/);
+        await hasRows(page, 3);
+        await says(rows(page), 'goodwill');
+        const points = await page.locator('.list').first().locator('.sum .decimals').evaluateAll((all) => all.map((one) => one.getBoundingClientRect().left));
+        assert.deepEqual(points, Array(4).fill(points[0]), 'amounts of different units line up');
+        await page.getByRole('button', { name: 'Freeze all accounts' }).dblclick();
+        await says(page.locator('.said'), /^4 accounts are frozen\.$/);
+        assert.equal((await pay({ from: LINE, to: 'sales@north', amount: 1 })).outcome, 'refused');
+        await look(page, 'customer');
+        page.once('dialog', (dialog) => dialog.accept());
+        await press(page, 'Open all again');
+        await says(page.locator('.said'), '4 accounts are open.');
+        assert.equal((await get(at, '/v1/accounts?state=frozen')).accounts.length, 0);
+    });
+
+    await test.test('the filters of payments find a UUID, also for the download', async () => {
+        for (const filter of ['account', 'reference']) {
+            await page.goto(`${at}/#/payments?${filter}=${ANN}`);
+            await page.reload();
+            await hasRows(page, 3);
+            assert.deepEqual((await csv(page)).slice(1).map((row) => row.includes(ANN)), Array(5).fill(true));
+        }
+    });
+
+    await test.test('a bar of the month leads to the report of its day', async () => {
+        await visit(page, 'Today');
+        await says(page.locator('.chart'), /Today by hour46\.50\sEUR, 26 payments/);
+        await page.getByRole('link', { name: /46\.50\sEUR, 26 payments/ }).click();
+        await says(page.locator('.chart'), /All payments by hour46\.50/);
+    });
+
+    await test.test('a shop that has gone silent comes before one that has closed', async () => {
+        await north.stop('SIGTERM');
+        await south.stop('SIGKILL');
+        await visit(page, 'Shops');
+        await says(rows(page).first(), /^southcut off.*\d:\d\d.*24\.00\sEUR500\.00/);
+        await says(rows(page).last(), /^northclosedeverything settled\d+:\d\d.*12\.50\sEUR500\.00/);
+        await look(page, 'shops');
+        await page.getByRole('link', { name: 'north' }).click();
+        await hasRows(page, 1);
+        await page.getByText(/Last heard: south .*Closed with everything settled: north/).waitFor();
+    });
+
+    await test.test('among 250 sites, those that need a person come first', async () => {
+        // The further sites are copies of the real ones.
+        const { nodes } = await get(at, '/v1/status');
+        for (let number = 1; number <= 247; number += 1) nodes[`shop-${number}`] = number === 200 ? nodes.south : nodes.north;
+        await page.route('**/v1/status', (route) => route.fulfill({ json: { nodes } }));
+        await visit(page, 'Shops');
+        await says(tile(page, 'Need attention'), '2 of 250');
+        assert.deepEqual((await page.locator('td.title a').allTextContents()).slice(0, 5), ['shop-200', 'south', 'hq', 'north', 'shop-1']);
+        await look(page, 'shops-250');
+        await fill(page, { Search: 'shop-247' });
+        await says(rows(page).first(), 'shop-247');
+    });
+});
+
+test('a till sees its own sales and report, and is told what it could not freeze', async (test) => {
+    const keys = `${directory(test)}/keys`;
+    await paxbank('certs', 'new', keys, 'hq=127.0.0.1');
+    const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
+    appendFileSync(`${keys}/access.toml`, `\n[client.till]\ntokens = ["${fingerprint}"]\ndebit = ["card:*@*", "line:*@*", "sales@hq"]\nfreeze = ["card:*@*"]\n`);
+    writeFileSync(`${keys}/genesis.toml`, `nodes = ["hq"]\nunit = "EUR:2"\n[accounts]\n"sales@hq" = 0.00\n${ACCOUNTS.join('\n')}\n`);
+    const { at } = await node(test, '--id', 'hq', '--store', `redb:${keys}/store`, '--genesis', `${keys}/genesis.toml`, '--identity', `${keys}/hq.pem`, '--access', `${keys}/access.toml`);
+    const page = await open(test, at, { timezoneId });
+    await fill(page, { 'Your token': token });
+    await press(page, 'Sign in');
+    await says(tile(page, 'Sales'), 'Name your shop');
+    await press(page, 'Take a payment');
+    await fill(page, { Card: CARD, Amount: '3', 'Paid to': 'sales@hq' });
+    await press(page, 'Charge the card');
+    await says(page.locator('.chart'), /by hour3\.00\sEUR, 1 payment/);
+    await visit(page, 'Shops');
+    await says(rows(page), /^hqonnow3\.00/);
+    await visit(page, 'Report');
+    await page.getByLabel('Lines').selectOption('account');
+    await hasRows(page, 3);
+    assert.doesNotMatch((await csv(page)).join(), /bob|cash|promo/);
+    await page.goto(`${at}/#/accounts/${ANN}`);
+    await press(page, 'Freeze all accounts');
+    await says(page.locator('.said.no'), `1 account is frozen. Not changed: ${LINE}`);
+    await look(page, 'till');
+});

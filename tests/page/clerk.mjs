@@ -1,0 +1,44 @@
+// What a person does with the back office.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { shoot } from './bank.mjs';
+
+export const [WIDE, PHONE] = [{ width: 1280, height: 900 }, { width: 360, height: 740 }];
+
+/** A zone in which it is about noon, so that no test runs into the next day. */
+const hours = new Date().getUTCHours() - 12;
+export const timezoneId = `Etc/GMT${hours < 0 ? '' : '+'}${hours}`;
+
+export async function until(holds) {
+    for (const end = Date.now() + 60_000; !await holds(); await sleep(200)) assert.ok(Date.now() < end, `never: ${holds}`);
+}
+
+export const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
+export const visit = (page, name) => page.getByRole('navigation').getByRole('link', { name }).click();
+export const tile = (page, title) => page.locator('.tile', { has: page.getByRole('heading', { name: title }) });
+export const rows = (page) => page.locator('.list tbody tr');
+export const hasRows = (page, count) => page.waitForFunction((wanted) => document.querySelectorAll('.rows[aria-busy=false] tbody tr').length === wanted, count);
+
+export async function fill(page, values) {
+    for (const [label, value] of Object.entries(values)) await page.getByLabel(label).fill(value);
+}
+
+export async function csv(page) {
+    const saved = page.waitForEvent('download');
+    await press(page, 'Download CSV');
+    return readFileSync(await (await saved).path(), 'utf8').trim().split(/\r?\n/);
+}
+
+/** Checks that the page fits a phone, and keeps pictures of both sizes. */
+export async function look(page, name) {
+    const before = page.viewportSize();
+    for (const [size, viewport] of Object.entries({ wide: WIDE, phone: PHONE })) {
+        await page.setViewportSize(viewport);
+        assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), viewport.width, `${name} is not scrolled sideways`);
+        await shoot(page, `office-${name}-${size}`);
+    }
+    await page.setViewportSize(before);
+}
