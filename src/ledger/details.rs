@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
@@ -21,8 +21,8 @@ pub const REFERENCE_BYTES_MAX: usize = 64;
 pub const NOTE_BYTES_MAX: usize = 140;
 
 /// The details of an entry. Programs that show the texts must escape them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(try_from = "StoredDetails", into = "StoredDetails")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(try_from = "StoredDetails<Box<str>>")]
 #[non_exhaustive]
 pub struct Details {
     /// The purpose of the payment, such as an invoice number. An account uses each reference once.
@@ -113,7 +113,7 @@ impl Details {
 
     /// Returns true if there are no details.
     pub fn is_empty(&self) -> bool {
-        *self == Self::default()
+        self.reference.is_none() && *self == Self::default()
     }
 
     /// Returns the details of a hold with this end time, in milliseconds since 1970.
@@ -183,7 +183,8 @@ impl Details {
 
     /// Returns true if the details are about a hold or a group, or have a mark.
     pub(crate) fn has_terms(&self) -> bool {
-        !Terms::of(self).is_none()
+        let has_mark = self.debt.is_some() || self.replaces.is_some();
+        self.until_ms.unwrap_or(0) > 0 || self.from_hold.is_some() || self.together > 0 || has_mark
     }
 
     /// Returns true if the details are the same. References may be spelled differently.
@@ -225,7 +226,7 @@ impl Details {
 
     pub(crate) fn read(from: &mut Reader<'_>) -> Option<Self> {
         from.row(3)?;
-        let [reference, note] = [from.text()?, from.text()?].map(|text| std::str::from_utf8(text).map(Into::into));
+        let [reference, note] = [from.text()?, from.text()?].map(std::str::from_utf8);
         let refund_of = from.rows(18, |from| Some(u128::from_be_bytes(from.bytes()?).into()))?;
         StoredDetails(reference.ok()?, note.ok()?, refund_of, None, None).try_into().ok()
     }
@@ -238,10 +239,14 @@ impl Details {
 /// databases and languages write both.
 pub fn canonical(reference: &str) -> Cow<'_, str> {
     let reference = reference.trim();
+    // The fast path. The loop has no branch, so the processor checks many bytes at once.
+    if reference.bytes().fold(true, |is_plain, byte| is_plain & byte.is_ascii() & !byte.is_ascii_uppercase()) {
+        return reference.into();
+    }
     if reference.is_ascii() {
         let digits = reference.bytes().filter(u8::is_ascii_hexdigit).count();
         let is_uuid = digits == 32 && reference.bytes().all(|byte| byte.is_ascii_hexdigit() || b"-{}".contains(&byte));
-        let is_id = is_uuid || reference.parse::<TransferId>().is_ok();
+        let is_id = is_uuid || reference.len() == ulid::ULID_LEN && reference.parse::<TransferId>().is_ok();
         return if is_id { reference.to_ascii_lowercase().into() } else { reference.into() };
     }
     let plain = |c: char| match c {
@@ -268,8 +273,9 @@ fn check_text(name: &'static str, text: &str, max: usize) -> Result<Option<Box<s
     if text.len() > max {
         return Err(DetailsError::TooLong { name, bytes: text.len(), max });
     }
+    let is_plain = text.bytes().fold(true, |is_plain, byte| is_plain & (b' '..=b'~').contains(&byte));
     // The replacement character would make different references equal.
-    if text.contains(|c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER) {
+    if !is_plain && text.contains(|c: char| c.is_control() || c == char::REPLACEMENT_CHARACTER) {
         return Err(DetailsError::Control(name));
     }
     Ok((!text.is_empty()).then(|| text.into()))
@@ -302,36 +308,34 @@ impl Terms {
     fn of(details: &Details) -> Self {
         Self(details.until_ms.unwrap_or_default(), details.from_hold, details.together, Mark::of(details))
     }
-
-    fn is_none(&self) -> bool {
-        *self == Self::default()
-    }
 }
 
 /// The stored and sent form: reference and note, empty if missing; the refunded payment, if any; the terms; and the
 /// keys. Empty ones at the end are omitted.
 #[derive(Serialize, Deserialize)]
-struct StoredDetails(
-    Box<str>,
-    Box<str>,
+struct StoredDetails<Text>(
+    Text,
+    Text,
     Vec<TransferId>,
     #[serde(default, skip_serializing_if = "Option::is_none")] Option<Terms>,
     #[serde(default, skip_serializing_if = "Option::is_none")] Option<StoredKeys>,
 );
 
-impl From<Details> for StoredDetails {
-    fn from(details: Details) -> Self {
-        let keys = StoredKeys::of(&details);
-        let terms = Some(Terms::of(&details)).filter(|terms| !terms.is_none() || keys.is_some());
-        let Details { reference, note, refund_of, .. } = details;
-        Self(reference.unwrap_or_default(), note.unwrap_or_default(), refund_of.into_iter().collect(), terms, keys)
+impl Serialize for Details {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let keys = StoredKeys::of(self);
+        let terms = (self.has_terms() || keys.is_some()).then(|| Terms::of(self));
+        let [reference, note] = [&self.reference, &self.note].map(|text| text.as_deref().unwrap_or_default());
+        StoredDetails(reference, note, self.refund_of.into_iter().collect(), terms, keys).serialize(serializer)
     }
 }
 
-impl TryFrom<StoredDetails> for Details {
+impl<Text: AsRef<str>> TryFrom<StoredDetails<Text>> for Details {
     type Error = DetailsError;
 
-    fn try_from(StoredDetails(reference, note, refunds, terms, keys): StoredDetails) -> Result<Self, DetailsError> {
+    fn try_from(
+        StoredDetails(reference, note, refunds, terms, keys): StoredDetails<Text>,
+    ) -> Result<Self, DetailsError> {
         let refund_of = match refunds[..] {
             [] => None,
             [id] => Some(id),
@@ -345,7 +349,7 @@ impl TryFrom<StoredDetails> for Details {
             None => (None, None),
         };
         let until_ms = (until_ms > 0).then_some(until_ms);
-        let texts = Self::as_stored(&reference, &note, refund_of)?.naming(kind);
+        let texts = Self::as_stored(reference.as_ref(), note.as_ref(), refund_of)?.naming(kind);
         Ok(Self { until_ms, from_hold, together, debt, replaces, order_key, ..texts })
     }
 }

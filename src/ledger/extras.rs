@@ -3,10 +3,10 @@
 //! They are stored next to the operations of a log or a run. Most entries have only a time, which many of them share,
 //! so a thousand entries need as much room as one.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque, vec_deque};
 use std::ops::Range;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::details::Details;
 use super::level::{LEVEL_FIRST, LEVEL_WITH_EXTRAS};
@@ -20,19 +20,20 @@ pub const DETAILS_IN_ENTRIES: usize = 2;
 pub const TOGETHER_MAX: usize = 1_000;
 
 /// The times and details of consecutive entries.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(from = "StoredExtras", into = "StoredExtras")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
+#[serde(from = "StoredExtras")]
 pub struct Extras {
     /// The times, run-length encoded: a number of consecutive entries, and when their home approved them, in
     /// milliseconds since 1970, or 0 if that is unknown. Neighbours have different times. Empty if no time is known.
     times: VecDeque<(u32, u64)>,
     /// Number of entries that `times` covers.
     timed: usize,
-    details: BTreeMap<Seq, Details>,
+    /// Sorted by seq, with each entry once.
+    details: VecDeque<(Seq, Details)>,
 }
 
 /// The stored and sent form. Each time is the difference to the one before it.
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 struct StoredExtras(Vec<(u32, u64)>, Vec<(Seq, Details)>);
 
 impl From<StoredExtras> for Extras {
@@ -43,21 +44,26 @@ impl From<StoredExtras> for Extras {
             (count, last)
         };
         let timed = times.iter().fold(0_usize, |sum, (count, _)| sum.saturating_add(*count as usize));
-        Self { times: times.into_iter().map(time).collect(), timed, details: details.into_iter().collect() }
+        // A peer may send any order.
+        let details = match details.is_sorted_by(|(one, _), (next, _)| one < next) {
+            true => details.into(),
+            false => BTreeMap::from_iter(details).into_iter().collect(),
+        };
+        Self { times: times.into_iter().map(time).collect(), timed, details }
     }
 }
 
-impl From<Extras> for StoredExtras {
-    fn from(Extras { times, details, .. }: Extras) -> Self {
+impl Serialize for Extras {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut last = 0;
-        let to_delta = |(count, time): (u32, u64)| (count, time.wrapping_sub(std::mem::replace(&mut last, time)));
-        Self(times.into_iter().map(to_delta).collect(), details.into_iter().collect())
+        let to_delta = |&(count, time): &(u32, u64)| (count, time.wrapping_sub(std::mem::replace(&mut last, time)));
+        (self.times.iter().map(to_delta).collect::<Vec<_>>(), &self.details).serialize(serializer)
     }
 }
 
 impl Extras {
     /// No times and no details.
-    pub const BLANK: Self = Self { times: VecDeque::new(), timed: 0, details: BTreeMap::new() };
+    pub const BLANK: Self = Self { times: VecDeque::new(), timed: 0, details: VecDeque::new() };
 
     /// Returns true if there are no times and no details.
     pub fn is_blank(&self) -> bool {
@@ -77,18 +83,35 @@ impl Extras {
 
     /// Returns the details of an entry.
     pub fn details(&self, seq: Seq) -> Option<&Details> {
-        self.details.get(&seq)
+        self.details.get(self.count_before(seq)).filter(|(own, _)| *own == seq).map(|(_, details)| details)
+    }
+
+    /// Counts the entries with details before `seq`.
+    #[inline]
+    fn count_before(&self, seq: Seq) -> usize {
+        let (Some((first, _)), Some((last, _))) = (self.details.front(), self.details.back()) else { return 0 };
+        let count = self.details.len();
+        match seq.0.saturating_sub(first.0) {
+            _ if seq > *last => count,
+            // The fast path: every entry has details.
+            distance if last.0 - first.0 < count as u64 => distance as usize,
+            _ => self.details.partition_point(|(own, _)| *own < seq),
+        }
+    }
+
+    fn details_in(&self, seqs: Range<Seq>) -> vec_deque::Iter<'_, (Seq, Details)> {
+        self.details.range(self.count_before(seqs.start)..self.count_before(seqs.end))
     }
 
     /// Returns the lowest level of a chain that may contain these times and details.
     pub(crate) fn level(&self) -> u8 {
         let of_times = if self.times.is_empty() { LEVEL_FIRST } else { LEVEL_WITH_EXTRAS };
-        self.details.values().map(Details::level).fold(of_times, u8::max)
+        self.details.iter().map(|(_, details)| details.level()).fold(of_times, u8::max)
     }
 
     /// Returns the first entry and the size of a group if the entries before `end` are only a part of it.
     pub(super) fn group_cut_at(&self, end: Seq) -> Option<(Seq, usize)> {
-        let before = self.details.range(Seq(end.0.saturating_sub(TOGETHER_MAX as u64))..end).rev();
+        let before = self.details_in(Seq(end.0.saturating_sub(TOGETHER_MAX as u64))..end).rev();
         let (first, details) = before.into_iter().find(|(_, details)| details.together > 1)?;
         let count = details.together as usize;
         (first.plus(count as u64) > end).then_some((*first, count))
@@ -128,7 +151,16 @@ impl Extras {
     /// Adds the details of an entry.
     pub fn put(&mut self, seq: Seq, details: Details) {
         if !details.is_empty() {
-            self.details.insert(seq, details);
+            self.insert(seq, details);
+        }
+    }
+
+    fn insert(&mut self, seq: Seq, details: Details) {
+        let position = self.count_before(seq);
+        match self.details.get_mut(position) {
+            None => self.details.push_back((seq, details)),
+            Some((own, old)) if *own == seq => *old = details,
+            Some(_) => self.details.insert(position, (seq, details)),
         }
     }
 
@@ -143,9 +175,7 @@ impl Extras {
             }
             self.times.pop_front();
         }
-        if !self.details.is_empty() {
-            self.details = self.details.split_off(&next);
-        }
+        self.details.drain(..self.count_before(next));
         self.normalize();
     }
 
@@ -165,7 +195,7 @@ impl Extras {
         slice.push(places.len(), 0, 0);
         let seqs = first.plus(places.start as u64)..first.plus(places.end as u64);
         if seqs.start < seqs.end {
-            slice.details = self.details.range(seqs).map(|(seq, details)| (*seq, details.clone())).collect();
+            slice.details = self.details_in(seqs).cloned().collect();
         }
         slice.normalize();
         slice
@@ -182,7 +212,7 @@ impl Extras {
                 offset += count as usize;
             }
         }
-        self.details.extend(more.details);
+        more.details.into_iter().for_each(|(seq, details)| self.insert(seq, details));
     }
 
     /// Removes the times if none is known, so that equal values have one form.
@@ -197,7 +227,7 @@ impl Extras {
     /// any room.
     pub fn within(&self, first: Seq, count: usize, room: usize) -> usize {
         let mut fitting = count.min(room);
-        for (index, (seq, _)) in self.details.range(first..).enumerate() {
+        for (index, (seq, _)) in self.details.range(self.count_before(first)..).enumerate() {
             let place = usize::try_from(seq.0 - first.0).unwrap_or(usize::MAX);
             if place >= fitting {
                 break;
@@ -221,7 +251,7 @@ impl Extras {
         let with_details = if count == 0 || self.details.is_empty() {
             0
         } else {
-            self.details.range(first..first.plus(count as u64)).count()
+            self.details_in(first..first.plus(count as u64)).len()
         };
         count + with_details * DETAILS_IN_ENTRIES
     }
@@ -240,7 +270,7 @@ impl Extras {
         // A peer may send any number.
         let Some(end) = first.0.checked_add(count as u64) else { return false };
         let seqs = first..Seq(end);
-        let is_whole = |(seq, details): (&Seq, &Details)| {
+        let is_whole = |(seq, details): &(Seq, Details)| {
             let together = u64::from(details.together);
             together <= TOGETHER_MAX as u64 && seq.0.saturating_add(together) <= end
         };
@@ -250,7 +280,7 @@ impl Extras {
 
     /// Returns an upper bound of the encoded length.
     pub fn bytes_bound(&self) -> usize {
-        16 + 15 * self.times.len() + self.details.values().map(|details| 10 + details.bytes_bound()).sum::<usize>()
+        16 + 15 * self.times.len() + self.details.iter().map(|(_, details)| 10 + details.bytes_bound()).sum::<usize>()
     }
 
     pub(crate) fn read(from: &mut Reader<'_>) -> Option<Self> {

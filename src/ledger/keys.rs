@@ -3,6 +3,8 @@
 //! An entry uses up to two keys: its reference, and the key of the order that it belongs to. All but the references of
 //! payments need format level 6.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 
 use super::details::{Details, canonical};
@@ -84,10 +86,10 @@ impl Details {
 
     /// Returns the form in which the reference is compared: the [`canonical`] one for a payment. Any other kind begins
     /// with its name and a line break, which no reference has.
-    pub(crate) fn reference_key(&self) -> Option<Box<str>> {
+    pub(crate) fn reference_key(&self) -> Option<Cow<'_, str>> {
         let text = self.reference.as_deref().map(canonical).filter(|text| !text.is_empty())?;
         Some(match (self.reference_kind, self.from_hold) {
-            (ReferenceKind::Payment, _) => text.into(),
+            (ReferenceKind::Payment, _) => text,
             (kind @ ReferenceKind::Release, Some(hold)) => format!("{}\n{hold}\n{text}", kind.name()).into(),
             (kind, _) => format!("{}\n{text}", kind.name()).into(),
         })
@@ -100,7 +102,7 @@ impl Details {
 
     /// Returns the keys that an entry of this amount uses, each with the number that a retry must have, too: the amount
     /// for the reference, and the hash of the legs for the key of an order.
-    pub(crate) fn keys(&self, amount: Amount) -> impl Iterator<Item = (Box<str>, Amount)> + use<> {
+    pub(crate) fn keys(&self, amount: Amount) -> impl Iterator<Item = (Cow<'_, str>, Amount)> {
         let reference = self.reference_key().filter(|_| self.uses_reference(amount)).map(|key| (key, amount));
         let order = self.order_key.map(|OrderKey(key, legs)| (format!("order\n{key:x}").into(), Amount::new(legs)));
         reference.into_iter().chain(order)

@@ -74,7 +74,7 @@ impl fmt::Debug for TransferId {
 impl Serialize for TransferId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            serializer.collect_str(self)
+            serializer.serialize_str(self.0.array_to_str(&mut [0; ulid::ULID_LEN]))
         } else {
             serializer.serialize_bytes(&self.to_bytes())
         }

@@ -42,17 +42,21 @@ impl SiteReferences {
         }
     }
 
+    fn get(&self, account: AccountId, reference: &str) -> Option<&Used> {
+        if self.by_reference.is_empty() { None } else { self.by_reference.get(&(account, reference.into())) }
+    }
+
     /// Returns the payment for which another site used a reference in the blocks that the index lacks. Fails if there
     /// may be one that is not remembered.
     pub(super) fn find_used(
         &self,
         bank: &Bank,
-        (account, reference): (AccountId, Box<str>),
+        (account, reference): (AccountId, &str),
         past: &Past,
     ) -> Result<Option<Used>, Answer> {
         let whole = bank.share_of(account);
         let last_use = whole.and_then(|whole| self.last_use.get(&bank.home_of(whole)));
-        match self.by_reference.get(&(whole.unwrap_or(account), reference)) {
+        match self.get(whole.unwrap_or(account), reference) {
             Some(used) => Ok(Some(*used)),
             None if past.reached < self.since.max(last_use.copied().unwrap_or_default()) => Err(Answer::NotReady),
             None => Ok(None),
@@ -80,10 +84,10 @@ impl Home {
                 if purse == from {
                     home_has_paid = true;
                 } else if let Some(reference) = details.reference_key() {
-                    self.references.of_sites.add((purse, reference), used);
+                    self.references.of_sites.add((purse, reference.into()), used);
                 }
                 if self.pending.reserved().has_reference(from, details) {
-                    awaited.extend(details.reference_key().map(|reference| ((purse, reference), used)));
+                    awaited.extend(details.reference_key().map(|reference| ((purse, reference.into()), used)));
                 }
             }
             if home_has_paid {
@@ -98,7 +102,7 @@ impl Home {
     /// Ends the pending orders with a reference that another site has paid. Their clients get the answer to a retry.
     fn answer_paid_elsewhere(&mut self, step: &mut Step, paid: &BTreeMap<PurseReference, Used>) {
         let find = |bank: &Bank, part: &Described| {
-            paid.get(&(bank.purse_of(part.request.from), part.reference_key()?)).copied()
+            paid.get(&(bank.purse_of(part.request.from), part.reference_key()?.into())).copied()
         };
         for number in self.pending.numbers_with(|part| find(&self.bank, part).is_some()) {
             let Some(PendingOrder { order, waiters, .. }) = self.pending.remove(number) else { continue };
