@@ -42,6 +42,7 @@ use crate::ledger::answers::Facts;
 use crate::ledger::{Answers, Split};
 use crate::wire::access::Access;
 use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, Outcome, ReplyBody, TRANSFERS_MAX};
+use crate::wire::shortcut::OutcomeSink;
 use crate::wire::socket::Socket;
 use audit::{CallAudit, IntroducedClient};
 use caller::Caller;
@@ -149,6 +150,8 @@ pub struct ClientConnection {
     pulse: Rc<Pulse>,
     /// Sends outcomes to the socket. `None` before the connection is open, and after the last outcome of a closing one.
     outcomes: Option<Outcomes>,
+    /// Takes the outcomes in place of the socket, if the client is in this process.
+    shortcut: Option<OutcomeSink>,
     encoder: units::ReplyEncoder,
     /// Open calls by their slot.
     calls: BTreeMap<u32, OpenCall>,
@@ -221,6 +224,7 @@ impl ClientConnection {
             listener,
             pulse: Rc::new(Pulse::new()),
             outcomes: None,
+            shortcut: None,
             calls: BTreeMap::new(),
             last_slot: 0,
             queued: VecDeque::new(),
@@ -321,7 +325,11 @@ impl ClientConnection {
             if is_over && let Some(audit) = call.audit.take() {
                 audit.write_line(if let ReplyBody::Failed(failure) = &response { Some(failure) } else { None });
             }
-            outcomes.send(self.encoder.frame(call.tag, response, self.pulse.newest_version()));
+            let reply = self.encoder.reply(call.tag, response, self.pulse.newest_version());
+            match &self.shortcut {
+                Some(deliver) => deliver(reply),
+                None => outcomes.send(reply.frame()),
+            }
             if is_over {
                 self.finish(slot);
             } else if call.failure.is_some() {

@@ -22,7 +22,7 @@ use super::counts::{CountWith, Counts};
 use super::message::{Applied, BlocksRead, BlocksReader, ReadBlocks, ReadHead};
 use crate::ledger::{Block, Genesis};
 use crate::paxos::BlocksRequest;
-use crate::store::index::{IndexThread, Question, Reached};
+use crate::store::index::{IndexThread, Question, Reached, ReferenceFilter};
 use crate::types::{Height, NodeId};
 use crate::wire::client::{Failure, FailureCode};
 pub(crate) use health::IndexHealth;
@@ -53,7 +53,14 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// The receiver of questions about past payments, or the reason why this node answers none.
-pub(crate) type Statements = Result<Recipient<ReadPast>, &'static str>;
+pub(crate) type Statements = Result<IndexPort, &'static str>;
+
+/// The index, as the connections of clients use it.
+#[derive(Clone)]
+pub(crate) struct IndexPort {
+    pub(crate) questions: Recipient<ReadPast>,
+    pub(crate) filter: ReferenceFilter,
+}
 
 /// The reason of a node that was configured without an index.
 pub(crate) const NO_INDEX: &str = "this node keeps no index; ask another";
@@ -83,6 +90,7 @@ pub(crate) struct IndexActor {
     path: PathBuf,
     genesis: Arc<Genesis>,
     thread: Option<IndexThread>,
+    filter: ReferenceFilter,
     feed: Option<Feed>,
     /// The greatest known height of the store.
     durable: Height,
@@ -113,6 +121,7 @@ impl IndexActor {
             path,
             genesis,
             thread: None,
+            filter: ReferenceFilter::default(),
             feed: None,
             durable: Height(0),
             indexed: None,
@@ -132,6 +141,10 @@ impl IndexActor {
         IndexHealth(self.state.subscribe())
     }
 
+    pub(crate) fn filter(&self) -> ReferenceFilter {
+        self.filter.clone()
+    }
+
     fn has_failed(&self) -> bool {
         matches!(*self.state.borrow(), IndexState::Failed(_))
     }
@@ -139,7 +152,7 @@ impl IndexActor {
     /// Opens the index for the current chain of the store.
     fn open(&mut self, ctx: &mut Context<Self>) {
         if self.thread.is_none() {
-            match IndexThread::spawn(self.path.clone(), self.genesis.clone()) {
+            match IndexThread::spawn(self.path.clone(), self.genesis.clone(), self.filter()) {
                 Ok(thread) => self.thread = Some(thread),
                 Err(error) => return self.record_failure(error.to_string(), ctx),
             }

@@ -25,6 +25,7 @@ use super::task::Task;
 use crate::wire::access::Access;
 use crate::wire::client::{Failure, FailureCode, Reply, ReplyBody};
 use crate::wire::frame::frame_of;
+use crate::wire::shortcut::{Shortcut, SocketEnds};
 
 /// Maximum number of connected clients. Clients also get at most half of the files that the process may open, so that
 /// enough are left for the peers and the store.
@@ -41,6 +42,7 @@ const FORWARDED_MAX: usize = 4_096;
 struct ConnectedClient {
     connection: Addr<ClientConnection>,
     pulse: Rc<Pulse>,
+    ends: Option<SocketEnds>,
 }
 
 /// The Listener role.
@@ -243,6 +245,8 @@ impl Handler<AcceptedStream> for ListenerActor {
             return;
         }
         self.last += 1;
+        let ends =
+            stream.peer_addr().ok().zip(stream.local_addr().ok()).map(|(client, node)| SocketEnds { client, node });
         let gone = ctx.address().recipient();
         let connection = ClientConnection::new(self.service.clone(), stream, self.last, gone)
             .with_clock(self.clock.clone())
@@ -252,7 +256,17 @@ impl Handler<AcceptedStream> for ListenerActor {
             .forwarded_from(from)
             .with_counts(self.counts.clone());
         let pulse = connection.pulse();
-        self.clients.insert(self.last, ConnectedClient { connection: connection.start(), pulse });
+        self.clients.insert(self.last, ConnectedClient { connection: connection.start(), pulse, ends });
+    }
+}
+
+impl Handler<Shortcut> for ListenerActor {
+    type Result = bool;
+
+    fn handle(&mut self, shortcut: Shortcut, _: &mut Context<Self>) -> bool {
+        // An older connection with the same ends is closed.
+        let client = self.clients.values().rfind(|client| client.ends == Some(shortcut.ends) && client.pulse.greeted());
+        client.map(|client| client.connection.do_send(shortcut)).is_some()
     }
 }
 

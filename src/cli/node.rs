@@ -64,6 +64,7 @@ impl RunNode {
         allow_more_files();
         let mut flags = self.flags;
         log::to_stderr(flags.log_format == LogFormat::Json, Level::INFO)?;
+        sockets::raise_files_limit();
         let (mut previous, mut keep_alive) = (PreviousRun::default(), None);
         loop {
             let (system, exit_at_once) = (actix_rt::System::new(), Cell::new(false));

@@ -8,11 +8,13 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncWriteExt as _, BufReader};
-use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+use tokio::sync::{OnceCell, Semaphore, SemaphorePermit, mpsc};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::Client;
 use super::calls::{BatchResult, Calls, FinishedBatch};
 use super::error::NodeError;
 use super::greeting::{Greeter, Greeting, greeting};
@@ -26,6 +28,7 @@ use crate::wire::client::{
 };
 use crate::wire::connect::connect_any;
 use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_frame};
+use crate::wire::shortcut::{Shortcut, SocketEnds};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 
 /// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
@@ -40,10 +43,19 @@ const GREETING_TIME_FACTOR: u32 = 5;
 const QUEUE_FRAMES: usize = 16;
 
 /// Maximum number of calls that wait for their answers.
-const CALLS_MAX: usize = 256;
+const CALLS_MAX: usize = 1_024;
 
 /// Time after which a node that accepts no bytes counts as broken.
 const WRITE_MAX: Duration = Duration::from_secs(10);
+
+/// Offers a shortcut to the node with this name. The result is false unless that node runs in this process.
+pub(crate) type OwnNode = Arc<dyn Fn(NodeId, Shortcut) -> BoxFuture<'static, bool> + Send + Sync>;
+
+/// The room for one call on its way to the node.
+enum QueueSlot<'a> {
+    Socket(mpsc::Permit<'a, Vec<u8>>),
+    Shortcut(mpsc::Permit<'a, Box<CallFrame>>),
+}
 
 /// An open connection whose node has identified itself.
 pub(super) struct NodeConnection {
@@ -57,6 +69,9 @@ pub(super) struct NodeConnection {
     calls: Arc<Calls>,
     units: Arc<KnownUnits>,
     queue: mpsc::Sender<Vec<u8>>,
+    ends: Option<SocketEnds>,
+    /// The queue for orders if the node runs in this process. The first order finds that out.
+    shortcut: OnceCell<Option<mpsc::Sender<Box<CallFrame>>>>,
     permits: Semaphore,
     tasks: [AbortHandle; 2],
 }
@@ -76,6 +91,8 @@ impl NodeConnection {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let began = Instant::now();
         let stream = connect_any(found, within).await.map_err(|error| unreachable(error.to_string()))?;
+        let ends =
+            stream.local_addr().ok().zip(stream.peer_addr().ok()).map(|(client, node)| SocketEnds { client, node });
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
         let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
         let greeted_at = Instant::now();
@@ -99,7 +116,21 @@ impl NodeConnection {
         let (steady, clock_refresh) =
             (Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at)), Default::default());
         let (address, units, tasks) = (address.to_owned(), units.clone(), [read, write]);
-        Ok((Self { address, protocol_version, steady, clock_refresh, calls, units, queue, permits, tasks }, greeting))
+        let shortcut = OnceCell::new();
+        let connection = Self {
+            address,
+            protocol_version,
+            steady,
+            clock_refresh,
+            calls,
+            units,
+            queue,
+            ends,
+            shortcut,
+            permits,
+            tasks,
+        };
+        Ok((connection, greeting))
     }
 
     /// Returns the node at the other end.
@@ -124,7 +155,7 @@ impl NodeConnection {
             // This machine was suspended, so the node's clock is ahead of the estimate. Without a new reading, the node
             // would refuse requests before their deadline.
             let _guard = self.clock_refresh.lock().await;
-            if locked(&self.steady).has_slept() && !self.read_clock().await {
+            if locked(&self.steady).has_slept() && !Box::pin(self.read_clock()).await {
                 let why = "this machine was suspended, and the node does not report its clock".to_owned();
                 self.close(Arc::new(NodeError::Broken { node: self.node(), why }));
             }
@@ -152,9 +183,9 @@ impl NodeConnection {
 
     /// Sends a call whose answer is not essential. A slow answer is no reason to close the connection.
     pub(super) async fn ask_best_effort(&self, ask: CallBody, within: Duration) -> Option<ReplyBody> {
-        let (_permit, queue_slot) = self.reserve_call(Instant::now() + within).await?;
+        let (_permit, queue_slot) = self.reserve_call(Instant::now() + within, None).await?;
         let (tag, answer) = self.calls.wait_for_one().ok()?;
-        queue_slot.send(self.frame(tag.number(), ask));
+        self.send(queue_slot, CallFrame::new(tag.number(), ask, None));
         timeout(within, answer).await.ok()?.ok()?.ok()
     }
 
@@ -175,10 +206,20 @@ impl NodeConnection {
         until: Instant,
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> Result<ReplyBody, Arc<NodeError>> {
+        self.ask_with_amounts(until, None, ask).await
+    }
+
+    /// Like [`Self::ask`], for a call whose amounts were parsed with this number of further units.
+    pub(super) async fn ask_with_amounts(
+        &self,
+        until: Instant,
+        parsed_with: Option<u8>,
+        ask: impl FnOnce(Duration) -> CallBody,
+    ) -> Result<ReplyBody, Arc<NodeError>> {
         let began = Instant::now();
-        let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
+        let Some((_permit, queue_slot)) = self.reserve_call(until, None).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
-        queue_slot.send(self.frame(tag.number(), ask(within(until))));
+        self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), parsed_with));
         match timeout_at(until, answer).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(self.last_error()),
@@ -189,19 +230,20 @@ impl NodeConnection {
     /// Sends a call with `count` orders, and waits until all have answers, or until the deadline.
     pub(super) async fn submit(
         &self,
+        client: &Client,
         until: Instant,
         count: usize,
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> BatchResult {
         let began = Instant::now();
-        let Some((_permit, queue_slot)) = self.reserve_call(until).await else {
+        let Some((_permit, queue_slot)) = self.reserve_call(until, client.own_node.as_ref()).await else {
             return BatchResult::unsent(count, self.last_error());
         };
         let (tag, ended) = match self.calls.wait_for_batch(count) {
             Ok(waiting) => waiting,
             Err(error) => return BatchResult::unsent(count, error),
         };
-        queue_slot.send(self.frame(tag.number(), ask(within(until))));
+        self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), client.parsed_with()));
         match timeout_at(until, ended).await {
             Ok(Ok(FinishedBatch(batch))) => batch,
             Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
@@ -212,17 +254,41 @@ impl NodeConnection {
         }
     }
 
-    /// Encodes a call. A node that knows no further units has none.
-    fn frame(&self, tag: u64, ask: CallBody) -> Vec<u8> {
-        let is_checked = self.protocol_version >= KNOWS_FURTHER_UNITS && ask.has_amounts();
-        frame_of(&CallFrame::new(tag, ask, self.units.parsed_with().filter(|_| is_checked)))
+    fn send(&self, slot: QueueSlot<'_>, mut call: CallFrame) {
+        // A node that knows no further units has none.
+        call.units_known.take_if(|_| self.protocol_version < KNOWS_FURTHER_UNITS || !call.ask.has_amounts());
+        match slot {
+            QueueSlot::Socket(slot) => slot.send(frame_of(&call)),
+            QueueSlot::Shortcut(slot) => slot.send(call.into()),
+        }
     }
 
-    /// Waits for a permit for another call, and for room in the writer's queue.
-    async fn reserve_call(&self, until: Instant) -> Option<(SemaphorePermit<'_>, mpsc::Permit<'_, Vec<u8>>)> {
-        let permit = timeout_at(until, self.permits.acquire()).await.ok()?.ok()?;
-        let queue_slot = timeout_at(until, self.queue.reserve()).await.ok()?.ok()?;
-        Some((permit, queue_slot))
+    /// Waits for a permit for another call, and for room in its queue.
+    async fn reserve_call(
+        &self,
+        until: Instant,
+        own_node: Option<&OwnNode>,
+    ) -> Option<(SemaphorePermit<'_>, QueueSlot<'_>)> {
+        let reserve = async {
+            let permit = self.permits.acquire().await.ok()?;
+            if let Some(own_node) = own_node
+                && let Some(shortcut) = self.shortcut.get_or_init(|| self.open_shortcut(own_node)).await
+            {
+                return Some((permit, QueueSlot::Shortcut(shortcut.reserve().await.ok()?)));
+            }
+            Some((permit, QueueSlot::Socket(self.queue.reserve().await.ok()?)))
+        };
+        timeout_at(until, reserve).await.ok()?
+    }
+
+    async fn open_shortcut(&self, own_node: &OwnNode) -> Option<mpsc::Sender<Box<CallFrame>>> {
+        let ((queue, orders), calls, units) = (mpsc::channel(CALLS_MAX), self.calls.clone(), self.units.clone());
+        let outcomes = Box::new(move |reply| {
+            if let Err(error) = deliver(reply, &calls, &units) {
+                calls.fail(error.into());
+            }
+        });
+        own_node(self.node(), Shortcut { ends: self.ends?, orders, outcomes }).await.then_some(queue)
     }
 
     fn last_error(&self) -> Arc<NodeError> {
@@ -280,10 +346,9 @@ async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, units: Arc<Known
     let node = calls.node();
     let why = loop {
         match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(ReplyFrame::from_bytes(&frame)?)) {
-            Ok(ReplyFrame { tag, told, further_units, .. }) => {
-                units.learn_further(further_units);
-                if let Err(why) = calls.deliver(Reply { tag, told }) {
-                    break NodeError::Garbled { node, why };
+            Ok(reply) => {
+                if let Err(error) = deliver(reply, &calls, &units) {
+                    break error;
                 }
             }
             Err(error @ (FrameError::Malformed(_) | FrameError::TooLong { .. })) => {
@@ -297,6 +362,13 @@ async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, units: Arc<Known
     };
     calls.fail(Arc::new(why));
     writer.abort();
+}
+
+/// Passes a reply to its call. After an error, the connection must not be used again.
+fn deliver(reply: ReplyFrame, calls: &Calls, units: &KnownUnits) -> Result<(), NodeError> {
+    let ReplyFrame { tag, told, further_units, .. } = reply;
+    units.learn_further(further_units);
+    calls.deliver(Reply { tag, told }).map_err(|why| NodeError::Garbled { node: calls.node(), why })
 }
 
 /// Locks a mutex, also after a panic of another holder: each change under these locks is a single step.

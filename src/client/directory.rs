@@ -229,6 +229,11 @@ impl Directory {
         if let Some(connection) = self.live(wanted) {
             return Ok(connection);
         }
+        // Boxed, because this large future would be a part of every call's, which are copied.
+        Box::pin(self.connect(wanted, until)).await
+    }
+
+    async fn connect(&self, wanted: Option<NodeId>, until: Instant) -> Result<Arc<NodeConnection>, NotFound> {
         let search = locked(&self.searches).entry(wanted).or_default().clone();
         let Ok(_guard) = timeout_at(until, search.lock()).await else {
             let error = wanted.map_or_else(no_address, |node| NodeError::Silent { node });
@@ -256,7 +261,7 @@ impl Directory {
         // During the search, another node may have reported that `node` has left the bank.
         let heir = self.serving_node(node);
         if heir != node {
-            return Box::pin(self.connection(Some(heir), until)).await;
+            return self.connection(Some(heir), until).await;
         }
         // Call a node unknown only after the search has asked all nodes: one that is behind may not know a new node.
         let homes = self.homes();

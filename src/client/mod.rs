@@ -104,7 +104,7 @@ use tokio::time::Instant;
 
 #[doc(hidden)]
 pub use cancelling::{Decision, decision};
-pub(crate) use connection::locked;
+pub(crate) use connection::{OwnNode, locked};
 use directory::Directory;
 pub use error::{ClientError, NodeError, Outcome, Unknown, Why};
 pub use findings::{Findings, Traced};
@@ -190,6 +190,9 @@ pub struct Client {
     entropy: Arc<Mutex<Entropy>>,
     /// The greatest height in any answer. Nodes with a lower height answer reads with `not_ready`.
     seen: Arc<AtomicU64>,
+    /// The number of further units with which the amounts of the next calls were parsed (U5).
+    parsed_with: Arc<Mutex<Option<u8>>>,
+    own_node: Option<OwnNode>,
 }
 
 impl Client {
@@ -236,6 +239,8 @@ impl Client {
             options: Arc::new(options),
             entropy: Arc::new(Mutex::new(Entropy::from_os())),
             seen: Arc::default(),
+            parsed_with: Arc::default(),
+            own_node: None,
         })
     }
 
@@ -321,6 +326,12 @@ impl Client {
             drop(self.directory.connection(Some(account.home()), until).await);
         }
         find_other().map(|other| [first, other])
+    }
+
+    /// Hands orders to this node without a socket.
+    #[cfg(feature = "http")]
+    pub(crate) fn in_process_of(self, own_node: OwnNode) -> Self {
+        Self { own_node: Some(own_node), ..self }
     }
 
     /// Shares the greatest seen height with other clients.

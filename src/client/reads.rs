@@ -281,9 +281,11 @@ impl Client {
         if connection.protocol_version() < ask.version() {
             return Err((too_old(node), Retry::Never));
         }
-        connection.ask(until.min(end), |_| ask).await.map_err(|error| match ClientError::of(error) {
-            error @ ClientError::Failed(_) => (error, Retry::Never),
-            error => (error, Retry::Later),
+        connection.ask_with_amounts(until.min(end), self.parsed_with(), |_| ask).await.map_err(|error| {
+            match ClientError::of(error) {
+                error @ ClientError::Failed(_) => (error, Retry::Never),
+                error => (error, Retry::Later),
+            }
         })
     }
 
@@ -322,7 +324,7 @@ impl Client {
                 }
                 Ok(connection) => {
                     let soon = until.min(Instant::now() + try_within);
-                    match connection.ask(soon, &ask).await {
+                    match connection.ask_with_amounts(soon, self.parsed_with(), &ask).await {
                         Ok(response) => return Ok((connection.node(), response)),
                         Err(error) => {
                             wanted = wanted.or(Some(connection.node()));

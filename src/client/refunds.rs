@@ -72,7 +72,9 @@ impl Client {
             Err(_) => false,
         });
         let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
-        iter(descriptions).buffer_unordered(SEARCHES_MAX).count().await;
+        if !descriptions.is_empty() {
+            iter(descriptions).buffer_unordered(SEARCHES_MAX).count().await;
+        }
     }
 
     async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {

@@ -4,6 +4,8 @@
 //! 2. `routing.rs` chooses the site of each leg that several sites could decide.
 //! 3. `transfers.rs` sends the legs to their sites, and retries.
 //! 4. This file completes the receipts: with the refunds of earlier payments, and with what the sites have forgotten.
+//!
+//! Rare steps are boxed. A future is as large as its largest step, and each order copies it.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -183,8 +185,14 @@ impl Client {
 
     /// Checks a leg that is an order of its own.
     pub(crate) async fn check_leg(&self, leg: &OneLeg, within: Duration) -> Result<CheckedLeg, OrderError> {
-        let leg = &*self.with_payers_of_hold(leg, within).await;
-        self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
+        if !needs_bank(leg) {
+            return leg.check(|payer| self.new_id_for(payer));
+        }
+        Box::pin(async {
+            let leg = &*self.with_payers_of_hold(leg, within).await;
+            self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
+        })
+        .await
     }
 
     /// Checks the legs of a batch or a group.
@@ -206,7 +214,6 @@ impl Client {
             _ => leg.check(|payer| self.new_id_for(payer)),
         };
         let mut checked: Vec<_> = legs.iter().map(check).collect();
-        let needs_bank = |leg: &OneLeg| leg.is_hold || leg.details.from_hold.is_some() || !leg.from.others().is_empty();
         let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
         let completions = incomplete.map(|(leg, result)| async move {
             if let Ok(checked) = result {
@@ -270,7 +277,6 @@ impl Client {
     /// Has each leg decided by its site. The results have the order of `legs`.
     pub(crate) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<Result<Receipt, ClientError>> {
         let mut results = match legs {
-            // Boxed, because few orders need these large futures.
             [_, _, ..] if delivery.together => Box::pin(self.route_group(legs, delivery)).await,
             _ if legs.iter().any(CheckedLeg::has_choice_of_site) => Box::pin(self.route_legs(legs, delivery)).await,
             _ => self.deliver(legs, delivery).await,
@@ -344,7 +350,7 @@ impl Client {
             if ids_left == 0 || !is_time_rejected(&result, left()) {
                 return self.resolve_request(result?, id.get(), order, left()).await;
             }
-            let (renewed, clocks) = self.renew_id(id.get()).await;
+            let (renewed, clocks) = Box::pin(self.renew_id(id.get())).await;
             report_clocks(&clocks);
             id.set(renewed);
         }
@@ -362,16 +368,23 @@ impl Client {
     /// Finds the outcome of a request whose site has forgotten its id. Returns any other receipt unchanged.
     async fn resolve_request(
         &self,
-        receipt: Receipt,
+        mut receipt: Receipt,
         id: TransferId,
         asked: Action,
         within: Duration,
     ) -> Result<Receipt, ClientError> {
         let payer = receipt.payer.unwrap_or(asked.account());
-        let receipt = self.resolve_if_expired(receipt, (id, payer), Some(asked), within).await?;
+        if has_expired(&receipt) {
+            receipt = Box::pin(self.resolve_if_expired(receipt, (id, payer), Some(asked), within)).await?;
+        }
         let amount = matches!(asked, Action::Transfer { .. } | Action::Hold { .. }).then(|| asked.parts().2);
         Ok(Receipt { amount: receipt.amount.or(amount.filter(|_| receipt.is_approved())), ..receipt })
     }
+}
+
+/// Returns true if the check of a leg may have to ask the bank.
+fn needs_bank(leg: &OneLeg) -> bool {
+    leg.is_hold || leg.instead_of.is_some() || leg.details.from_hold.is_some() || !leg.from.others().is_empty()
 }
 
 /// Returns true if a home has rejected the time in an id. One that is only not ready is asked until the deadline.

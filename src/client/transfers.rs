@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 
@@ -71,7 +72,8 @@ struct RequestQueue<'a, T> {
     per_call: usize,
     /// Time of the next attempt. Nothing is sent before.
     resume: Instant,
-    delays: Box<dyn Iterator<Item = Duration> + Send>,
+    /// The next pauses, after an attempt has failed.
+    delays: Option<Box<dyn Iterator<Item = Duration> + Send>>,
     /// Error of the last attempt.
     last: Option<Arc<NodeError>>,
     /// True if the home's clock may explain why it has rejected requests.
@@ -97,9 +99,9 @@ impl Client {
         }
         let queues = homes.into_iter().map(|(home, waiting)| {
             let open = waiting.iter().map(|index| (*index, OpenRequest::default())).collect();
-            let (until, delays) = (moment_after(began, deadline), self.delays());
+            let (until, delays) = (moment_after(began, deadline), None);
             let (decided, last) = (Vec::with_capacity(waiting.len()), None);
-            let queue = RequestQueue {
+            RequestQueue {
                 client: self,
                 home,
                 wait,
@@ -118,26 +120,28 @@ impl Client {
                 last,
                 needs_clock_check: false,
                 was_ready: false,
-            };
-            queue.run()
-        });
-        let mut queues: FuturesUnordered<_> = queues.collect();
-        let mut results: Vec<Option<Result<Receipt, ClientError>>> = vec![None; orders.len()];
-        while let Some(decided) = queues.next().await {
-            for (index, result) in decided {
-                results[index] = Some(result);
             }
-        }
-        orders.iter().for_each(|order| clocks.end(order.id()));
-        let settle = |(result, order): (Option<Result<Receipt, _>>, &T)| {
-            let result = result.unwrap_or_else(|| Ok(unknown(order.id(), deadline, None).into()));
-            result.map(|receipt| receipt.for_request(order.id()))
+        });
+        let mut queues: Vec<_> = queues.collect();
+        let mut decided = match &mut queues[..] {
+            // The fast path: one home.
+            [queue] => queue.run().await,
+            queues => {
+                let runs: Vec<_> = queues.iter_mut().map(RequestQueue::run).collect();
+                join_all(runs).await.into_iter().flatten().collect()
+            }
         };
-        results.into_iter().zip(orders).map(settle).collect()
+        orders.iter().for_each(|order| clocks.end(order.id()));
+        assert_eq!(decided.len(), orders.len(), "each request ends with one result");
+        decided.sort_unstable_by_key(|(index, _)| *index);
+        decided
+            .into_iter()
+            .map(|(index, result)| result.map(|receipt| receipt.for_request(orders[index].id())))
+            .collect()
     }
 }
 
-impl<T: ClientOrder> RequestQueue<'_, T> {
+impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     fn is_group(&self) -> bool {
         self.orders.first().is_some_and(T::is_together)
     }
@@ -162,7 +166,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     }
 
     /// Sends the requests until all are decided, or until the deadline.
-    async fn run(mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
+    async fn run(&mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
         let mut in_flight = FuturesUnordered::new();
         let needs = self.waiting.iter().map(|index| self.orders[*index].required_version()).max();
         let (needed, too_old) = needs.unwrap_or((T::VERSION, T::TOO_OLD));
@@ -198,7 +202,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 Some((chunk, batch)) = in_flight.next() => {
                     self.handle_batch(chunk, batch);
                     if std::mem::take(&mut self.needs_clock_check) {
-                        self.check_home_clock().await;
+                        Box::pin(self.check_home_clock()).await;
                     }
                 }
                 () = sleep_until(resume), if has_room && !is_over && !self.waiting.is_empty() => {}
@@ -239,12 +243,12 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         &self,
         connection: Arc<NodeConnection>,
         chunk: Vec<usize>,
-    ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<T> {
+    ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
         let soon = self.end().min(Instant::now() + self.client.options.try_within);
         let (wait, until, is_enforced) = (self.wait, self.until, self.is_enforced);
         let are_approved = chunk.iter().all(|index| self.unsettled.contains_key(index));
-        let version = connection.protocol_version();
+        let (client, version) = (self.client, connection.protocol_version());
         async move {
             let until_ms = if is_enforced { Some(connection.deadline(until).await) } else { None };
             let ask = |within: Duration| {
@@ -253,7 +257,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
                 T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms, version, are_approved })
             };
-            let batch = connection.submit(soon, orders.len(), ask).await;
+            let batch = connection.submit(client, soon, orders.len(), ask).await;
             (chunk, batch)
         }
     }
@@ -298,7 +302,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             .or_else(|| retry_reason.map(|(code, why)| NodeError::undecided(self.home, code, why)))
             .or(self.last.take());
         if to_retry.is_empty() {
-            self.delays = self.client.delays();
+            self.delays = None;
         } else {
             if !must_split {
                 self.pause();
@@ -416,7 +420,11 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     }
 
     fn pause(&mut self) {
-        let delay = self.delays.next().unwrap_or(self.client.options.retry_delay_max);
+        let delay = self
+            .delays
+            .get_or_insert_with(|| self.client.delays())
+            .next()
+            .unwrap_or(self.client.options.retry_delay_max);
         self.resume = Instant::now() + delay;
     }
 
@@ -427,7 +435,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     }
 
     /// Returns all results, with the best known outcome of the requests that are not decided.
-    fn finish(mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
+    fn finish(&mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
         let within = self.deadline;
         let never_ready = self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready"));
         for (index, OpenRequest { sent, turned_away, .. }) in std::mem::take(&mut self.open) {
@@ -448,7 +456,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             };
             self.decided.push((index, result));
         }
-        self.decided
+        std::mem::take(&mut self.decided)
     }
 }
 

@@ -23,8 +23,6 @@ pub(super) struct KnownUnits {
     table: Mutex<UnitTable>,
     /// When a node that has caught up last reported the bank's own unit, or that it has none.
     reported: Mutex<Option<Instant>>,
-    /// The number of further units with which the amounts of the next calls were parsed (U5).
-    parsed_with: Mutex<Option<u8>>,
     /// True if this process reads and writes amounts in the units of this bank.
     pub(super) is_spoken: AtomicBool,
 }
@@ -42,10 +40,6 @@ impl KnownUnits {
 
     pub(super) fn table(&self) -> UnitTable {
         locked(&self.table).clone()
-    }
-
-    pub(super) fn parsed_with(&self) -> Option<u8> {
-        *locked(&self.parsed_with)
     }
 
     /// Adopts the bank's own unit from the greeting of a node.
@@ -102,7 +96,7 @@ impl Client {
     /// As [`Client::unit`].
     pub async fn units_for_parsing(&self, deadline: Duration) -> Result<UnitTable, ClientError> {
         let units = self.units(deadline).await?;
-        *locked(&self.directory.units.parsed_with) = u8::try_from(units.further().len()).ok();
+        *locked(&self.parsed_with) = u8::try_from(units.further().len()).ok();
         Ok(units)
     }
 
@@ -112,9 +106,13 @@ impl Client {
         *locked(&self.directory.units.reported) = None;
     }
 
-    /// Ends the effect of [`Client::units_for_parsing`].
+    /// Returns a client with the same connections, to which no earlier or other [`Client::units_for_parsing`] applies.
     #[cfg(feature = "http")]
-    pub(crate) fn end_parsing(&self) {
-        *locked(&self.directory.units.parsed_with) = None;
+    pub(crate) fn parsing_apart(self) -> Self {
+        Self { parsed_with: Default::default(), ..self }
+    }
+
+    pub(super) fn parsed_with(&self) -> Option<u8> {
+        *locked(&self.parsed_with)
     }
 }

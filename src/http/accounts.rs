@@ -6,9 +6,10 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{NumberParam, Problem, Problems};
 use super::body::Body;
-use super::clients::{Borrowed, HttpCaller};
+use super::clients::HttpCaller;
 use super::key::{AnyKey, names_of};
 use super::payments::{send_until_decided, status_of, too_early};
+use super::pool::Borrowed;
 use super::waiting::{SettleParams, Within};
 use crate::client::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::client::{Client, ClientError, ReadLevel};

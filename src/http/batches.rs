@@ -9,10 +9,11 @@ use utoipa::ToSchema;
 
 use super::answer::{Problem, Problems};
 use super::body::{Body, Object};
-use super::clients::{Borrowed, HttpCaller};
+use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, checked_reference};
 use super::new_payment::{NewPayment, Sendable, key_conflict, sendable};
-use super::payments::{asked, outcome_of_receipt, status_of};
+use super::payments::{asked, json_response, outcome_of_receipt, status_of};
+use super::pool::Borrowed;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::WaitParams;
 use crate::client::json::{OutcomeCode, OutcomeJson, ReasonJson};
@@ -76,8 +77,8 @@ pub(super) async fn make_transfers(
 ) -> Result<HttpResponse, Problem> {
     let WaitParams { wait, within_ms } = waiting.into_inner();
     let NewPayments { transfers, together, alone, reference } = payments.0;
-    let transfers: Vec<_> =
-        transfers.into_iter().map(|Object(new)| NewPayment { alone: alone || new.alone, ..new }).collect();
+    let mut transfers: Vec<_> = transfers.into_iter().map(|Object(new)| new).collect();
+    transfers.iter_mut().for_each(|new| new.alone |= alone);
     let key =
         checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into())).or(Key::of_any_age(&request)?);
     check_unambiguous(&caller, transfers.iter().filter_map(NewPayment::units)).await?;
@@ -108,7 +109,8 @@ pub(super) async fn make_transfers(
         };
     // A group has a single result, so the first status that is not 200 describes all of its payments.
     let status = outcomes.iter().filter(|_| together).map(status_of).find(|status| *status != StatusCode::OK);
-    Ok(HttpResponse::build(status.unwrap_or(StatusCode::OK)).json(BatchOutcomes { outcomes }))
+    let count = outcomes.len();
+    Ok(json_response(status.unwrap_or(StatusCode::OK), &BatchOutcomes { outcomes }, count))
 }
 
 /// The result for a list, or the outcomes of its payments if its key was used for others.
@@ -137,7 +139,7 @@ async fn check_all(
         return Ok(Err(outcomes));
     }
     let checked = client.check_legs(&legs, delivery.together, delivery.left()).await;
-    let checked = legs.iter().zip(checked).map(|(leg, checked)| sendable(leg, checked, client));
+    let checked = checked.into_iter().zip(&legs).map(|(checked, leg)| sendable(leg, checked, client));
     let mut checked: Vec<_> = checked.collect::<Result<_, _>>()?;
     rejected.into_iter().for_each(|(position, outcome)| checked.insert(position, Err(outcome)));
     Ok(Ok(checked))
@@ -154,10 +156,11 @@ async fn pay(
         Ok(checked) => checked,
         Err(conflicts) => return Ok(Err(conflicts)),
     };
-    let legs: Vec<_> = checked.iter().flatten().cloned().collect();
+    let mut legs = Vec::with_capacity(checked.len());
+    let checked: Vec<_> = checked.into_iter().map(|leg| leg.map(|leg| legs.push(leg))).collect();
     let not_sent = |leg: &CheckedLeg, code: &str, why: String| {
         let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, ReasonJson::new(code, Some(why)));
-        outcome.asked(&leg.action(), Some(&leg.payment.details))
+        outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg)
     };
     let objection = match together {
         true if legs.len() < checked.len() => Some("another payment of the same group cannot be sent".to_owned()),
@@ -170,14 +173,16 @@ async fn pay(
     } else {
         for (leg, result) in legs.iter().zip(client.send_legs(&legs, delivery).await) {
             outcomes.push(match outcome_of_receipt(leg.id(), asked(leg), wait, result) {
-                Ok(outcome) => outcome,
+                Ok(outcome) if leg.is_simple() => outcome,
+                Ok(outcome) => outcome.of_leg(leg),
                 Err(error) if together => return Err(error.into()),
                 // All errors that reach this line mean that nothing was executed.
                 Err(error) => not_sent(leg, error.code(), error.to_string()),
             });
         }
     }
-    let mut outcomes = outcomes.into_iter().zip(&legs).map(|(outcome, leg)| outcome.of_leg(leg));
-    let outcome = |checked: Sendable<_>| checked.map_or_else(|rejected| Some(*rejected), |_| outcomes.next());
-    Ok(Ok(checked.into_iter().filter_map(outcome).collect()))
+    for (position, rejected) in checked.into_iter().enumerate() {
+        rejected.unwrap_or_else(|outcome| outcomes.insert(position, *outcome));
+    }
+    Ok(Ok(outcomes))
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use actix_web::dev::Payload;
 use actix_web::error::PayloadError;
 use actix_web::http::StatusCode;
-use actix_web::http::header::CONTENT_ENCODING;
+use actix_web::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use actix_web::web::{Bytes, PayloadConfig};
 use actix_web::{FromRequest, HttpMessage as _, HttpRequest};
 use futures_util::FutureExt as _;
@@ -50,7 +50,9 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
                 text => text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).into(),
             };
             let wrong = |error| Problem::usage(mistake::describe(&error, &text));
-            let Object(value) = serde_json::from_slice(&text).map_err(wrong)?;
+            // One check of the whole text is quicker than one of each string. The other parser locates a mistake.
+            let parsed = str::from_utf8(&text).map_or_else(|_| serde_json::from_slice(&text), serde_json::from_str);
+            let Object(value) = parsed.map_err(wrong)?;
             Ok(Self(value))
         }
         .boxed_local()
@@ -65,8 +67,11 @@ pub(super) fn config() -> PayloadConfig {
 /// Checks that a body is plain JSON.
 fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
     let wrong = |message: String| Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "usage", message));
-    let kind = request.mime_type().ok().flatten();
-    if !kind.is_some_and(|kind| kind.subtype() == "json" || kind.suffix().is_some_and(|suffix| suffix == "json")) {
+    let is_usual = request.headers().get(CONTENT_TYPE).is_some_and(|kind| kind == "application/json");
+    let kind = || request.mime_type().ok().flatten();
+    if !is_usual
+        && !kind().is_some_and(|kind| kind.subtype() == "json" || kind.suffix().is_some_and(|suffix| suffix == "json"))
+    {
         return wrong("send JSON, with the header Content-Type: application/json".to_owned());
     }
     let codings = request.headers().get_all(CONTENT_ENCODING).map(|coding| String::from_utf8_lossy(coding.as_bytes()));

@@ -9,8 +9,9 @@ use utoipa::ToSchema;
 
 use super::answer::{Problem, Problems};
 use super::body::Body;
-use super::clients::{Borrowed, HttpCaller};
+use super::clients::HttpCaller;
 use super::payments::{self, is_far_ahead};
+use super::pool::Borrowed;
 use super::waiting::TimeoutParams;
 use crate::client::json::{OutcomeCode, OutcomeJson};
 use crate::client::{Client, ClientError, Outcome};

@@ -1,81 +1,45 @@
-//! Callers of the HTTP server, and a pool of clients of the bank.
-//!
-//! Each request uses a client of its own, so that it does not wait for the answer to another request. Clients keep
-//! their connections for later requests.
+//! Callers of the HTTP server: their admission, their rights, and the limit of their orders.
 
 use std::collections::VecDeque;
 use std::future::{Ready, ready};
-use std::ops::Deref;
-use std::sync::atomic::AtomicU64;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use actix_web::dev::Payload;
-use actix_web::http::StatusCode;
 use actix_web::http::header::AUTHORIZATION;
 use actix_web::{FromRequest, HttpRequest, web};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, yield_now};
 use tokio::time::{Instant, sleep};
 
 use super::ServerState;
 use super::answer::Problem;
-use crate::client::{Client, ClientOptions, locked};
+use super::pool::{Borrowed, ClientPool, Login, Sharing};
+use crate::client::locked;
 use crate::types::ClientName;
+use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::Grants;
-use crate::wire::access::{Access, Credentials};
 use crate::wire::client::CallBody;
 
-/// Maximum number of concurrent requests, and of idle clients in the pool. The number of clients of a node is limited,
-/// and other programs need connections too.
-pub(crate) const REQUESTS_MAX: usize = 128;
-
-/// Time after which an idle client is not used any more.
-const IDLE_MAX: Duration = Duration::from_secs(60);
+/// Maximum number of requests in progress that move money or change an account.
+pub(crate) const ORDERS_MAX: usize = 1_024;
 
 /// How long a request waits for a slot if all are taken.
 const FREE_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) struct Clients {
-    nodes_at: Vec<String>,
+    pool: Arc<ClientPool>,
     access: Option<Access>,
-    /// Idle clients. The last one was returned last.
-    idle: Mutex<VecDeque<IdleClient>>,
     slots: Arc<Semaphore>,
     /// Running work whose callers have disconnected, the oldest first. New requests can take its slots.
     abandoned: Mutex<VecDeque<(OwnedSemaphorePermit, AbortHandle)>>,
-    /// Greatest height that any client has seen. All clients share it, so that a caller can read a payment that it has
-    /// just made.
-    seen: Arc<AtomicU64>,
-}
-
-/// An idle client.
-struct IdleClient {
-    since: Instant,
-    login: ClientCredentials,
-    client: Client,
-}
-
-/// The credentials of a client: the caller's token, and those of the node, which decide whom the client trusts and may
-/// be replaced. `None` if no token is needed.
-#[derive(Clone)]
-struct ClientCredentials(Option<(Box<str>, Arc<Credentials>)>);
-
-impl PartialEq for ClientCredentials {
-    fn eq(&self, other: &Self) -> bool {
-        match (&self.0, &other.0) {
-            (None, None) => true,
-            (Some((token, trusted)), Some((other, now))) => token == other && Arc::ptr_eq(trusted, now),
-            _ => false,
-        }
-    }
 }
 
 impl Clients {
-    pub(super) fn new(nodes_at: Vec<String>, access: Option<Access>) -> Arc<Self> {
-        let (idle, abandoned, seen) = Default::default();
-        Arc::new(Self { nodes_at, access, idle, slots: Arc::new(Semaphore::new(REQUESTS_MAX)), abandoned, seen })
+    pub(super) fn new(pool: Arc<ClientPool>, access: Option<Access>) -> Arc<Self> {
+        Arc::new(Self { pool, access, slots: Arc::new(Semaphore::new(ORDERS_MAX)), abandoned: Mutex::default() })
     }
 
     /// Admits a caller that has a token of this bank, or needs none. The node that decides a request checks the
@@ -101,37 +65,17 @@ impl Clients {
         }
     }
 
-    /// Takes a slot among the concurrent requests. If all are taken, aborts the oldest work whose caller has
+    /// Takes a slot among the orders. If all are taken, aborts the oldest work whose caller has
     /// disconnected.
     fn take_slot(&self) -> Option<OwnedSemaphorePermit> {
-        let mut abandoned = locked(&self.abandoned);
-        abandoned.retain(|(_, task)| !task.is_finished());
         if let Ok(slot) = self.slots.clone().try_acquire_owned() {
             return Some(slot);
         }
-        let (slot, task) = abandoned.pop_front()?;
+        let mut abandoned = locked(&self.abandoned);
+        let finished = abandoned.iter().position(|(_, task)| task.is_finished());
+        let (slot, task) = abandoned.remove(finished.unwrap_or(0))?;
         task.abort();
         Some(slot)
-    }
-
-    /// Takes the most recently used idle client with these credentials out of the pool. First drops clients that were
-    /// idle for too long, or whose node may still be busy with an abandoned call.
-    fn take(&self, login: &ClientCredentials) -> Option<Client> {
-        let mut idle = locked(&self.idle);
-        idle.retain(|idle| idle.since.elapsed() < IDLE_MAX && !idle.client.is_behind());
-        let index = idle.iter().rposition(|idle| idle.login == *login)?;
-        idle.remove(index).map(|idle| idle.client)
-    }
-
-    fn connect(&self, login: &ClientCredentials) -> Result<Client, Problem> {
-        let (at, options) = (self.nodes_at.clone(), ClientOptions::default());
-        let client = match &login.0 {
-            Some((token, trusted)) => {
-                Client::with_identity(at, options, trusted.identity().without_key().with_token(token))
-            }
-            None => Client::new(at, options),
-        };
-        Ok(client?.sharing_seen_height(self.seen.clone()).adopting_bank_unit())
     }
 }
 
@@ -181,9 +125,8 @@ impl HttpCaller {
     /// Returns a client with the caller's credentials. Requests call this after they have been read completely, so that
     /// a slow sender occupies no client.
     pub(super) async fn client(&self) -> Result<Borrowed, Problem> {
-        let (mut client, slot) = self.borrow().await?;
-        client.slot = Some(slot);
-        Ok(client)
+        let permit = self.clients.pool.wait_for_turn().await?;
+        self.clients.pool.lend(self.login()?, permit)
     }
 
     /// Runs `work`, which moves money, to its end even if the caller disconnects: many programs send a payment and do
@@ -194,37 +137,48 @@ impl HttpCaller {
         &self,
         work: impl FnOnce(Borrowed) -> F,
     ) -> Result<F::Output, Problem> {
-        let (client, slot) = self.borrow().await?;
-        let task = actix_rt::spawn(work(client));
-        let _waiting = WaitingCaller { clients: &self.clients, slot: Some(slot), task: task.abort_handle() };
-        let why = "the request ended before its outcome was known; look it up, or retry with the same `id`";
-        task.await.map_err(|_| Problem::new(StatusCode::GATEWAY_TIMEOUT, "interrupted", why))
+        self.run_order(Sharing::IfNeeded, work).await
     }
 
-    async fn borrow(&self) -> Result<(Borrowed, OwnedSemaphorePermit), Problem> {
-        let clients = &self.clients;
-        let busy = || Problem::busy(format!("the limit of {REQUESTS_MAX} concurrent requests is reached; retry"));
-        let slot = wait_for_slot(|| clients.take_slot()).await.ok_or_else(busy)?;
+    /// Like [`Self::run_to_completion`], with a choice of the client.
+    pub(super) async fn run_order<F: Future<Output: 'static> + 'static>(
+        &self,
+        sharing: Sharing,
+        work: impl FnOnce(Borrowed) -> F,
+    ) -> Result<F::Output, Problem> {
+        let busy = || Problem::busy(format!("the limit of {ORDERS_MAX} concurrent requests is reached; retry"));
+        let slot = wait_for_slot(|| self.clients.take_slot()).await.ok_or_else(busy)?;
+        let client = self.clients.pool.lend_for_order(self.login()?, sharing)?;
+        let mut running = RunningOrder { clients: &self.clients, work: None };
+        let (work, _) = running.work.insert((Box::pin(work(client)), slot));
+        if sharing == Sharing::Always && self.clients.slots.available_permits() < ORDERS_MAX - 1 {
+            // All requests that have arrived are read first. They then wake the node once, and share a write.
+            yield_now().await;
+        }
+        let output = work.await;
+        running.work = None;
+        Ok(output)
+    }
+
+    fn login(&self) -> Result<Login, Problem> {
         // The token may have been withdrawn while the request waited.
-        clients.admit(self.token.as_deref())?;
-        let trusted = clients.access.as_ref().map(Access::now);
-        let login = ClientCredentials(self.token.clone().zip(trusted));
-        let client = clients.take(&login).map_or_else(|| clients.connect(&login), Ok)?;
-        Ok((Borrowed { client, login, clients: clients.clone(), slot: None }, slot))
+        let Self { clients, token } = self.clients.admit(self.token.as_deref())?;
+        Ok(Login(token.zip(clients.access.as_ref().map(Access::now))))
     }
 }
 
-/// Exists while a caller waits for its work. Dropping it earlier offers the slot of the work to other requests.
-struct WaitingCaller<'a> {
+/// Work with its slot. If this is dropped before the work has ended, a task continues it, and offers the slot to others.
+struct RunningOrder<'a, F: Future<Output: 'static> + 'static> {
     clients: &'a Clients,
-    slot: Option<OwnedSemaphorePermit>,
-    task: AbortHandle,
+    work: Option<(Pin<Box<F>>, OwnedSemaphorePermit)>,
 }
 
-impl Drop for WaitingCaller<'_> {
+impl<F: Future<Output: 'static> + 'static> Drop for RunningOrder<'_, F> {
     fn drop(&mut self) {
-        if let Some(slot) = self.slot.take().filter(|_| !self.task.is_finished()) {
-            locked(&self.clients.abandoned).push_back((slot, self.task.clone()));
+        if let Some((work, slot)) = self.work.take() {
+            let mut abandoned = locked(&self.clients.abandoned);
+            abandoned.retain(|(_, task)| !task.is_finished());
+            abandoned.push_back((slot, actix_rt::spawn(work).abort_handle()));
         }
     }
 }
@@ -236,33 +190,6 @@ impl FromRequest for HttpCaller {
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         let server_state = request.app_data::<web::Data<ServerState>>().expect("the server has it");
         ready(server_state.clients.admit(token(request)))
-    }
-}
-
-/// A client that a request has borrowed from the pool. Dropping it returns the client.
-pub(super) struct Borrowed {
-    client: Client,
-    login: ClientCredentials,
-    clients: Arc<Clients>,
-    slot: Option<OwnedSemaphorePermit>,
-}
-
-impl Deref for Borrowed {
-    type Target = Client;
-
-    fn deref(&self) -> &Client {
-        &self.client
-    }
-}
-
-impl Drop for Borrowed {
-    fn drop(&mut self) {
-        self.client.end_parsing();
-        let mut idle = locked(&self.clients.idle);
-        idle.push_back(IdleClient { since: Instant::now(), login: self.login.clone(), client: self.client.clone() });
-        if idle.len() > REQUESTS_MAX {
-            idle.pop_front();
-        }
     }
 }
 

@@ -53,12 +53,12 @@ impl Guard {
             return Err(Problem::forbidden("host", "the header Host does not name this server"));
         }
         let scheme = if self.access.is_some() { "https" } else { "http" };
-        let own = authority.map(|at| format!("{scheme}://{at}"));
-        match origin {
-            Some(origin) if !own.is_some_and(|own| own.as_bytes().eq_ignore_ascii_case(origin.as_bytes())) => {
-                Err(Problem::forbidden("origin", "cross-origin requests are not allowed"))
-            }
-            _ => Ok(()),
+        let own = || authority.map(|at| format!("{scheme}://{at}"));
+        match origin
+            .is_none_or(|origin| own().is_some_and(|own| own.as_bytes().eq_ignore_ascii_case(origin.as_bytes())))
+        {
+            true => Ok(()),
+            false => Err(Problem::forbidden("origin", "cross-origin requests are not allowed")),
         }
     }
 }

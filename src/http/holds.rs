@@ -11,10 +11,11 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answer::{Problem, Problems};
 use super::body::Body;
-use super::clients::{Borrowed, HttpCaller};
+use super::clients::HttpCaller;
 use super::key::{AnyKey, Key, id_at, names_of};
 use super::new_payment::{NewPayment, claim_key, sendable, unsent};
 use super::payments::{send, send_checked, status_of};
+use super::pool::Borrowed;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{SettleParams, TimeoutParams, Within};
 use crate::client::json::{self, HoldJson, OutcomeCode, OutcomeJson};

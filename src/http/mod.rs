@@ -4,8 +4,8 @@
 //! - [`Watched`] gives it the node whose status and metrics it shows
 //! - [`routes`] lists the handlers, one file for each kind of request; `page` serves the page for people
 //!
-//! The server is a client of the bank, like `paxbank`. It passes each call on to the node that decides, over the client
-//! port and with the token of the caller. It runs on a thread of its own, so that it does not slow down payments.
+//! The server is a client of the bank, like `paxbank`. It passes each call on to the node that decides, with the token of
+//! the caller. Orders for its own node take a shortcut. It runs on a thread of its own, beside that of the node.
 
 mod accounts;
 mod answer;
@@ -30,6 +30,7 @@ mod openapi;
 mod page;
 mod payments;
 mod place;
+mod pool;
 mod probes;
 mod queries;
 mod report;
@@ -52,13 +53,15 @@ use actix_web::{App, HttpServer, web};
 use utoipa_actix_web::AppExt as _;
 
 use self::clients::Clients;
+use self::pool::ClientPool;
 use crate::actors::listener::files_max;
+use crate::client::OwnNode;
 use crate::node::demo::Orders;
 use crate::node::monitor::Monitor;
 use crate::wire::access::Access;
 
 /// Maximum number of connections. Further ones wait until another one is closed.
-pub(crate) const CONNECTIONS_MAX: usize = 512;
+pub(crate) const CONNECTIONS_MAX: usize = 2_048;
 
 /// Timeout for the head of a request.
 const HEAD_WITHIN: Duration = Duration::from_secs(10);
@@ -99,11 +102,11 @@ impl Http {
         let address = listeners.first().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()?;
         let Front { clients_at, access, monitor, disks, demo } = front;
         let site = monitor().node();
+        let watched = monitor.clone();
+        let own_node: OwnNode = Arc::new(move |node, shortcut| Box::pin(watched().take_shortcut(node, shortcut)));
+        let pool = ClientPool::new(clients_at.into_iter().map(|at| local_address(at).to_string()).collect(), own_node);
         let server_state = web::Data::new(ServerState {
-            clients: Clients::new(
-                clients_at.into_iter().map(|at| local_address(at).to_string()).collect(),
-                access.clone(),
-            ),
+            clients: Clients::new(pool, access.clone()),
             streams: events::Streams::new(monitor.clone()),
             metrics: metrics::Metrics::new(monitor, disks, access.clone()),
             catching_up: probes::CatchingUp::default(),

@@ -141,7 +141,8 @@ pub(super) async fn claim_key(
     let Some(Key::Reference(key)) = key else { return Ok(leg) };
     let is_reference = leg.details.reference.as_deref().is_some_and(|own| canonical(own) == canonical(key));
     let kind = if leg.is_hold { "hold" } else { "payment" };
-    let is_valid = is_reference || client.claim_key((kind, key), std::slice::from_mut(&mut leg), within).await;
+    let is_valid =
+        is_reference || Box::pin(client.claim_key((kind, key), std::slice::from_mut(&mut leg), within)).await;
     if is_valid { Ok(leg) } else { Err(key_conflict(&leg, client)) }
 }
 

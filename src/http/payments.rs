@@ -6,16 +6,18 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use actix_web::http::StatusCode;
+use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use utoipa::IntoParams;
 
 use super::answer::{Problem, Problems};
 use super::body::Body;
-use super::clients::{Borrowed, HttpCaller};
+use super::clients::HttpCaller;
 use super::key::{AnyKey, DAY_MS, Key};
 use super::new_payment::{NewPayment, claim_key, sendable};
+use super::pool::{Borrowed, Sharing};
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{WaitParams, Within};
 use crate::client::json::{self, OutcomeCode, OutcomeJson, ReasonJson};
@@ -50,19 +52,30 @@ pub(super) async fn make_transfer(
     let (WaitParams { wait, within_ms }, key) = (waiting.into_inner(), Key::of(&request)?);
     let until = Instant::now() + within_ms.left(&request);
     check_unambiguous(&caller, payment.0.units().into_iter()).await?;
+    // Other payments may search the chain, which would delay the questions of a shared client.
+    let NewPayment { id, refund_of, from_hold, .. } = payment.0;
+    let is_sale = id.or(refund_of).or(from_hold).is_none() && !matches!(key, Some(Key::Id(_)));
     let pay = move |client: Borrowed| async move {
         check_units(&client, std::slice::from_ref(&payment.0)).await?;
         let leg = match payment.0.into_leg(key.as_ref(), &client) {
             Ok(leg) => claim_key(&client, key.as_ref(), leg, within_ms.0).await,
             rejected => rejected,
         };
-        match leg {
-            Ok(leg) => send(&client, &leg, wait.into(), until).await,
-            Err(outcome) => Ok(*outcome),
-        }
+        let outcome = match leg {
+            Ok(ref leg) => send(&client, leg, wait.into(), until).await?,
+            Err(outcome) => *outcome,
+        };
+        Ok(json_response(status_of(&outcome), &outcome, 1))
     };
-    let outcome = caller.run_to_completion(pay).await??;
-    Ok(HttpResponse::build(status_of(&outcome)).json(outcome))
+    caller.run_order(if is_sale { Sharing::Always } else { Sharing::IfNeeded }, pay).await?
+}
+
+/// Returns the response with so many outcomes.
+pub(super) fn json_response(status: StatusCode, body: &impl Serialize, outcomes: usize) -> HttpResponse {
+    const USUAL_OUTCOME_BYTES: usize = 384;
+    let mut bytes = Vec::with_capacity(outcomes * USUAL_OUTCOME_BYTES);
+    serde_json::to_writer(&mut bytes, body).expect("outcomes are plain data");
+    HttpResponse::build(status).content_type(HeaderValue::from_static("application/json")).body(bytes)
 }
 
 /// Sends an order with one leg. Without an id of its own, it gets one that the home accepts.
@@ -115,7 +128,8 @@ pub(super) fn outcome_of_receipt(
     result: Result<Receipt, ClientError>,
 ) -> Result<OutcomeJson, ClientError> {
     let payer = result.as_ref().ok().and_then(|receipt| receipt.payer);
-    let outcome = match result {
+    let mut outcome = match result {
+        Ok(ref receipt) if wait == Wait::Local => OutcomeJson::of(id, receipt, action.account()),
         Ok(receipt) => OutcomeJson::of(id, &receipt, action.account()).waited_for(wait),
         Err(error @ ClientError::Conflict(_)) => {
             let has_reference = details.is_some_and(|details| details.reference.is_some());
@@ -124,7 +138,8 @@ pub(super) fn outcome_of_receipt(
         }
         Err(error) => return Ok(too_early(id, error)?.asked(&action, details)),
     };
-    Ok(outcome.answering((&action, details), payer))
+    outcome.add_request((&action, details), payer);
+    Ok(outcome)
 }
 
 /// Returns the outcome of a request that failed for the future time in its id, or else the error. The home accepts such an

@@ -23,7 +23,7 @@ pub(super) async fn check_unambiguous(
     if !amounts.any(|amount| amount.has_point) {
         return Ok(());
     }
-    let units = caller.client().await?.units(UNIT_WITHIN).await?;
+    let units = Box::pin(caller.client().await?.units(UNIT_WITHIN)).await?;
     let Some(unit) = units.iter().find(|unit| unit.decimals() > 0) else { return Ok(()) };
     let message =
         format!("an amount with a point could be a sum in {}; send whole numbers of its smallest part", unit.name());
@@ -45,12 +45,14 @@ pub(super) async fn check_units(client: &Client, payments: &[NewPayment]) -> Res
         };
         payments.iter().find(differs).map(|payment| (payment.from.first(), units.of(payment.from.first())))
     };
-    if first_misnamed(&client.units_for_parsing(UNIT_WITHIN).await?).is_none() {
+    if first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?).is_none() {
         return Ok(());
     }
     // The caller may know a unit that this client has not heard of yet.
     client.expect_new_units();
-    let Some((from, unit)) = first_misnamed(&client.units_for_parsing(UNIT_WITHIN).await?) else { return Ok(()) };
+    let Some((from, unit)) = first_misnamed(&Box::pin(client.units_for_parsing(UNIT_WITHIN)).await?) else {
+        return Ok(());
+    };
     let actual = if unit.is_none() { "no unit" } else { unit.name() };
     let message = format!("{from} counts in {actual}, and the request names another unit; nothing was sent");
     Err(Problem::new(StatusCode::BAD_REQUEST, "other_unit", message))

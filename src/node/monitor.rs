@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actix::Recipient;
+use actix::{Addr, Recipient};
 use tokio::sync::oneshot;
 
 use super::NotRunning;
@@ -12,7 +12,7 @@ use crate::actors::client_connection::Service;
 use crate::actors::counts::Counts;
 use crate::actors::index::IndexHealth;
 use crate::actors::ledger::ReadFloats;
-use crate::actors::listener::ReadPlaces;
+use crate::actors::listener::{ListenerActor, ReadPlaces};
 use crate::actors::message::{IsHindered, ReadClock, ReadUnsettled};
 use crate::ledger::{DebtsPage, Fork};
 use crate::types::{Hash, NodeId};
@@ -24,7 +24,7 @@ pub struct Monitor {
     pub(super) service: Service,
     pub(super) counts: Arc<Counts>,
     pub(super) status: Recipient<ReadStatus>,
-    pub(super) places: Recipient<ReadPlaces>,
+    pub(super) listener: Addr<ListenerActor>,
     pub(super) unsettled: Recipient<ReadUnsettled>,
     pub(super) floats: Recipient<ReadFloats>,
     pub(super) clock: Recipient<ReadClock>,
@@ -114,9 +114,15 @@ impl Monitor {
         }
     }
 
+    /// Adds a shortcut to a connection with `node`. Returns false if that is no connection of this node.
+    #[cfg(feature = "http")]
+    pub(crate) async fn take_shortcut(self, node: NodeId, shortcut: crate::wire::shortcut::Shortcut) -> bool {
+        node == self.node() && self.listener.send(shortcut).await.unwrap_or(false)
+    }
+
     /// Returns the number of connected clients, and its limit.
     pub async fn places(&self) -> Option<(usize, usize)> {
-        self.places.send(ReadPlaces).await.ok()
+        self.listener.send(ReadPlaces).await.ok()
     }
 
     /// Returns the floats of the node, and its other accounts that are owed money. The pages have no rows.

@@ -16,7 +16,7 @@ use super::{Node, NodeConfig, NotRunning, Others, Seams};
 use crate::actors::board::{Absences, BankSummary, HadLink, ReadStatus, Serve, WhenGrown, WhenHalted};
 use crate::actors::client_connection::Service;
 use crate::actors::counts::{CountWith, Counts};
-use crate::actors::index::{Feed, IndexActor, IndexHealth};
+use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
 use crate::actors::ledger::KeepOrdinary;
 use crate::actors::listener::Drain;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
@@ -118,6 +118,7 @@ impl Server {
         info!(node = %id, store = store.describe(), "using this store");
         let index = store.index_place().map(|path| IndexActor::new(path, genesis.clone()));
         let index_health = index.as_ref().ok().map(IndexActor::health);
+        let filter = index.as_ref().map(IndexActor::filter).unwrap_or_default();
         let index = index.map(IndexActor::start);
         let board = new_board(&node, store.describe(), &addresses, &more)
             .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank);
@@ -156,7 +157,8 @@ impl Server {
         let service = Service { node: id, genesis, ports, searches: Arc::default() };
         let listener =
             ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
-        let listener = listener.with_statements(index.clone().map(Addr::recipient)).with_access(more.access).start();
+        let statements = index.clone().map(|actor| IndexPort { questions: actor.recipient(), filter });
+        let listener = listener.with_statements(statements).with_access(more.access).start();
         let preparing = (!more.floats.is_empty()).then(|| {
             node.use_floats(more.floats);
             Task::spawn(service.clone().prepare_for_advances())
@@ -213,7 +215,7 @@ impl Server {
             service: self.service.clone(),
             counts,
             status: self.board.clone().recipient(),
-            places: self.listener.clone().recipient(),
+            listener: self.listener.clone(),
             unsettled: self.node.ledger.clone().recipient(),
             floats: self.node.ledger.clone().recipient(),
             clock: self.node.clock(),

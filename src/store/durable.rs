@@ -54,6 +54,6 @@ pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
 }
 
 /// Returns the directory that contains a file.
-fn directory_of(path: &Path) -> &Path {
+pub(super) fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

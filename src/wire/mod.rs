@@ -31,6 +31,7 @@ mod outcome;
 mod recall;
 pub(crate) mod report;
 mod sent;
+pub(crate) mod shortcut;
 #[doc(hidden)]
 pub mod simulated;
 #[doc(hidden)]

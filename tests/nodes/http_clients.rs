@@ -3,6 +3,8 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -30,20 +32,43 @@ impl Http {
     async fn until(&self, path: &str, wanted: u16, within: Duration) {
         let began = Instant::now();
         loop {
-            let mut connection = self.send("GET", path, "").await;
-            let mut line = [0; "HTTP/1.1 200".len()];
-            connection.read_exact(&mut line).await.unwrap();
-            if line.ends_with(wanted.to_string().as_bytes()) {
+            let status = status_of(self.send("GET", path, "").await).await;
+            if status == wanted {
                 return;
             }
-            assert!(began.elapsed() < within, "{path}: {}", String::from_utf8_lossy(&line));
+            assert!(began.elapsed() < within, "{path}: {status}");
         }
     }
+
+    async fn send_many(
+        &self,
+        count: usize,
+        (method, path): (&str, &str),
+        body: impl Fn(usize) -> String,
+    ) -> Vec<TcpStream> {
+        let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
+        setrlimit(Resource::RLIMIT_NOFILE, hard, hard).unwrap();
+        let mut calls = Vec::new();
+        for number in 0..count {
+            calls.push(self.send(method, path, &body(number)).await);
+        }
+        calls
+    }
+
+    async fn pay_one(&self) -> u16 {
+        status_of(self.send("POST", "/v1/transfers", &transfer("A", "B", 1).to_string()).await).await
+    }
+}
+
+async fn status_of(mut connection: TcpStream) -> u16 {
+    let mut line = [0; "HTTP/1.1 200".len()];
+    connection.read_exact(&mut line).await.unwrap();
+    String::from_utf8_lossy(&line[line.len() - 3..]).parse().unwrap()
 }
 
 #[tokio::test]
 async fn a_client_that_disconnects_frees_its_slot() {
-    let mut bank = bank(1_000, &["A"]).await;
+    let mut bank = bank(10_000, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let mut streams = Vec::new();
     for _ in 0..64 {
@@ -63,24 +88,41 @@ async fn a_client_that_disconnects_frees_its_slot() {
     for name in ["B", "C"] {
         bank.kill(name).await;
     }
-    let payment = transfer("A", "B", 1).to_string();
-    let waits = [
-        ("POST", "/v1/transfers?wait=settled&within_ms=60000", payment.as_str()),
-        ("GET", "/v1/accounts/A?read=fresh&within_ms=60000", ""),
-        ("POST", "/v1/settlements?within_ms=60000", ""),
-    ];
-    for (method, path, body) in waits {
-        let mut calls = Vec::new();
+    for (method, path) in [("GET", "/v1/accounts/A?read=fresh&"), ("POST", "/v1/settlements?")] {
         // There are fewer request slots than calls.
-        for _ in 0..140 {
-            calls.push(http.send(method, path, body).await);
-        }
-        if body == payment {
-            bank.until("A", |status| status.log == Some(128)).await;
-        }
+        let calls = http.send_many(140, (method, &format!("{path}within_ms=60000")), |_| String::new()).await;
         http.until("/v1/accounts/A", 503, SOON).await;
+        assert_eq!(http.pay_one().await, 200, "reads that wait stop no sale");
         drop(calls);
         http.until("/v1/accounts/A", 200, SOON).await;
+    }
+
+    let settled = ("POST", "/v1/transfers?wait=settled&within_ms=60000");
+    let calls = http.send_many(1_024, settled, |_| transfer("A", "B", 1).to_string()).await;
+    bank.until("A", |status| status.log == Some(2 + 1_024)).await;
+    assert_eq!(http.pay_one().await, 503);
+    http.until("/v1/accounts/A", 200, SOON).await;
+    drop(calls);
+    let began = Instant::now();
+    while http.pay_one().await != 200 {
+        assert!(began.elapsed() < SOON);
+    }
+}
+
+#[tokio::test]
+async fn a_thousand_callers_at_once_are_served_at_the_home_and_through_another_site() {
+    let bank = bank(10_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    for payer in ["A", "B"] {
+        // Each order is sent twice.
+        let order = |number: usize| {
+            let reference = format!("919108f7-52d1-4320-9bac-{:012}", number % 500);
+            json!({ "from": payer, "to": "C", "amount": 1, "reference": reference }).to_string()
+        };
+        for call in http.send_many(1_000, ("POST", "/v1/transfers?within_ms=60000"), order).await {
+            assert_eq!(status_of(call).await, 200);
+        }
+        assert_eq!(http.get(&format!("/v1/accounts/{payer}")).await.1["total"], 9_500);
     }
 }
 

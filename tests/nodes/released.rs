@@ -173,3 +173,28 @@ async fn k5_an_older_bank_takes_requests_without_their_keys_until_it_is_upgraded
     assert!(first.iter().all(Option::is_some), "{first:?}");
     assert_eq!([client.send(&opening("fay@A")).await.unwrap().id, client.send(&hold).await.unwrap().id], first);
 }
+
+/// In this store, `bob@A,A` have paid 300 to `dora@A`, and got a refund of 80.
+#[tokio::test]
+async fn the_index_of_0_5_0_is_kept_with_its_references_and_refunds() {
+    const ORDER: &str = "919108f7-52d1-4320-9bac-f847db4148a8";
+    let directory = tempfile::tempdir().unwrap();
+    unpack("0.5.0-indexed", directory.path());
+    let index = || std::fs::read(directory.path().join("A.redb.index")).unwrap();
+    let (before, store) = (index(), format!("redb:{}", directory.path().display()));
+    let (_node, client) = start(&["--store", &store]).await;
+    let payers: paxos_banking::types::AccountList = "bob@A,A".parse().unwrap();
+    let [sale, refund] = [0, 1].map(|end| format!("01ARZ3NDEKTSV4RRFFQ69G5FA{end}").parse().unwrap());
+
+    let again = Order::pay(payers.clone(), account("dora@A"), Amount::new(300)).reference(ORDER);
+    let receipt = client.send(&again).await.unwrap();
+    assert_eq!((receipt.id, receipt.refunded), (Some(sale), Some(Amount::new(80))));
+    let rows = client.find_referred(&format!("back-{ORDER}"), PATIENCE).await.unwrap().found;
+    assert_eq!(rows.iter().map(|row| row.id).collect::<Vec<_>>(), [refund; 2]);
+    for (amount, is_approved) in [(221, false), (220, true)] {
+        let rest = Order::refund(sale, account("dora@A"), payers.clone(), Amount::new(amount));
+        assert_eq!(client.send(&rest).await.unwrap().is_approved(), is_approved);
+    }
+    assert_balances(&client, [("A", 1_000), ("bob@A", 250), ("dora@A", 0)]).await;
+    assert!(index().len() > before.len() && index().starts_with(&before));
+}

@@ -3,7 +3,10 @@
 
 use std::time::Duration;
 
-use actix::{ActorFutureExt as _, AsyncContext, Context, WrapFuture as _};
+use actix::{
+    ActorFutureExt as _, ActorStreamExt as _, AsyncContext, Context, Handler, WrapFuture as _, WrapStream as _,
+};
+use futures_util::stream::unfold;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tracing::debug;
@@ -23,6 +26,33 @@ use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
     common_version,
 };
+use crate::wire::shortcut::Shortcut;
+
+impl actix::Message for Shortcut {
+    /// False if the node has no such connection.
+    type Result = bool;
+}
+
+impl Handler<Shortcut> for ClientConnection {
+    type Result = bool;
+
+    fn handle(&mut self, Shortcut { orders, outcomes, .. }: Shortcut, ctx: &mut Context<Self>) -> bool {
+        self.shortcut = Some(outcomes);
+        let calls = unfold((orders, self.pulse()), |(mut orders, pulse)| async move {
+            let call = orders.recv().await?;
+            let room = pulse.wait_for_room(&call).await;
+            Some(((call, room), (orders, pulse)))
+        });
+        let handled = calls.into_actor(self).map(|(call, room), actor, ctx| {
+            // A closing connection loses these calls, like those in its socket.
+            if !actor.closing && !actor.handle_call(*call, room, ctx) {
+                actor.close(ctx);
+            }
+        });
+        ctx.spawn(handled.finish());
+        true
+    }
+}
 
 impl ClientConnection {
     /// Waits for the next call, handles it, and listens again, until no more calls are to be read.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use actix::dev::SendError;
 use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
+use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use super::caller::Reads;
@@ -99,7 +100,9 @@ fn read_legs(legs: Vec<CallLeg>, (wait, until): (Wait, Deadline), tells_balance:
         let (manner, allowance) = (Manner { pays_part: up_to, is_alone: alone }, Allowance::default());
         Ok(Leg { payment, others: parts.collect(), price, manner, allowance, tells_balance, is_record })
     };
-    legs.into_iter().map(read_leg).collect()
+    // `collect` would make room for four of these large values.
+    let mut read = Vec::with_capacity(legs.len());
+    legs.into_iter().try_for_each(|leg| read_leg(leg).map(|leg| read.push(leg))).map(|()| read)
 }
 
 fn check_count(count: usize) -> Result<(), Failure> {
@@ -156,7 +159,11 @@ impl ClientConnection {
             self.queued.push_back(QueuedOrder { slot, order: None });
             let (service, index, version) =
                 (self.service.clone(), self.statements.clone(), self.pulse.newest_version());
-            let prepared = async move { service.prepare(&index, order, version).await };
+            let mut prepared = Box::pin(async move { service.prepare(&index, order, version).await });
+            // Most preparations wait for nothing.
+            if let Some(prepared) = prepared.as_mut().now_or_never() {
+                return self.go_on(slot, prepared, ctx);
+            }
             ctx.spawn(prepared.into_actor(self).map(move |prepared, actor, ctx| actor.go_on(slot, prepared, ctx)));
         } else if self.queued.is_empty() || matches!(order, Order::Cancel { .. }) {
             self.submit(slot, Ok(order), ctx);

@@ -179,7 +179,11 @@ impl Service {
             .as_ref()
             .map_err(|why| bad_call(format!("references and refunds need the index of the payer's home: {why}")))?;
         let (reply_to, past) = oneshot::channel();
-        index.send(ReadPast { question: Question::Past(queries, reply_to), durable }).await.map_err(|_| stopped())?;
+        index
+            .questions
+            .send(ReadPast { question: Question::Past(queries, reply_to), durable })
+            .await
+            .map_err(|_| stopped())?;
         await_reply(past, INDEX_WITHIN).await?
     }
 
@@ -187,8 +191,12 @@ impl Service {
     /// includes the blocks up to that height.
     async fn look_up_at(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
         let needs_index = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
-        let asked: Vec<_> =
+        let mut asked: Vec<_> =
             legs.iter_mut().flat_map(Leg::parts_mut).filter(|part| needs_index(&part.details)).collect();
+        // The fast path: nearly all references are new.
+        if let Ok(index) = index {
+            index.filter.remove_new(&mut asked, durable.unwrap_or_default());
+        }
         if asked.is_empty() {
             return Ok(());
         }

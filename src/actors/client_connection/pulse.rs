@@ -3,11 +3,12 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use super::WINDOW;
+use super::{QUESTION, WINDOW};
 use crate::wire::access::identity::Fingerprint;
+use crate::wire::client::{CallFrame, TRANSFERS_MAX};
 
 /// Activity and greeting of one connection.
 pub(crate) struct Pulse {
@@ -40,6 +41,14 @@ impl Pulse {
     /// Records that a call arrived, or that the client has accepted replies.
     pub(super) fn record_activity(&self) {
         self.last_active.set(Instant::now());
+    }
+
+    /// Records that a call has arrived, and returns its share of the window.
+    pub(super) async fn wait_for_room(&self, call: &CallFrame) -> OwnedSemaphorePermit {
+        self.record_activity();
+        let size = call.ask.row().route.requests_len().map_or(QUESTION, |count| count.clamp(1, TRANSFERS_MAX));
+        let room = self.window.clone().acquire_many_owned(u32::try_from(size).unwrap_or(u32::MAX));
+        room.await.expect("nobody closes the window")
     }
 
     pub(super) fn set_newest_version(&self, newest: u32) {

@@ -123,7 +123,7 @@ impl Answerer {
             if let ReplyBody::Status(status) = &mut response {
                 self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
             }
-            if self.replies.send(encoder.frame(tag, response, client_version)).await.is_err() {
+            if self.replies.send(encoder.reply(tag, response, client_version).frame()).await.is_err() {
                 return;
             }
         }
@@ -189,7 +189,7 @@ impl Answerer {
         // The answer must include every block that is chosen now, because a client may know that its payment is in one
         // of them. The Ledger reports their height once they are durable here.
         let durable = Some(self.service.account(AccountId::of_node(self.service.node)).await?.height);
-        index.send(ReadPast { question, durable }).await.map_err(|_| stopped())
+        index.questions.send(ReadPast { question, durable }).await.map_err(|_| stopped())
     }
 
     /// Adds the time to a status: the time for new ids if `for_ids` is true, and otherwise the wall clock. Also adds a

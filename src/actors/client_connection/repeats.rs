@@ -58,7 +58,7 @@ impl Service {
         let index = index.as_ref().ok()?;
         let durable = Some(self.account(AccountId::of_node(self.node)).await.ok()?.height);
         let (reply_to, sums) = oneshot::channel();
-        index.send(ReadPast { question: Question::Refunded(entries, reply_to), durable }).await.ok()?;
+        index.questions.send(ReadPast { question: Question::Refunded(entries, reply_to), durable }).await.ok()?;
         sums.await.ok()?.ok()
     }
 }

@@ -8,8 +8,8 @@ use tokio::io::BufReader;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
-use super::{Connection, OUTCOMES_MAX, Pulse, QUESTION, WriterEnded, Written};
-use crate::wire::client::{CALL_LIMITS, CallBody, CallFrame, TRANSFERS_MAX, newest_in, token_in};
+use super::{Connection, OUTCOMES_MAX, Pulse, WriterEnded, Written};
+use crate::wire::client::{CALL_LIMITS, CallBody, CallFrame, newest_in, token_in};
 use crate::wire::frame::{READ_BYTES, read_frame};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 use crate::wire::{FrameError, FrameLimits};
@@ -53,14 +53,12 @@ impl CallReader {
             None => read_frame(&mut self.from, &CALL_LIMITS).await?,
         };
         let call = CallFrame::from_bytes(&frame)?;
-        self.pulse.record_activity();
         if let CallBody::Hello { version } = call.ask {
             self.pulse.set_newest_version(newest_in(&frame).unwrap_or(version));
             self.pulse.set_token(token_in(&frame).as_deref());
         }
-        let size = call.ask.row().route.requests_len().map_or(QUESTION, |count| count.clamp(1, TRANSFERS_MAX));
-        let room = self.pulse.window.clone().acquire_many_owned(u32::try_from(size).unwrap_or(u32::MAX));
-        Ok((call, room.await.expect("nobody closes the window")))
+        let room = self.pulse.wait_for_room(&call).await;
+        Ok((call, room))
     }
 }
 

@@ -89,7 +89,7 @@ impl KnownUnits {
     }
 }
 
-/// Encodes the replies of one sender, and adds the further units to the first reply after each new one. A
+/// Makes the replies of one sender, and adds the further units to the first reply after each new one. A
 /// welcome gets the earlier cluster ids and the voters.
 pub(super) struct ReplyEncoder {
     ordinary: OrdinaryAccounts,
@@ -108,7 +108,7 @@ impl ReplyEncoder {
         }
     }
 
-    pub(super) fn frame(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> Vec<u8> {
+    pub(super) fn reply(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> ReplyFrame {
         let units = self.ordinary.units();
         let further = || further_units_for(client_version, &units);
         let is_news = further().count() > self.units_told;
@@ -120,6 +120,6 @@ impl ReplyEncoder {
             frame.earlier = self.earlier.as_deref().unwrap_or_default().to_vec();
             frame.voters.clone_from(&self.voters);
         }
-        frame.frame()
+        frame
     }
 }

@@ -4,8 +4,8 @@
 
 use actix::{Context, Handler, Message as ActixMessage, Recipient};
 
+use super::TcpNetwork;
 use super::connection::Ended;
-use super::{Queued, TcpNetwork};
 use crate::actors::board::SiteClosed;
 use crate::paxos::{Message, Refused};
 use crate::types::Height;
@@ -32,9 +32,9 @@ impl Handler<SayFarewell> for TcpNetwork {
 
     fn handle(&mut self, SayFarewell(height): SayFarewell, _: &mut Context<Self>) {
         let farewell = Message::Refused(Refused { reason: format!("{CLOSED_AT}{height}") });
-        for connection in self.connections.values() {
+        for connection in self.connections.values_mut() {
             // A peer that misses the farewell goes on warning, which is the safe side.
-            drop(connection.queue.try_send(Queued(farewell.clone(), None)));
+            connection.queue.push_message(farewell.clone(), false, |_| {});
         }
     }
 }

@@ -43,7 +43,7 @@ async fn listen_at_all(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>>
         if let Some(first) = listeners.first() {
             at.set_port(first.local_addr()?.port());
         }
-        match TcpListener::bind(at).await {
+        match listen_at(at) {
             Ok(listener) => listeners.push(listener),
             // If another program has one of several addresses, clients and peers could reach that program instead.
             Err(error) if matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::PermissionDenied) => {
@@ -56,6 +56,25 @@ async fn listen_at_all(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>>
         }
     }
     if listeners.is_empty() { Err(not_here) } else { Ok(listeners) }
+}
+
+fn listen_at(address: SocketAddr) -> io::Result<TcpListener> {
+    /// Number of connections that may wait to be accepted. Any further caller would lose a second.
+    const BACKLOG: u32 = 2_048;
+    let socket = if address.is_ipv4() { tokio::net::TcpSocket::new_v4() } else { tokio::net::TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(cfg!(unix))?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+/// Lets the process open as many files as its hard limit allows. The usual soft limit is too low for a thousand callers.
+pub(super) fn raise_files_limit() {
+    #[cfg(unix)]
+    {
+        use nix::sys::resource::{Resource, getrlimit, setrlimit};
+        // If this fails, the node takes fewer connections.
+        let _ = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard));
+    }
 }
 
 /// Checks that one process can listen at all these addresses, each of which comes with its flag. Looks up no names.

@@ -86,6 +86,10 @@ impl<'de> serde::Deserialize<'de> for Units {
 #[cfg(feature = "http")]
 impl Units {
     fn read(written: &str) -> Result<Self, String> {
+        // The fast path of nearly all amounts.
+        if let Ok(units @ 1..) = written.parse() {
+            return Ok(Self { amount: Amount::new(units), has_point: false });
+        }
         let text = match written.as_bytes() {
             [b'"', ..] => serde_json::from_str(written).map_err(|error| error.to_string())?,
             [b'-' | b'0'..=b'9', ..] => whole(written).map_or_else(|| written.to_owned(), |units| units.to_string()),

@@ -181,8 +181,8 @@ impl OutcomeJson {
     /// Returns the outcome of the request `id`. An approval has the id of the payment that was made. Amounts are in
     /// the unit of `account`.
     pub(crate) fn of(id: TransferId, receipt: &Receipt, account: AccountId) -> Self {
-        let unit = Unit::of(account);
-        let outcome = match &receipt.outcome {
+        let (unit, refunded) = (Unit::of(account), receipt.refunded.filter(|refunded| *refunded > Amount::ZERO));
+        let mut outcome = match &receipt.outcome {
             Outcome::Approved(Approval { origin, seq, height }) => Self {
                 origin: Some(*origin),
                 seq: Some(*seq),
@@ -199,7 +199,9 @@ impl OutcomeJson {
                 amount_text: receipt.amount.or(receipt.paid).map(Digits),
                 rest: receipt.rest,
                 rest_text: receipt.rest.map(Digits),
-                ..Self::approved(receipt.id.unwrap_or(id)).refunded(receipt.refunded)
+                refunded,
+                refunded_text: refunded.map(Digits),
+                ..Self::approved(receipt.id.unwrap_or(id))
             },
             Outcome::Refused(reason) => {
                 let reason = ReasonJson::because(reason, receipt.cause.as_ref(), unit).ended_by(receipt.site_clock_ms);
@@ -215,7 +217,9 @@ impl OutcomeJson {
                 Self::without_entry(id, OutcomeCode::Unknown, reason)
             }
         };
-        Self { payer_unit: unit, split: SplitJson::of(receipt), terms: outcome.terms.in_unit_of(account), ..outcome }
+        (outcome.payer_unit, outcome.split) = (unit, SplitJson::of(receipt));
+        outcome.terms = outcome.terms.in_unit_of(account);
+        outcome
     }
 
     /// Adds a reason to an approval if the client waited for a block, and none has the payment yet.
@@ -256,20 +260,24 @@ impl OutcomeJson {
     }
 
     /// Adds the content of the request.
-    pub(crate) fn asked(self, action: &Action, details: Option<&Details>) -> Self {
-        let ActionFields { from, to, amount, open, .. } = action.into();
-        let (amount, terms) =
-            (self.amount.or(amount), TermsJson::of(action, details).holding(self.amount).corrected_by(&self.terms));
-        let amount_text = amount.map(Digits);
-        Self { to, amount, amount_text, open, terms, ..self }.paid_by(from)
+    pub(crate) fn asked(mut self, action: &Action, details: Option<&Details>) -> Self {
+        self.add_request((action, details), None);
+        self
     }
 
     /// Adds the content of the request. `payer` is the part that has decided, if that is another one than requested.
+    pub(crate) fn add_request(&mut self, (action, details): (&Action, Option<&Details>), payer: Option<AccountId>) {
+        let ActionFields { from, to, amount, open, .. } = action.into();
+        self.terms = TermsJson::of(action, details).holding(self.amount).corrected_by(&self.terms);
+        (self.from, self.to, self.open, self.amount) = (payer.or(from), to, open, self.amount.or(amount));
+        (self.parties, self.amount_text) = (PartiesJson::new(self.from, to), self.amount.map(Digits));
+    }
+
+    /// Like [`Self::add_request`].
     #[cfg(feature = "cli")]
-    pub(crate) fn answering(self, (action, details): (&Action, Option<&Details>), payer: Option<AccountId>) -> Self {
-        let outcome = self.asked(action, details);
-        let from = payer.or(outcome.from);
-        outcome.paid_by(from)
+    pub(crate) fn answering(mut self, request: (&Action, Option<&Details>), payer: Option<AccountId>) -> Self {
+        self.add_request(request, payer);
+        self
     }
 
     /// Replaces the payer, and names the accounts and sites of shares.

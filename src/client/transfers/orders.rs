@@ -1,7 +1,9 @@
 //! The kinds of requests that a home decides, and their calls.
 
+use std::borrow::Cow;
+
 use crate::client::leg::CheckedLeg;
-use crate::ledger::{AccountState, Details, LEVEL_FIFTH, LEVEL_NEWEST, Manner, ReferenceKind, Wait};
+use crate::ledger::{AccountState, Details, LEVEL_FIFTH, Manner, ReferenceKind, Wait};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
     BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
@@ -104,7 +106,7 @@ impl ClientOrder for LegRequest<'_> {
     const PER_CALL_MAX: usize = TRANSFERS_MAX;
 
     fn version_of_call(&self) -> (u32, &'static str) {
-        let (leg, details) = (self.leg, &details_for(CLIENT_PROTOCOL_VERSION, self.leg));
+        let (leg, details) = (self.leg, &*details_for(CLIENT_PROTOCOL_VERSION, self.leg));
         match leg.manner {
             _ if leg.payment.details.reference_kind == ReferenceKind::Hold => {
                 (ORDERS, "it does not support references of holds; run a later version of paxbank there")
@@ -171,9 +173,10 @@ impl ClientOrder for LegRequest<'_> {
                 _ => call_of_older_home(orders[0].leg, terms),
             };
         }
-        let transfers: Vec<_> = legs().flat_map(CheckedLeg::transfers).collect();
-        let details = (0..).zip(legs().map(|leg| details_for(version, leg)));
-        let mut details: Vec<_> = details.filter(|(index, one)| together && *index == 0 || !one.is_empty()).collect();
+        let mut transfers = Vec::with_capacity(orders.len());
+        legs().for_each(|leg| transfers.extend(leg.transfers()));
+        let mut details: Vec<_> = (0..).zip(legs().map(|leg| details_for(version, leg).into_owned())).collect();
+        details.retain(|(index, one)| together && *index == 0 || !one.is_empty());
         match details.first_mut() {
             Some((_, first)) if together => first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX),
             Some(_) => {}
@@ -184,9 +187,11 @@ impl ClientOrder for LegRequest<'_> {
 }
 
 /// Returns the details of a leg without the keys that a home of this version does not know (K5).
-fn details_for(version: u32, leg: &CheckedLeg) -> Details {
-    let mut details = leg.payment.details.clone();
-    details.leave_out_above(if version < ORDERS { LEVEL_FIFTH } else { LEVEL_NEWEST });
+fn details_for(version: u32, leg: &CheckedLeg) -> Cow<'_, Details> {
+    let mut details = Cow::Borrowed(&leg.payment.details);
+    if version < ORDERS && details.level() > LEVEL_FIFTH {
+        details.to_mut().leave_out_above(LEVEL_FIFTH);
+    }
     details
 }
 
@@ -194,7 +199,7 @@ fn details_for(version: u32, leg: &CheckedLeg) -> Details {
 /// does not wait for a block.
 fn call_of_older_home(leg: &CheckedLeg, Terms { wait, within_ms, until_ms, version, are_approved }: Terms) -> CallBody {
     let CallLeg { transfers, price, up_to, alone, .. } = leg.for_call();
-    let (details, until_ms) = (details_for(version, leg), until_ms.unwrap_or(u64::MAX));
+    let (details, until_ms) = (details_for(version, leg).into_owned(), until_ms.unwrap_or(u64::MAX));
     if version < BALANCES {
         return CallBody::PayUpTo { within_ms, until_ms, transfer: transfers[0], details };
     }

@@ -3,11 +3,13 @@
 //! A *position* is the number of a row in the file. A *span* summarizes consecutive entries of an account, so that a
 //! search can skip them: 16 entries at level 1, 256 at level 2, and so on.
 
+use serde::{Deserialize, Serialize};
+
 use super::row::Span;
 use crate::types::Amount;
 
 /// The balance and the last entries of an account. One cache line, because each transfer reads two accounts.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[repr(align(64))]
 pub(super) struct Account {
     pub(super) balance: Amount,
@@ -18,8 +20,8 @@ pub(super) struct Account {
 }
 
 /// A number of rows, a position or a time, below 2^48.
-#[derive(Clone, Copy, Debug)]
-struct Packed([u8; 6]);
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Packed(#[serde(with = "serde_bytes")] [u8; 6]);
 
 impl Packed {
     const MAX: Self = Self([u8::MAX; 6]);
@@ -37,7 +39,7 @@ impl Packed {
 }
 
 /// Entries that are not in a span of some level yet.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct OpenSpan {
     /// The position of the last entry in a span.
     before: Packed,

@@ -9,18 +9,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::account::Account;
-use super::keys::KeyChains;
+use super::key_table::{KeyTable, RECENT_KEYS_MAX};
 use super::names::SortedAccounts;
-use super::references::{ChainEnds, PaidTwice};
-use super::row::{
-    DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, account_rows, decode_details, details_rows,
-    encode_transfer,
-};
+use super::references::{PaidTwice, SearchKey};
+use super::replacements::Replacements;
+use super::row::{ROW_BYTES, Row, SPAN, Side, Span, account_rows, decode_details, details_rows, encode_transfer};
 use super::rows::{Rows, RowsChecksum};
+use super::snapshot::{self, LastSnapshot};
 use super::sums::Summaries;
 use super::zones::ZoneMap;
 use crate::ledger::accounts::Place;
-use crate::ledger::parts::RefundRelabeler;
 use crate::ledger::{
     Accounts, Action, Addition, Block, Change, Details, Genesis, LOOKUP_BATCH, Operation, Places, Supply,
     prefetch_next_batch,
@@ -32,15 +30,20 @@ const WINDOW_BYTES: usize = 1 << 20;
 
 /// The index of one chain.
 pub(super) struct ChainIndex {
+    /// It comes first, so that its threads end before the lock of `rows`.
+    pub(super) keys: KeyTable,
+    /// Number of keys after which they get a file.
+    pub(super) recent_keys_max: usize,
+    pub(super) last_snapshot: LastSnapshot,
     pub(super) rows: Rows,
     genesis: Arc<Genesis>,
     /// The nodes by their numbers. Rows store the number of a node instead of its name.
     pub(super) nodes: Vec<NodeId>,
     /// The accounts by their numbers.
     pub(super) accounts: Accounts<Account>,
-    /// The start of a search by reference or for refunds: the newest row of each hash chain.
-    pub(super) chain_ends: ChainEnds,
-    pub(super) key_chains: KeyChains,
+    pub(super) replacements: Replacements,
+    /// True if a share has used a reference. Until then, no order is paid at two sites.
+    pub(super) has_references_of_shares: bool,
     pub(super) zones: ZoneMap,
     pub(super) sorted: SortedAccounts,
     pub(super) summaries: Summaries,
@@ -69,14 +72,17 @@ impl ChainIndex {
         let nodes = genesis.nodes().iter().copied().chain(added).collect();
         let (accounts, begin) = (Accounts::new(), Height(0));
         let rows = Rows::open(path)?;
-        let (chain_ends, key_chains, zones, sorted, paid_twice) = Default::default();
+        let (last_snapshot, replacements, zones, sorted, paid_twice) = Default::default();
         let mut index = Self {
+            keys: KeyTable::new(path),
+            recent_keys_max: RECENT_KEYS_MAX,
+            last_snapshot,
             rows,
             genesis,
             nodes,
             accounts,
-            chain_ends,
-            key_chains,
+            replacements,
+            has_references_of_shares: false,
             zones,
             sorted,
             summaries: Summaries::default(),
@@ -93,11 +99,31 @@ impl ChainIndex {
         Ok(index)
     }
 
+    /// Closes an index that has proved damaged. The next start checks all rows.
+    pub(super) fn close_damaged(mut self) {
+        self.remove_side_files();
+    }
+
+    fn remove_side_files(&mut self) {
+        self.keys.reopen(|_| false);
+        drop(std::fs::remove_file(snapshot::path_of(self.rows.path())));
+    }
+
+    /// Takes the keys and the snapshot that a chain of this height can use. Returns the first row that is left to read.
+    fn skip_to_snapshot(&mut self, height: Height) -> u64 {
+        let is_of_bank = self.rows_at(0, 1).is_ok_and(|rows| rows[0] == self.head());
+        self.keys.reopen(|seal| is_of_bank && seal.height <= height && self.rows.has_seal(seal));
+        let Some(seal) = self.restore_snapshot() else { return 0 };
+        (self.height, self.tip) = (seal.height, seal.tip);
+        seal.end
+    }
+
     /// Reads the file up to the block at `height`, and cuts off everything after the last valid seal. Returns false if
     /// removed rows were already applied to the accounts. The file must then be read again.
     fn load(&mut self, height: Height, on_progress: &impl Fn(Height)) -> io::Result<bool> {
         self.forget_rows();
-        let (mut position, mut valid_rows, mut running_checksum) = (0, 0, RowsChecksum::default());
+        let first = self.skip_to_snapshot(height);
+        let (mut position, mut valid_rows, mut running_checksum) = (first, first, RowsChecksum::default());
         // The rows of the last transfer with details, as far as they were read.
         let mut transfer_rows: Vec<Row> = Vec::new();
         let (mut window, mut long_name) = (vec![0; WINDOW_BYTES], None);
@@ -117,12 +143,13 @@ impl ChainIndex {
                 }
                 position += 1;
                 if let Row::Seal { height: sealed, tip, checksum } = row {
-                    self.link_details(&mut transfer_rows, position - 1);
+                    let is_linked = self.link_details(&mut transfer_rows, position - 1);
                     // The store may have lost the last of these blocks.
-                    if running_checksum.seal(bytes) != checksum || sealed > height {
+                    if !is_linked || running_checksum.seal(bytes) != checksum || sealed > height {
                         break 'file;
                     }
                     (valid_rows, self.height, self.tip) = (position, sealed, tip);
+                    self.save_if_due(position);
                     on_progress(sealed);
                     if sealed == height {
                         break 'file;
@@ -134,8 +161,7 @@ impl ChainIndex {
                     transfer_rows.push(row);
                     continue;
                 }
-                self.link_details(&mut transfer_rows, position - 1);
-                if !self.apply_row(position - 1, &row) {
+                if !self.link_details(&mut transfer_rows, position - 1) || !self.apply_row(position - 1, &row) {
                     break 'file;
                 }
                 if let Row::Transfer { .. } = row {
@@ -144,32 +170,36 @@ impl ChainIndex {
             }
         }
         self.rows.truncate(valid_rows)?;
-        Ok(position == valid_rows || valid_rows == 0)
+        Ok(position == valid_rows && self.keys.covered_rows() <= valid_rows || valid_rows == 0)
     }
 
     /// Empties the tables in memory.
     fn forget_rows(&mut self) {
-        (self.accounts, self.chain_ends, self.key_chains, self.zones, self.sorted) = Default::default();
+        (self.accounts, self.replacements, self.zones, self.sorted) = Default::default();
+        (self.last_snapshot, self.has_references_of_shares) = Default::default();
         self.summaries = Summaries::default();
         // A table that grows step by step leaves gaps in the heap.
         self.accounts = Accounts::with_room_for(self.genesis.balances().len());
     }
 
-    /// Links a transfer with details into the hash chains of references and refunds. Its rows end before `end`.
-    fn link_details(&mut self, rows: &mut Vec<Row>, end: u64) {
+    /// Applies the details of a transfer whose rows end before `end`. Returns false if they are invalid.
+    fn link_details(&mut self, rows: &mut Vec<Row>, end: u64) -> bool {
         if let [Row::Transfer { sides, .. }, details_part @ ..] = &rows[..]
             && let Some((row, details)) = decode_details(details_part)
             && let Some((payer, _)) = self.accounts.nth(sides[0].account as usize)
         {
-            self.chain_ends.add(end - rows.len() as u64, (sides[0].account, payer), &details);
+            if self.add_keys_of_details(end - rows.len() as u64, (sides[0].account, payer), &details).is_err() {
+                return false;
+            }
             if row.replaces
                 && row.refund_of.is_none()
                 && let Some((payee, _)) = self.accounts.nth(sides[1].account as usize)
             {
-                self.chain_ends.replacements.add(payer, payee);
+                self.replacements.add(payer, payee);
             }
         }
         rows.clear();
+        true
     }
 
     /// Applies a row to the accounts. Returns false if the row is invalid.
@@ -178,7 +208,8 @@ impl ChainIndex {
             Row::Account { account, balance, time_ms, .. } => {
                 return account.is_some_and(|account| self.open_account(position, account, *time_ms, *balance));
             }
-            Row::Transfer { time_ms, sides, .. } => {
+            Row::Transfer { id, time_ms, sides, .. } => {
+                self.keys.add(SearchKey::Payment(sides[1].account, *id).hash(), position);
                 self.zones.add(position, *time_ms);
                 for side in sides {
                     let Some(account) = self.accounts.nth_mut(side.account) else { return false };
@@ -194,7 +225,7 @@ impl ChainIndex {
                 Some(account) => account.end_span(span.level),
                 None => return false,
             },
-            Row::Key(row) => self.key_chains.add(position, row),
+            Row::Key(row) => self.keys.add(SearchKey::Row(row.hash).hash(), position),
             Row::Head { .. } | Row::Name(_) | Row::Seal { .. } | Row::Details(_) | Row::Text(_) | Row::Sums(..) => {}
         }
         true
@@ -229,6 +260,7 @@ impl ChainIndex {
 
     /// Empties the file, and adds the opening balances.
     pub(super) fn reset(&mut self) -> io::Result<()> {
+        self.remove_side_files();
         self.rows.truncate(0)?;
         self.forget_rows();
         self.push(&self.head());
@@ -250,7 +282,19 @@ impl ChainIndex {
         let seal = Row::Seal { height, tip, checksum: 0 };
         self.rows.seal(seal.encode(&self.nodes))?;
         (self.height, self.tip) = (height, tip);
+        self.save_if_due(self.rows.len());
         Ok(())
+    }
+
+    /// Has the recent keys written if there are enough, and the seal before `end` is in the file.
+    fn save_if_due(&mut self, end: u64) {
+        if self.keys.recent_len() >= self.recent_keys_max
+            && let Some(seal) = self.rows.seal_before(end)
+        {
+            let snapshot = self.take_snapshot(&seal);
+            self.keys.end_batch(seal, snapshot);
+        }
+        self.keys.advance();
     }
 
     /// Adds the next blocks, with one seal after the last.
@@ -286,7 +330,7 @@ impl ChainIndex {
         let mut found = Vec::with_capacity(LOOKUP_BATCH);
         for run in block.runs() {
             let extras = block.extras_of(run.origin);
-            let (mut times, mut seq, mut refunds) = (extras.times_ms(), run.first, RefundRelabeler::default());
+            let (mut times, mut seq) = (extras.times_ms(), run.first);
             for chunk in run.operations.chunks(LOOKUP_BATCH) {
                 self.accounts.find_all(chunk.iter().map(|operation| operation.action.accounts()), &mut found);
                 for (operation, places) in chunk.iter().zip(&found) {
@@ -294,13 +338,7 @@ impl ChainIndex {
                     // Entries from before format level 2 have no time. Clients draw ids by the clock of the home.
                     let time_ms = times.next().flatten().unwrap_or(operation.id.unix_ms());
                     let details = extras.details(seq);
-                    match refunds.relabel(operation, details) {
-                        None => self.add_operation(height, (operation, time_ms), *places, (seq, details), false)?,
-                        Some((id, details)) => {
-                            let operation = Operation { id, ..*operation };
-                            self.add_operation(height, (&operation, time_ms), *places, (seq, Some(&details)), true)?;
-                        }
-                    }
+                    self.add_operation(height, (operation, time_ms), *places, (seq, details))?;
                     if let Some(details) = details {
                         self.add_keys((height, seq), operation, details);
                     }
@@ -338,7 +376,6 @@ impl ChainIndex {
         (operation, time_ms): (&Operation, u64),
         places: Places,
         (seq, details): (Seq, Option<&Details>),
-        continues_refund: bool,
     ) -> io::Result<()> {
         let id = operation.id;
         let mismatch =
@@ -362,15 +399,16 @@ impl ChainIndex {
         let position = self.rows.len();
         self.rows.push(&encode_transfer((id, time_ms), height, amount, &[debit, credit]));
         self.zones.add(position, time_ms);
+        self.keys.add(SearchKey::Payment(credit.account, id).hash(), position);
         if let Some(details) = details {
-            let before = self.chain_ends.add(position, (debit.account, *from), details);
-            for row in details_rows(details, seq, continues_refund, before) {
+            for row in details_rows(details, seq) {
                 self.push(&row);
             }
             if details.replaces.is_some() && details.refund_of.is_none() {
-                self.chain_ends.replacements.add(*from, *to);
+                self.replacements.add(*from, *to);
             }
             self.check_paid_twice(id, *from, details)?;
+            self.add_keys_of_details(position, (debit.account, *from), details)?;
         }
         for side in [debit, credit] {
             let Some(account) = self.accounts.nth_mut(side.account) else { return Err(mismatch()) };
@@ -413,42 +451,5 @@ impl ChainIndex {
             span = wider;
         }
         Ok(())
-    }
-
-    /// Reads an entry with its details. Also reads the spans that end with it if `with_spans` is true.
-    pub(super) fn read_entry(&self, position: u64, with_spans: bool) -> io::Result<EntryRows> {
-        self.rows_at(position, if with_spans { ENTRY_ROWS_MAX } else { 1 + DETAILS_ROWS_MAX }).map(EntryRows)
-    }
-
-    /// Reads an entry and the rows after it, `count` at most.
-    pub(super) fn rows_at(&self, position: u64, count: usize) -> io::Result<Vec<Row>> {
-        let mut bytes = [0; ENTRY_ROWS_MAX * ROW_BYTES];
-        let length = self.rows.read(position, &mut bytes[..count * ROW_BYTES])?;
-        let (rows, _) = bytes[..length].as_chunks::<ROW_BYTES>();
-        let rows: Vec<Row> = rows.iter().map_while(|bytes| Row::decode(bytes, &self.nodes)).collect();
-        if rows.is_empty() { Err(mismatch_error("an entry of the index cannot be read")) } else { Ok(rows) }
-    }
-}
-
-/// An entry with the rows that belong to it.
-pub(super) struct EntryRows(Vec<Row>);
-
-impl EntryRows {
-    pub(super) fn entry(&self) -> Row {
-        self.0[0]
-    }
-
-    pub(super) fn details(&self) -> Option<Details> {
-        decode_details(&self.0[1..]).map(|(_, details)| details)
-    }
-
-    /// Returns the spans that end with the entry, those of each account from the narrowest to the widest.
-    pub(super) fn spans(&self) -> impl DoubleEndedIterator<Item = Span> {
-        let is_details = |row: &&Row| matches!(row, Row::Details(_) | Row::Text(_));
-        let spans = self.0[1..].iter().skip_while(is_details).map_while(|row| match row {
-            Row::Span(span) => Some(*span),
-            _ => None,
-        });
-        spans.collect::<Vec<_>>().into_iter()
     }
 }

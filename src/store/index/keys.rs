@@ -1,36 +1,16 @@
 //! The keys of settled entries, other than the references of payments: references of holds, releases, openings and
 //! changes of state, and the keys of whole orders (K1, K4).
 //!
-//! Each use of a key is one row, in a hash chain like those of `references`. The row has a hash in place of the key.
+//! Each use of a key is one row, which has a hash in place of the key.
 
 use std::io;
+use std::ops::ControlFlow;
 
 use super::book::ChainIndex;
+use super::references::SearchKey;
 use super::row::{KeyRow, Row};
 use crate::ledger::{Details, Operation, Used};
 use crate::types::{AccountId, Hasher, Height, Seq};
-
-/// Number of hash chains.
-const CHAINS: usize = 1 << 20;
-
-/// The position of the newest row in each chain, or 0. Empty until a key is used.
-#[derive(Default)]
-pub(super) struct KeyChains(Vec<u64>);
-
-impl KeyChains {
-    pub(super) fn add(&mut self, position: u64, row: &KeyRow) {
-        self.0.resize(CHAINS, 0);
-        self.0[chain_of(row.hash)] = position;
-    }
-
-    fn end(&self, hash: u128) -> u64 {
-        self.0.get(chain_of(hash)).copied().unwrap_or_default()
-    }
-}
-
-fn chain_of(hash: u128) -> usize {
-    usize::try_from(hash % CHAINS as u128).unwrap_or_default()
-}
 
 /// Returns the hash of a key, which is the same for all parts of an account.
 fn hash_of(account: AccountId, key: &str) -> u128 {
@@ -49,9 +29,9 @@ impl ChainIndex {
         let is_in_references = details.reference_kind.is_payment() && details.uses_reference(amount);
         for (key, amount) in details.keys(amount).skip(is_in_references.into()) {
             let (id, hash) = (operation.id, hash_of(payer, &key));
-            let row = KeyRow { hash, before: self.key_chains.end(hash), id, from, to, amount, seq, height };
+            let row = KeyRow { hash, id, from, to, amount, seq, height };
             let position = self.push(&Row::Key(row));
-            self.key_chains.add(position, &row);
+            self.keys.add(SearchKey::Row(hash).hash(), position);
         }
     }
 
@@ -59,16 +39,14 @@ impl ChainIndex {
     pub(super) fn find_key(&self, account: AccountId, key: &str) -> io::Result<Option<Used>> {
         let (hash, parts, mut uses) = (hash_of(account, key), self.purse_accounts(account), Vec::new());
         let name = |number: u32| self.accounts.nth(number as usize).map(|(name, _)| name);
-        let mut position = self.key_chains.end(hash);
-        while position > 0 {
-            let Row::Key(row) = self.rows_at(position, 1)?[0] else {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "the index points to a row without a key"));
-            };
-            if let (true, Some(from), Some(to)) = (row.hash == hash, name(row.from), name(row.to)) {
+        let _ = self.keys.search(SearchKey::Row(hash).hash(), u64::MAX, &mut |position| {
+            if let Row::Key(row) = self.rows_at(position, 1)?[0]
+                && let (true, Some(from), Some(to)) = (row.hash == hash, name(row.from), name(row.to))
+            {
                 uses.push(Used { id: row.id, from, to, amount: row.amount, seq: row.seq, height: Some(row.height) });
             }
-            position = row.before;
-        }
+            Ok(ControlFlow::Continue(()))
+        })?;
         Ok(uses.into_iter().rev().filter(|used| parts.contains(&used.from)).min_by_key(|used| used.from != account))
     }
 }

@@ -4,28 +4,37 @@
 //! - [`IndexThread::spawn`] starts the thread, and [`IndexThread::open`] fits the file to the chain.
 //! - [`IndexThread::add`] adds blocks, and reports the height that the index has [`Reached`].
 //! - [`IndexThread::answer`] takes a [`Question`], such as a [`Statement`] or a [`PastQuery`].
+//! - [`ReferenceFilter`] shows without a question that a reference is new.
 //!
-//! The index is computed from the durable blocks of the node alone. It is never synced or trusted: a start reads it,
-//! cuts off damaged parts and those that do not fit the chain, and computes them again. So it can be deleted at any
-//! time, and a full disk affects only statements.
+//! The index is computed from the durable blocks of the node alone, and is never trusted. Parts that are damaged, or do
+//! not fit the chain, are cut off and computed again. So it can be deleted at any time. A start reads the last
+//! [`snapshot`] and the rows after it, and older rows are checked when they are first read.
 //!
 //! [`row`] defines the content of the file, [`rows`] reads and writes it, and [`book`] adds blocks. [`past`],
 //! [`whole`], [`references`], [`keys`], [`payments`] and [`names`] answer questions, [`thread`] does all of this away
-//! from the thread of the node. `actors::index` sends the blocks. [`sums`] has reports and turnover.
+//! from the thread of the node. [`key_table`] finds the rows with a key. `actors::index` sends the blocks.
+//! [`sums`] has reports and turnover.
 
 mod account;
 mod book;
+mod entries;
 mod filter;
+mod key_table;
 mod keys;
 #[cfg(test)]
 mod lists_tests;
 mod names;
+mod new_references;
 mod past;
 mod payments;
 mod references;
 mod replacements;
 mod row;
 mod rows;
+mod side_files;
+mod snapshot;
+#[cfg(test)]
+mod start_tests;
 mod sums;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -35,5 +44,6 @@ mod zones;
 
 pub(crate) use filter::{Candidate, PaymentFilter};
 pub(crate) use names::{Names, ReadAccess};
+pub(crate) use new_references::ReferenceFilter;
 pub(crate) use sums::Scan;
 pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};

@@ -3,20 +3,15 @@
 
 use std::io;
 
-use super::book::{ChainIndex, EntryRows};
+use super::book::ChainIndex;
+use super::entries::EntryRows;
 use super::row::{Row, SPAN, Span};
-use crate::types::{AccountId, Amount, Height, TransferId};
+use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 
 /// Number of entries that are read for one page. If entries are not in the order of time, a page may end before it is
 /// full.
 pub(super) const PAGE_READS: u64 = 20_000;
-
-/// Maximum number of entries that are read to find one payment. That takes some tenths of a second.
-const PAYMENT_READS: u64 = 25 * PAGE_READS;
-
-/// The first search for a payment covers this much time before and after the time in its id.
-const USUAL_APPROVAL_MS: u64 = 600_000;
 
 /// An entry of an account: its number, and its position (row number) in the file.
 #[derive(Clone, Copy, Debug)]
@@ -122,79 +117,12 @@ impl ChainIndex {
         }
     }
 
-    /// Returns how much `payer` has paid to an account under this id, from its main account and all its shares.
-    ///
-    /// Most payments are approved soon after the time in their id. The rest of an account is only searched if that
-    /// is quick, or if nothing was found.
-    pub(super) fn amount_paid(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Amount> {
-        let (id_ms, mut sum) = (id.unix_ms(), Amount::ZERO);
-        let usual_period = (id_ms.saturating_sub(USUAL_APPROVAL_MS), id_ms.saturating_add(USUAL_APPROVAL_MS));
-        let mut parts = self.purse_accounts(payer);
-        parts.sort_by_key(|part| self.entry_count(*part));
-        for period in [usual_period, (0, u64::MAX)] {
-            let mut not_found = Vec::new();
-            for part in parts {
-                let is_quick =
-                    period == usual_period || self.entry_count(part).min(self.entry_count(account)) <= PAGE_READS;
-                let found = if is_quick || sum == Amount::ZERO {
-                    self.search_payment(part, account, id, period)?
-                } else {
-                    None
-                };
-                match found {
-                    Some(amount) => sum = sum.checked_add(amount).unwrap_or(Amount::new(u64::MAX)),
-                    None => not_found.push(part),
-                }
-            }
-            parts = not_found;
-        }
-        Ok(sum)
-    }
-
     /// Returns the existing accounts of the purse of `account`: its main account, and its shares at other nodes.
     pub(super) fn purse_accounts(&self, account: AccountId) -> Vec<AccountId> {
         let exists = |account: &AccountId| self.accounts.number(*account).is_some();
         let whole = self.whole_of(account);
         let shares = self.nodes.iter().filter(|node| **node != whole.home()).filter_map(|node| whole.at(*node).ok());
         std::iter::once(whole).chain(shares).filter(exists).collect()
-    }
-
-    fn entry_count(&self, account: AccountId) -> u64 {
-        let number = self.accounts.number(account).and_then(|number| self.accounts.nth(number as usize));
-        number.map_or(0, |(_, account)| account.entries())
-    }
-
-    /// Returns the amount of a payment that was approved in this period. Searches the account with fewer entries.
-    fn search_payment(
-        &self,
-        from: AccountId,
-        to: AccountId,
-        id: TransferId,
-        (from_ms, to_ms): (u64, u64),
-    ) -> io::Result<Option<Amount>> {
-        let is_payer = self.entry_count(from) < self.entry_count(to);
-        let (account, other) = if is_payer { (from, to) } else { (to, from) };
-        let mut query = StatementQuery { from_ms, to_ms, ..StatementQuery::new(account) };
-        let mut reads = PAYMENT_READS;
-        while reads > 0 {
-            let Some(page) = self.page(&query, None, PAGE_READS)? else { return Ok(None) };
-            let amount = |entry: &StatementEntry| if is_payer { entry.debit } else { entry.credit };
-            // Advances and repayments cannot be refunded (A6).
-            let is_payment =
-                |entry: &StatementEntry| entry.details.as_ref().is_none_or(|details| details.debt.is_none());
-            let is_wanted =
-                |entry: &&StatementEntry| entry.id == Some(id) && entry.other == Some(other) && is_payment(entry);
-            let mut found = page.entries.iter().filter(is_wanted).map(amount).filter(|amount| *amount > Amount::ZERO);
-            if let Some(amount) = found.next() {
-                return Ok(Some(amount));
-            }
-            if page.next.is_none() {
-                return Ok(None);
-            }
-            query.before = page.next;
-            reads -= PAGE_READS;
-        }
-        Err(io::Error::new(io::ErrorKind::TimedOut, "the account has too many entries to search"))
     }
 
     /// Returns the next page after at most `reads` entries, or `None` if the account does not exist.

@@ -1,6 +1,6 @@
 //! Lists settled payments, the newest first.
 //!
-//! A search takes its candidates from the hash chain of a reference, from the entries of an account, or from all rows
+//! A search takes its candidates from the rows with a reference, from the entries of an account, or from all rows
 //! of the period. It ends when the page is full, or after a fixed amount of reading.
 //!
 //! A *position* is the number of a row in the file. Positions differ between nodes, because each seals its file after
@@ -11,7 +11,9 @@ use std::ops::ControlFlow;
 
 use super::book::ChainIndex;
 use super::filter::{Candidate, PaymentFilter};
+use super::key_table::Searched;
 use super::names::ReadAccess;
+use super::references::SearchKey;
 use super::row::{DETAILS_ROWS_MAX, ENTRY_ROWS_MAX, ROW_BYTES, Row, SPAN, Side, Span, decode_details};
 use super::zones::ZONE_ROWS;
 use crate::ledger::Details;
@@ -44,9 +46,6 @@ struct NextEntry {
     number: u64,
     account: u32,
 }
-
-/// `Break` if the page has ended before the last candidate.
-type Searched = io::Result<ControlFlow<()>>;
 
 impl ChainIndex {
     /// Returns a page of payments, for which it reads about `reads` entries at most.
@@ -99,10 +98,9 @@ impl ChainIndex {
 
 impl Search<'_> {
     fn run(&mut self) -> Searched {
-        if let Some(reference) = &self.filter.reference
-            && let Some(position) = self.index.in_chain_before(reference, self.query.before.map(|_| self.end))?
-        {
-            return self.search_chain(position);
+        if let Some(reference) = &self.filter.reference {
+            let (index, hash) = (self.index, SearchKey::Reference(reference).hash());
+            return index.keys.search(hash, self.end, &mut |position| self.examine_at(position));
         }
         // The entries of an account that the client may not read are not followed: the cursor would reveal them.
         let PaymentsQuery { account, payer, payee, accounts, .. } = self.query;
@@ -116,17 +114,13 @@ impl Search<'_> {
         }
     }
 
-    /// Examines the payments in the hash chain of the reference, from this position on.
-    fn search_chain(&mut self, mut position: u64) -> Searched {
-        while position > 0 {
-            let rows = self.index.rows_at(position, 1 + DETAILS_ROWS_MAX)?;
-            let (row, details) = decode_details(&rows[1..]).ok_or_else(unreadable)?;
-            if self.count_reads(1).is_break() || self.examine(position, rows[0], || Some(details)).is_break() {
-                return Ok(ControlFlow::Break(()));
-            }
-            position = row.before_with_reference();
+    /// Reads an entry, and examines it.
+    fn examine_at(&mut self, position: u64) -> Searched {
+        if self.count_reads(1).is_break() {
+            return Ok(ControlFlow::Break(()));
         }
-        Ok(ControlFlow::Continue(()))
+        let rows = self.index.read_entry(position, false)?;
+        Ok(self.examine(position, rows.entry(), || rows.details()))
     }
 
     /// Returns the newest entry of an account, and of each of its shares.
@@ -180,7 +174,12 @@ impl Search<'_> {
             let rows: Vec<Row> = rows.collect::<Option<_>>().ok_or_else(unreadable)?;
             for (offset, position) in zone.collect::<Vec<_>>().into_iter().enumerate().rev() {
                 let Some([row, following @ ..]) = rows.get(offset..) else { return Err(unreadable()) };
-                if self.examine(position, *row, || Some(decode_details(following)?.1)).is_break() {
+                let examined = match following {
+                    // Its id and its reference may be in an earlier entry.
+                    [Row::Details(details), ..] if details.refund_of.is_some() => self.examine_at(position)?,
+                    _ => self.examine(position, *row, || Some(decode_details(following)?.1)),
+                };
+                if examined.is_break() {
                     return Ok(ControlFlow::Break(()));
                 }
             }

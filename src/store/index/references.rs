@@ -1,18 +1,17 @@
 //! References and refunds of settled payments.
 //!
-//! Each payment with details is in up to three hash chains, which are linked lists in the file: by account and
-//! canonical reference, by reference, and by account and refunded payment. The position (row number) of each chain's
-//! newest payment is kept in memory, by the hash of its key.
+//! Each payment has up to four [`SearchKey`]s in the key table. That table has only hashes, so a search compares the rows.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::io;
+use std::ops::ControlFlow;
 
-use highway::{HighwayHash as _, HighwayHasher, Key};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::book::ChainIndex;
+use super::key_table::KeyHash;
 use super::past::PAGE_READS;
-use super::replacements::Replacements;
-use super::row::{DETAILS_ROWS_MAX, DetailsRow, Row, Side, decode_details};
+use super::row::{DetailsRow, Row, Side};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::details::canonical;
 use crate::ledger::home::sum;
@@ -20,65 +19,40 @@ use crate::ledger::{Details, Paid, Used};
 use crate::types::{AccountId, Amount, Height, TransferId};
 use crate::wire::client::Referred;
 
-/// Number of chains of each kind. With ten million references, a chain has about ten payments.
-const CHAINS: usize = 1 << 20;
-
 /// Number of replaced accounts in which the payment of a refund is searched.
 const REPLACED_SEARCHED_MAX: usize = 16;
 
 /// A key by which payments are found.
 #[derive(Clone, Copy)]
-enum SearchKey<'a> {
-    Use(u32, &'a str),
+pub(super) enum SearchKey<'a> {
+    /// A payer, whose parts count as one, and a canonical reference.
+    Use(AccountId, &'a str),
+    /// A canonical reference of any payer.
     Reference(&'a str),
+    /// The number of a payee, and the id of its payment.
+    Payment(u32, TransferId),
+    /// The number of a refunding account, and the id of the payment.
     Refund(u32, TransferId),
+    /// The hash in a row of `keys`.
+    Row(u128),
 }
 
 impl SearchKey<'_> {
-    fn kind(self) -> usize {
+    #[inline]
+    pub(super) fn hash(self) -> KeyHash {
+        let of_texts = |texts: &[&str]| texts.iter().fold(0, |seed, text| xxh3_64_with_seed(text.as_bytes(), seed));
+        let of_id = |account: u32, id: TransferId| xxh3_64_with_seed(&id.to_bytes(), account.into());
         match self {
-            Self::Use(..) => 0,
-            Self::Reference(_) => 1,
-            Self::Refund(..) => 2,
+            Self::Use(payer, reference) => {
+                let account = payer.purse();
+                KeyHash::filtered(of_texts(&[account.home().as_str(), account.name(), reference]))
+            }
+            Self::Reference(reference) => KeyHash::unfiltered(of_texts(&[reference])),
+            Self::Payment(payee, id) => KeyHash::unfiltered(of_id(payee, id)),
+            Self::Refund(account, payment) => KeyHash::filtered(of_id(account, payment)),
+            Self::Row(hash) => KeyHash::filtered(hash as u64),
         }
     }
-
-    fn chain(self) -> usize {
-        let mut hasher = HighwayHasher::new(Key([self.kind() as u64, 0, 0, 0]));
-        match self {
-            Self::Use(account, reference) => {
-                hasher.append(&account.to_le_bytes());
-                hasher.append(reference.as_bytes());
-            }
-            Self::Reference(reference) => hasher.append(reference.as_bytes()),
-            Self::Refund(account, payment) => {
-                hasher.append(&account.to_le_bytes());
-                hasher.append(&payment.to_bytes());
-            }
-        }
-        usize::try_from(hasher.finalize64() % CHAINS as u64).unwrap_or_default()
-    }
-
-    /// Returns all keys of a payment out of `account` with this canonical reference and this refunded payment.
-    fn all(
-        account: u32,
-        reference: Option<&str>,
-        refund_of: Option<TransferId>,
-    ) -> impl Iterator<Item = SearchKey<'_>> {
-        let uses = reference.map(|reference| SearchKey::Use(account, reference));
-        let refund = refund_of.map(|payment| SearchKey::Refund(account, payment));
-        uses.into_iter().chain(reference.map(SearchKey::Reference)).chain(refund)
-    }
-}
-
-/// The places where searches begin.
-#[derive(Default)]
-pub(super) struct ChainEnds {
-    /// The position of the newest payment in each chain, or 0. Empty for kinds that never occurred.
-    positions: [Vec<u64>; 3],
-    /// The accounts whose shares have used references. A search for any other account needs only one chain.
-    paid_by_shares: BTreeSet<AccountId>,
-    pub(super) replacements: Replacements,
 }
 
 /// Two payments of different sites for which an account has used the same reference (S11).
@@ -87,28 +61,6 @@ pub(super) struct PaidTwice {
     pub(super) account: AccountId,
     pub(super) reference: Box<str>,
     pub(super) ids: [TransferId; 2],
-}
-
-impl ChainEnds {
-    /// Adds a payment to its chains. Returns the previous end of each chain.
-    pub(super) fn add(&mut self, position: u64, (account, name): (u32, AccountId), details: &Details) -> [u64; 3] {
-        let (mut before, reference) = ([0; 3], details.reference_key());
-        if reference.is_some() && name.is_share() {
-            self.paid_by_shares.insert(name.purse());
-        }
-        for search_key in SearchKey::all(account, reference.as_deref(), details.refund_of) {
-            let ends = &mut self.positions[search_key.kind()];
-            if ends.is_empty() {
-                ends.resize(CHAINS, 0);
-            }
-            before[search_key.kind()] = std::mem::replace(&mut ends[search_key.chain()], position);
-        }
-        before
-    }
-
-    fn of(&self, search_key: SearchKey<'_>) -> u64 {
-        self.positions[search_key.kind()].get(search_key.chain()).copied().unwrap_or_default()
-    }
 }
 
 /// A payment with details.
@@ -120,6 +72,7 @@ struct DetailedPayment {
     sides: [Side; 2],
     row: DetailsRow,
     details: Details,
+    continues_refund: bool,
 }
 
 impl DetailedPayment {
@@ -129,50 +82,58 @@ impl DetailedPayment {
 }
 
 impl ChainIndex {
-    /// Reads a chain from its end while `visit` returns true.
-    fn follow(&self, search_key: SearchKey<'_>, mut visit: impl FnMut(DetailedPayment) -> bool) -> io::Result<()> {
-        let mut position = self.chain_ends.of(search_key);
-        while position > 0 {
-            let rows = self.rows_at(position, 1 + DETAILS_ROWS_MAX)?;
-            let mismatch =
-                || io::Error::new(io::ErrorKind::InvalidData, "the index points to an entry without details");
-            let Row::Transfer { id, height, amount, sides, time_ms } = rows[0] else { return Err(mismatch()) };
-            let (row, details) = decode_details(&rows[1..]).ok_or_else(mismatch)?;
-            position = row.before[search_key.kind()];
-            if !visit(DetailedPayment { id, height, time_ms, amount, sides, row, details }) {
-                break;
+    /// Adds the keys that the details give to the transfer at a position.
+    pub(super) fn add_keys_of_details(
+        &mut self,
+        position: u64,
+        (debit, payer): (u32, AccountId),
+        details: &Details,
+    ) -> io::Result<()> {
+        if let Some(reference) = details.reference_key() {
+            self.has_references_of_shares |= payer.is_share();
+            self.keys.add(SearchKey::Use(payer, &reference).hash(), position);
+            self.keys.add(SearchKey::Reference(&reference).hash(), position);
+        }
+        let Some(payment) = details.refund_of else { return Ok(()) };
+        self.keys.add(SearchKey::Refund(debit, payment).hash(), position);
+        if let Some(refund) = self.detailed_payment(position)?.filter(|refund| refund.continues_refund) {
+            self.keys.add(SearchKey::Payment(refund.sides[1].account, refund.id).hash(), position);
+            if let Some(reference) = refund.details.reference_key() {
+                self.keys.add(SearchKey::Reference(&reference).hash(), position);
             }
         }
         Ok(())
     }
 
-    /// Returns the position of the newest payment in the hash chain of a canonical reference, or of the one before the
-    /// payment at `end`. That is 0 if there is none, and `None` if the row at `end` is not in this chain.
-    pub(super) fn in_chain_before(&self, reference: &str, end: Option<u64>) -> io::Result<Option<u64>> {
-        let search_key = SearchKey::Reference(reference);
-        let Some(end) = end.filter(|end| *end < self.rows.len()) else {
-            return Ok(Some(self.chain_ends.of(search_key)));
-        };
-        let is_in_chain = |details: &Details| {
-            details.reference_key().is_some_and(|other| SearchKey::Reference(&other).chain() == search_key.chain())
-        };
-        let details = decode_details(&self.rows_at(end, 1 + DETAILS_ROWS_MAX)?[1..]);
-        Ok(details.filter(|(_, details)| is_in_chain(details)).map(|(row, _)| row.before_with_reference()))
+    fn detailed_payment(&self, position: u64) -> io::Result<Option<DetailedPayment>> {
+        let rows = self.read_entry(position, false)?;
+        let Row::Transfer { id, height, amount, sides, time_ms } = rows.entry() else { return Ok(None) };
+        let Some((row, details)) = rows.details_with_row() else { return Ok(None) };
+        let continues_refund = rows.continues_refund();
+        Ok(Some(DetailedPayment { id, height, time_ms, amount, sides, row, details, continues_refund }))
     }
 
-    /// Returns the payment for which an account used a reference, or else another part of its purse (S10).
+    /// Reads the payments with details that may have a key, the newest first, while `visit` returns true.
+    fn follow(&self, search_key: SearchKey<'_>, mut visit: impl FnMut(DetailedPayment) -> bool) -> io::Result<()> {
+        let mut read = |position| match self.detailed_payment(position)?.is_none_or(&mut visit) {
+            true => Ok(ControlFlow::Continue(())),
+            false => Ok(ControlFlow::Break(())),
+        };
+        self.keys.search(search_key.hash(), u64::MAX, &mut read).map(drop)
+    }
+
+    /// Returns the payment for which an account used a reference, or else the first of another of its parts (S10).
     pub(super) fn find_use(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
-        match self.use_by(account, reference)? {
-            None => self.use_by_other_parts(account, reference),
-            used => Ok(used),
-        }
+        Ok(self.uses(account, reference)?.min_by_key(|used| (used.from != account, used.height, used.from.is_share())))
     }
 
-    /// Records a new entry in `paid_twice` if another site has used its reference for the same account. A payment with
-    /// several payers is recorded once.
+    /// Records an entry whose keys are not added yet in `paid_twice` if another site has used its reference for the same
+    /// account. A payment with several payers is recorded once.
     pub(super) fn check_paid_twice(&mut self, id: TransferId, from: AccountId, details: &Details) -> io::Result<()> {
-        let Some(reference) = &details.reference else { return Ok(()) };
-        let Some(other) = self.use_by_other_parts(from, reference)? else { return Ok(()) };
+        let has_other_sites = self.has_references_of_shares || from.is_share();
+        let Some(reference) = details.reference.as_ref().filter(|_| has_other_sites) else { return Ok(()) };
+        let others = self.uses(from, reference)?.filter(|used| used.from != from);
+        let Some(other) = others.min_by_key(|used| used.height) else { return Ok(()) };
         let twice = PaidTwice { account: from.purse(), reference: reference.clone(), ids: [other.id, id] };
         let is_same_payment = |last: &PaidTwice| (last.ids[1], &last.reference) == (id, reference);
         if !self.paid_twice.last().is_some_and(is_same_payment) {
@@ -181,31 +142,44 @@ impl ChainIndex {
         Ok(())
     }
 
-    /// Returns the first settled payment for which the other parts of a purse used a reference.
-    fn use_by_other_parts(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
-        if !account.is_share() && !self.chain_ends.paid_by_shares.contains(&account) {
-            return Ok(None);
-        }
-        let others = self.purse_accounts(account).into_iter().filter(|part| *part != account);
-        let uses = others.map(|part| self.use_by(part, reference)).collect::<io::Result<Vec<_>>>()?;
-        Ok(uses.into_iter().flatten().min_by_key(|used| used.height))
+    /// Returns the payment for which each part of an account used a reference. Old banks may have used several spellings
+    /// of it. Then the payment with exactly this spelling is preferred, and otherwise the first.
+    fn uses(&self, account: AccountId, reference: &str) -> io::Result<impl Iterator<Item = Used> + use<>> {
+        let (key, mut by_part, mut exact) = (canonical(reference), BTreeMap::new(), Vec::new());
+        self.follow(SearchKey::Use(account, &key), |entry| {
+            let DetailedPayment { id, height, amount, sides, row, .. } = entry;
+            if let [Some((from, _)), Some((to, _))] = sides.map(|side| self.accounts.nth(side.account as usize))
+                && self.whole_of(from) == self.whole_of(account)
+                && entry.has_reference(&key)
+                && !exact.contains(&from)
+            {
+                by_part.insert(from, Used { id, from, to, amount, seq: row.seq, height: Some(height) });
+                exact.extend((entry.details.reference.as_deref() == Some(reference)).then_some(from));
+            }
+            true
+        })?;
+        Ok(by_part.into_values())
     }
 
-    /// Returns the payment for which an account used a reference. Old banks may have used several spellings of
-    /// it. Then the payment with exactly this spelling is preferred.
-    fn use_by(&self, account: AccountId, reference: &str) -> io::Result<Option<Used>> {
-        let Some(number) = self.accounts.number(account) else { return Ok(None) };
-        let (key, mut used) = (canonical(reference), None);
-        self.follow(SearchKey::Use(number, &key), |entry| {
-            if entry.sides[0].account != number || !entry.has_reference(&key) || entry.row.continues_refund {
-                return true;
+    /// Returns how much all parts of `payer` have paid to an account under this id.
+    pub(super) fn amount_paid(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Amount> {
+        let Some(payee) = self.accounts.number(account) else { return Ok(Amount::ZERO) };
+        let is_of_payer = |(part, _)| self.whole_of(part) == self.whole_of(payer);
+        let mut by_part = BTreeMap::new();
+        let _ = self.keys.search(SearchKey::Payment(payee, id).hash(), u64::MAX, &mut |position| {
+            let rows = self.read_entry(position, false)?;
+            if let Row::Transfer { id: found, amount, sides: [debit, credit], .. } = rows.entry()
+                && (found, credit.account) == (id, payee)
+                && amount > Amount::ZERO
+                && self.accounts.nth(debit.account as usize).is_some_and(is_of_payer)
+                // Advances and repayments cannot be refunded (A6).
+                && rows.details().is_none_or(|details| details.debt.is_none())
+            {
+                by_part.entry(debit.account).or_insert(amount);
             }
-            let DetailedPayment { id, height, amount, sides, row, details, .. } = entry;
-            let to = self.accounts.nth(sides[1].account as usize).map(|(to, _)| to);
-            used = to.map(|to| Used { id, from: account, to, amount, seq: row.seq, height: Some(height) });
-            details.reference.as_deref() != Some(reference)
+            Ok(ControlFlow::Continue(()))
         })?;
-        Ok(used)
+        Ok(sum(by_part.into_values()))
     }
 
     /// Returns the sum that an account refunded to `payer` for the payments with this id, and whether the transfer
@@ -228,7 +202,7 @@ impl ChainIndex {
             self.purse_accounts(payer).into_iter().filter_map(|part| self.accounts.number(part)).collect();
         self.follow(SearchKey::Refund(account, payment), |entry| {
             let [from, to] = entry.sides.map(|side| side.account);
-            let has_replaced = |(new, _)| self.chain_ends.replacements.replaced_by(new).contains(&payer.purse());
+            let has_replaced = |(new, _)| self.replacements.replaced_by(new).contains(&payer.purse());
             let is_for_payer = || match entry.row.replaces {
                 true => self.accounts.nth(to as usize).is_some_and(has_replaced),
                 false => payers.contains(&to),
@@ -274,7 +248,7 @@ impl ChainIndex {
         refund: TransferId,
     ) -> io::Result<Option<Paid>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
-        let replaced = self.chain_ends.replacements.replaced_by(payer).into_iter().take(REPLACED_SEARCHED_MAX);
+        let replaced = self.replacements.replaced_by(payer).into_iter().take(REPLACED_SEARCHED_MAX);
         for by in std::iter::once(payer).chain(replaced) {
             let amount = self.amount_paid(by, account, payment)?;
             if amount > Amount::ZERO {

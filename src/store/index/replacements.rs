@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::AccountId;
 
 /// The accounts that each account has replaced, the oldest first.
-#[derive(Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Replacements(BTreeMap<AccountId, Vec<AccountId>>);
 
 impl Replacements {

@@ -1,5 +1,7 @@
 //! The rows of an index: 72 bytes each, of eleven kinds.
 
+use std::io::Write as _;
+
 use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
 use crate::ledger::{DebtMark, Details};
@@ -30,8 +32,11 @@ pub(super) const TEXT_BYTES: usize = ROW_BYTES - 1;
 const _: () = assert!(FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES >= REFERENCE_BYTES_MAX + NOTE_BYTES_MAX);
 
 /// The version of the format. A file with another version is built again. Version 2 compared references as they were
-/// written, and version 3 had the derived ids of refunds to several payers.
-const FORMAT: u64 = 4;
+/// written.
+///
+/// A node sells nothing with a reference until then, and cursors of lists count rows at any node. So a new version is a
+/// last resort.
+const FORMAT: u64 = 3;
 
 /// A row of the file. A position is the number of a row. No row refers to the first one, so 0 means "none".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,8 +100,6 @@ impl Span {
 pub(super) struct KeyRow {
     /// The hash of the account and the key.
     pub(super) hash: u128,
-    /// The position of the previous row in its hash chain.
-    pub(super) before: u64,
     pub(super) id: TransferId,
     pub(super) from: u32,
     pub(super) to: u32,
@@ -108,26 +111,15 @@ pub(super) struct KeyRow {
 /// The first row of the details of a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DetailsRow {
-    /// The positions of the previous payments in its three hash chains: see `references`.
-    pub(super) before: [u64; 3],
     /// The seq of the entry at its home.
     pub(super) seq: Seq,
     pub(super) refund_of: Option<TransferId>,
     pub(super) debt: Option<DebtMark>,
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
-    /// True for each entry of a refund to several payers but the first, whose id and reference the rows have (L16).
-    pub(super) continues_refund: bool,
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
     text: [u8; FIRST_TEXT_BYTES],
-}
-
-impl DetailsRow {
-    /// Returns the position of the previous payment in the hash chain of its reference, or 0.
-    pub(super) fn before_with_reference(&self) -> u64 {
-        self.before[1]
-    }
 }
 
 /// Returns the rows of a new account. The last one is its first entry. `opening` is the id and the time of that entry.
@@ -143,36 +135,27 @@ pub(super) fn account_rows(
 }
 
 /// Returns the rows of the details of a transfer.
-pub(super) fn details_rows(details: &Details, seq: Seq, continues_refund: bool, before: [u64; 3]) -> Vec<Row> {
-    let texts = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default().as_bytes());
-    let lengths = texts.map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
-    let all = texts.concat();
-    let (first, rest) = all.split_at(all.len().min(FIRST_TEXT_BYTES));
-    let mut text = [0; FIRST_TEXT_BYTES];
-    text[..first.len()].copy_from_slice(first);
-    let more = rest.chunks(TEXT_BYTES).map(|chunk| {
-        let mut text = [0; TEXT_BYTES];
-        text[..chunk.len()].copy_from_slice(chunk);
-        Row::Text(text)
-    });
-    let head = DetailsRow {
-        before,
-        seq,
-        refund_of: details.refund_of,
-        debt: details.debt,
-        replaces: details.replaces.is_some(),
-        continues_refund,
-        lengths,
-        text,
-    };
-    std::iter::once(Row::Details(head)).chain(more).collect()
+pub(super) fn details_rows(details: &Details, seq: Seq) -> impl Iterator<Item = Row> + use<> {
+    let [reference, note] = [&details.reference, &details.note].map(|text| text.as_deref().unwrap_or_default());
+    let lengths = [reference, note].map(|text| u8::try_from(text.len()).unwrap_or(u8::MAX));
+    let mut all = [0; FIRST_TEXT_BYTES + (DETAILS_ROWS_MAX - 1) * TEXT_BYTES];
+    let mut rest = &mut all[..];
+    let length: usize = [reference, note].iter().map(|text| rest.write(text.as_bytes()).unwrap_or_default()).sum();
+    let Details { refund_of, debt, .. } = *details;
+    let text = std::array::from_fn(|index| all[index]);
+    let head = DetailsRow { seq, refund_of, debt, replaces: details.replaces.is_some(), lengths, text };
+    let more = 0..length.saturating_sub(FIRST_TEXT_BYTES).div_ceil(TEXT_BYTES);
+    std::iter::once(Row::Details(head))
+        .chain(more.map(move |row| Row::Text(all[FIRST_TEXT_BYTES..].as_chunks().0[row])))
 }
 
 /// Reads the details of a transfer from the rows after its own.
 pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     let Some(Row::Details(head)) = rows.first().copied() else { return None };
-    let mut all = head.text.to_vec();
-    all.extend(rows[1..].iter().map_while(|row| if let Row::Text(text) = row { Some(text) } else { None }).flatten());
+    let mut all = Vec::with_capacity(DETAILS_ROWS_MAX * TEXT_BYTES);
+    all.extend_from_slice(&head.text);
+    let more = rows[1..].iter().map_while(|row| if let Row::Text(text) = row { Some(text) } else { None });
+    more.for_each(|text| all.extend_from_slice(text));
     let (reference, rest) = all.split_at_checked(head.lengths[0].into())?;
     let note = rest.get(..head.lengths[1].into())?;
     let text = |bytes| std::str::from_utf8(bytes).ok();
@@ -186,19 +169,23 @@ const ACCOUNT: u64 = 2;
 const TRANSFER: u64 = 3;
 const SPAN_KIND: u64 = 4;
 const SEAL: u64 = 5;
-const DETAILS: u64 = 6;
+const LINKED_DETAILS: u64 = 6;
 const TEXT: u64 = 7;
 const SUPPLY: u64 = 8;
 const NAME: u64 = 9;
 const KEY: u64 = 10;
 const SUMS: u64 = 11;
+const DETAILS: u64 = 12;
+
+/// Unused bytes in a row of details. In [`LINKED_DETAILS`], releases up to 0.5.0 have linked lists of references there.
+/// They cut off a file at the first row of an unknown kind, and so never miss a reference.
+const LINK_BYTES: usize = 15;
 
 // The flags in a row of details.
 const IS_REFUND: u64 = 1;
 const IS_ADVANCE: u64 = 2;
 const IS_REPAYMENT: u64 = 4;
 const REPLACES: u64 = 8;
-const CONTINUES_REFUND: u64 = 16;
 
 impl Row {
     /// Returns the height of an entry or a seal. Heights never fall from one row to the next.
@@ -244,13 +231,12 @@ impl Row {
                 bytes[..1].copy_from_slice(&SUPPLY.to_le_bytes()[..1]);
                 return bytes;
             }
-            Self::Details(DetailsRow { before, seq, refund_of, debt, replaces, continues_refund, lengths, text }) => {
+            Self::Details(DetailsRow { seq, refund_of, debt, replaces, lengths, text }) => {
                 to.number::<1>(DETAILS);
-                before.iter().for_each(|before| to.number::<5>(*before));
+                to.at += LINK_BYTES;
                 to.number::<8>(seq.0);
                 let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
-                let flags =
-                    [(refund_of.is_some(), IS_REFUND), (*replaces, REPLACES), (*continues_refund, CONTINUES_REFUND)];
+                let flags = [(refund_of.is_some(), IS_REFUND), (*replaces, REPLACES)];
                 to.number::<1>(flags.iter().filter(|(is_set, _)| *is_set).fold(mark, |all, (_, flag)| all | flag));
                 to.bytes(&refund_of.unwrap_or(0.into()).to_bytes());
                 to.bytes(lengths);
@@ -263,7 +249,6 @@ impl Row {
             Self::Key(row) => {
                 to.number::<1>(KEY);
                 to.bytes(&row.hash.to_be_bytes());
-                to.number::<5>(row.before);
                 to.bytes(&row.id.to_bytes());
                 to.number::<4>(row.from.into());
                 to.number::<4>(row.to.into());
@@ -321,8 +306,8 @@ impl Row {
                 let [side, _] = [from.side()?, from.side()?];
                 Self::Supply { id, height, amount, side, time_ms: from.number::<6>() }
             }
-            DETAILS => {
-                let before = [(); 3].map(|()| from.number::<5>());
+            DETAILS | LINKED_DETAILS => {
+                from.at += LINK_BYTES;
                 let (seq, flags, refunded) = (Seq(from.number::<8>()), from.number::<1>(), from.id());
                 let refund_of = (flags & IS_REFUND != 0).then_some(refunded);
                 let replaces = flags & REPLACES != 0;
@@ -331,21 +316,11 @@ impl Row {
                     IS_REPAYMENT => Some(DebtMark::Repayment),
                     _ => None,
                 };
-                Self::Details(DetailsRow {
-                    before,
-                    seq,
-                    refund_of,
-                    debt,
-                    replaces,
-                    continues_refund: flags & CONTINUES_REFUND != 0,
-                    lengths: from.bytes(),
-                    text: from.bytes(),
-                })
+                Self::Details(DetailsRow { seq, refund_of, debt, replaces, lengths: from.bytes(), text: from.bytes() })
             }
             TEXT => Self::Text(from.bytes()),
             KEY => Self::Key(KeyRow {
                 hash: u128::from_be_bytes(from.bytes()),
-                before: from.number::<5>(),
                 id: from.id(),
                 from: u32::try_from(from.number::<4>()).ok()?,
                 to: u32::try_from(from.number::<4>()).ok()?,
@@ -499,16 +474,7 @@ mod tests {
             Row::Transfer { id, height, amount, sides: [side, Side { account: 0, ..side }], time_ms: latest_ms },
             Row::Supply { id, height, amount, side, time_ms: latest_ms },
             Row::Span(Span { account: 7, level: 9, before: side.previous, earliest_ms: 1, latest_ms }),
-            Row::Key(KeyRow {
-                hash: u128::MAX,
-                before: side.previous,
-                id,
-                from: u32::MAX,
-                to: 1,
-                amount,
-                seq: Seq(u64::MAX),
-                height,
-            }),
+            Row::Key(KeyRow { hash: u128::MAX, id, from: u32::MAX, to: 1, amount, seq: Seq(u64::MAX), height }),
             Row::Seal { height, tip, checksum: u64::MAX },
         ];
         for row in rows {
@@ -517,8 +483,8 @@ mod tests {
         assert_eq!(Row::decode(&[0; ROW_BYTES], &nodes), None, "what a disk lost is no row");
         for (reference, note) in [("R-1042", ""), ("", "x"), (&"r".repeat(64), &"ü".repeat(70))] {
             let details = Details::new(reference, note, Some(id)).unwrap();
-            let rows = details_rows(&details, Seq(u64::MAX), true, [side.previous; 3]);
-            let back: Vec<_> = rows.iter().map(|row| Row::decode(&row.encode(&nodes), &nodes).unwrap()).collect();
+            let rows = details_rows(&details, Seq(u64::MAX));
+            let back: Vec<_> = rows.map(|row| Row::decode(&row.encode(&nodes), &nodes).unwrap()).collect();
             assert_eq!(decode_details(&back).unwrap().1, details);
         }
     }

@@ -1,16 +1,24 @@
-//! The file of the index as a sequence of rows. Rows are appended at the end and read anywhere. The file is never
-//! synced. A *seal* is a row with the checksum of all rows since the previous seal.
+//! The file of the index as a sequence of rows. Rows are appended at the end and read anywhere.
+//!
+//! A *seal* is a row with the checksum of all rows since the previous seal. A start that skips rows has the checksum of
+//! each *chunk* of them from a snapshot, and a chunk is checked before its first use.
 
+use std::cell::Cell;
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use highway::{HighwayHash as _, HighwayHasher, Key};
 use redb::StorageBackend as _;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
 
-use super::row::{CHECKED_BYTES, ROW_BYTES};
+use super::row::{CHECKED_BYTES, ROW_BYTES, Row};
 use crate::store::redb::Lock;
 use crate::store::room::free_bytes;
+use crate::types::{Hash, Height};
+
+const CHUNK_ROWS: u64 = 512;
 
 /// Number of bytes that are collected before a write. This many still fit in the processor's cache.
 const BUFFER_BYTES: usize = 1 << 17;
@@ -34,6 +42,20 @@ pub(super) struct Rows {
     sum: RowsChecksum,
     /// Free bytes of the disk that the file does not use.
     left_to_store: u64,
+    /// Number of rows that the start has skipped.
+    skipped: u64,
+    /// The checksum of each chunk of the skipped rows, until the chunk is checked.
+    unchecked: Vec<Cell<Option<u64>>>,
+}
+
+/// A seal with its place, by which other files name the rows that they belong to.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct SealMark {
+    /// The position after the seal.
+    pub(super) end: u64,
+    pub(super) height: Height,
+    pub(super) tip: Hash,
+    pub(super) checksum: u64,
 }
 
 /// The checksum of the rows up to a seal.
@@ -68,7 +90,42 @@ impl Rows {
         let file = Lock(file);
         let written = file.len()? / ROW_BYTES as u64;
         let (sum, left_to_store) = (RowsChecksum::default(), LEFT_TO_STORE_BYTES);
-        Ok(Self { file, path: path.to_owned(), written, buffer: Vec::new(), summed: 0, sum, left_to_store })
+        let (buffer, summed, skipped, unchecked) = Default::default();
+        Ok(Self { file, path: path.to_owned(), written, buffer, summed, sum, left_to_store, skipped, unchecked })
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns the seal before the position `end`, if the file has one there.
+    pub(super) fn seal_before(&self, end: u64) -> Option<SealMark> {
+        let mut bytes = [0; ROW_BYTES];
+        self.read(end.checked_sub(1).filter(|_| end <= self.written)?, &mut bytes).ok()?;
+        let Row::Seal { height, tip, checksum } = Row::decode(&bytes, &[])? else { return None };
+        Some(SealMark { end, height, tip, checksum })
+    }
+
+    pub(super) fn has_seal(&self, seal: &SealMark) -> bool {
+        self.seal_before(seal.end).is_some_and(|own| own.checksum == seal.checksum)
+    }
+
+    /// Has the first `count` rows checked when they are first read. Checks their last chunk now, because the next
+    /// snapshot computes its sum again.
+    pub(super) fn check_when_read(&mut self, count: u64, chunk_sums: &[u64]) -> io::Result<()> {
+        (self.skipped, self.unchecked) = (count, chunk_sums.iter().map(|sum| Cell::new(Some(*sum))).collect());
+        self.check_chunk((count - 1) / CHUNK_ROWS).inspect_err(|_| self.unchecked.clear())
+    }
+
+    fn check_chunk(&self, chunk: u64) -> io::Result<()> {
+        let Some(expected) = self.unchecked.get(chunk as usize).filter(|sum| sum.get().is_some()) else {
+            return Ok(());
+        };
+        if expected.get() != Some(chunk_sum(&self.file, chunk, self.skipped)?) {
+            return Err(io::Error::new(ErrorKind::InvalidData, "some of its rows are damaged"));
+        }
+        expected.set(None);
+        Ok(())
     }
 
     /// Returns the number of rows, which is also the position of the next one.
@@ -122,6 +179,8 @@ impl Rows {
         let bytes_of = |rows: u64| usize::try_from(rows).unwrap_or(usize::MAX).saturating_mul(ROW_BYTES);
         let (from_file, rest) = out.split_at_mut(bytes_of(self.written.saturating_sub(position)).min(out.len()));
         if !from_file.is_empty() {
+            let end = position + from_file.len().div_ceil(ROW_BYTES) as u64;
+            (position / CHUNK_ROWS..end.div_ceil(CHUNK_ROWS)).try_for_each(|chunk| self.check_chunk(chunk))?;
             self.file.read(position * ROW_BYTES as u64, from_file)?;
         }
         let buffered = self.buffer.get(bytes_of(position.saturating_sub(self.written))..).unwrap_or_default();
@@ -134,17 +193,40 @@ impl Rows {
     pub(super) fn truncate(&mut self, count: u64) -> io::Result<()> {
         (self.written, self.summed, self.sum) = (count, 0, RowsChecksum::default());
         self.buffer.clear();
+        if count < self.skipped {
+            self.unchecked.clear();
+        }
         self.file.set_len(count * ROW_BYTES as u64)
     }
+}
+
+/// Extends the checksums of a file's chunks to its first `count` rows.
+pub(super) fn extend_chunk_sums(sums: &mut Vec<u64>, path: &Path, count: u64) -> io::Result<()> {
+    let file = Lock(File::open(path)?);
+    // The last chunk may have grown.
+    for chunk in sums.len().saturating_sub(1)..count.div_ceil(CHUNK_ROWS) as usize {
+        let sum = chunk_sum(&file, chunk as u64, count)?;
+        sums.truncate(chunk);
+        sums.push(sum);
+    }
+    Ok(())
+}
+
+/// Returns the checksum of a chunk's rows before the position `end`.
+fn chunk_sum(file: &Lock, chunk: u64, end: u64) -> io::Result<u64> {
+    let first = chunk * CHUNK_ROWS;
+    let mut bytes = vec![0; CHUNK_ROWS.min(end - first) as usize * ROW_BYTES];
+    file.read(first * ROW_BYTES as u64, &mut bytes)?;
+    Ok(xxh3_64(&bytes))
 }
 
 fn lacks_room(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::FileTooLarge)
 }
 
-/// Returns an error if the disk of this file is nearly full.
-pub(super) fn check_free_space(path: &Path) -> io::Result<()> {
-    require_free_bytes(path, LEFT_TO_STORE_BYTES)
+/// Returns an error if so many more bytes would leave too little of this file's disk to the store.
+pub(super) fn check_room_for(path: &Path, bytes: u64) -> io::Result<()> {
+    require_free_bytes(path, LEFT_TO_STORE_BYTES + bytes)
 }
 
 /// Returns an error if at most `bytes` are free on the disk of this file.
@@ -152,7 +234,8 @@ fn require_free_bytes(path: &Path, bytes: u64) -> io::Result<()> {
     if free_bytes(path).is_none_or(|free| free > bytes) {
         return Ok(());
     }
-    let what = format!("the last {} MiB of the disk are reserved for the store; free some space", bytes >> 20);
+    let what =
+        format!("the last {} MiB of the disk are reserved for the store; free some space", LEFT_TO_STORE_BYTES >> 20);
     Err(io::Error::new(ErrorKind::StorageFull, what))
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct RandomChain {
     pub(crate) blocks: Vec<Arc<Block>>,
     pub(crate) entries: BTreeMap<AccountId, Vec<StatementEntry>>,
     /// Ids of payments by reference and debit account.
-    uses: BTreeMap<(String, AccountId), TransferId>,
+    pub(super) uses: BTreeMap<(String, AccountId), TransferId>,
     /// The sum and the ids of the refunds, by the refunding account and the payment.
     refunds: BTreeMap<(AccountId, TransferId), (u64, Vec<TransferId>)>,
 }
@@ -171,7 +171,7 @@ impl RandomChain {
         self.open_at(path, self.tip())
     }
 
-    fn open_at(&self, path: &Path, tip: (Height, Hash)) -> ChainIndex {
+    pub(super) fn open_at(&self, path: &Path, tip: (Height, Hash)) -> ChainIndex {
         ChainIndex::open(path, self.genesis.clone(), Vec::new(), tip, |_| {}).unwrap()
     }
 
@@ -220,6 +220,7 @@ fn statements_and_balances_match_the_model_for_every_period() {
         for start in [Height(0), Height(300)] {
             let mut index = chain.open(&path);
             assert_eq!(index.height, start);
+            index.recent_keys_max = 1_000;
             chain.add_missing_blocks(&mut index);
             assert_eq!(
                 (index.height, index.rows.len() * ROW_BYTES as u64),
@@ -250,6 +251,7 @@ fn payments_are_found_by_reference_with_their_refunded_amounts() {
     // First with a new index, then with the same file after a restart.
     for _ in 0..2 {
         let mut index = chain.open(&path);
+        index.recent_keys_max = 300;
         chain.add_missing_blocks(&mut index);
         assert!(chain.uses.len() > 300 && chain.refunds.len() > 100, "hardly anything was tried");
         for ((reference, account), id) in &chain.uses {

@@ -12,9 +12,10 @@ use tracing::warn;
 
 use super::book::ChainIndex;
 use super::names::{Names, ReadAccess};
+use super::new_references::ReferenceFilter;
 use super::past::{BalanceScan, PAGE_READS};
 use super::references::PaidTwice;
-use super::rows::check_free_space;
+use super::rows::check_room_for;
 use super::sums::{Scan, ScanTurn};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
@@ -79,8 +80,8 @@ pub(crate) struct IndexThread {
 }
 
 impl IndexThread {
-    /// Starts the thread. Opens no file yet.
-    pub(crate) fn spawn(path: PathBuf, genesis: Arc<Genesis>) -> io::Result<Self> {
+    /// Starts the thread. Opens no file yet. The thread keeps `filter` up to date.
+    pub(crate) fn spawn(path: PathBuf, genesis: Arc<Genesis>, filter: ReferenceFilter) -> io::Result<Self> {
         let (jobs, queue) = mpsc::channel();
         let reached = Arc::<AtomicU64>::default();
         let unreadable = Arc::<AtomicBool>::default();
@@ -93,6 +94,7 @@ impl IndexThread {
             paid_twice: paid_twice.clone(),
             index: None,
             added: Vec::new(),
+            filter,
             is_disk_full: false,
             scans: VecDeque::new(),
         };
@@ -151,6 +153,7 @@ struct Worker {
     index: Option<ChainIndex>,
     /// The nodes that the chain has added, in their order. A site may be added while the process runs.
     added: Vec<NodeId>,
+    filter: ReferenceFilter,
     /// True if adding blocks failed on a full disk. The file is then opened again only when there is free space.
     is_disk_full: bool,
     /// Statements whose balance is being computed. They take turns, so that a long one does not block other jobs.
@@ -199,10 +202,10 @@ impl Worker {
 
     fn open(&mut self, tip: (Height, Hash), added: Vec<NodeId>) -> Reached {
         // Release the lock of the old file first.
-        self.index = None;
+        self.set_index(None);
         if self.is_disk_full {
             // Reading the whole file again would take long, and change nothing.
-            check_free_space(&self.path).map_err(|error| self.describe_error(&error))?;
+            check_room_for(&self.path, 0).map_err(|error| self.describe_error(&error))?;
             self.is_disk_full = false;
         }
         let reached = |height: Height| self.reached.store(height.0, Ordering::Relaxed);
@@ -214,7 +217,7 @@ impl Worker {
         let height = index.height;
         reached(height);
         self.unreadable.store(false, Ordering::Relaxed);
-        self.index = Some(index);
+        self.set_index(Some(index));
         Ok(height)
     }
 
@@ -227,6 +230,7 @@ impl Worker {
                 // The content is useless. If the file cannot be emptied, the next start will find the same error.
                 drop(index.rows.truncate(0));
             }
+            self.set_index(None);
             self.is_disk_full = error.kind() == io::ErrorKind::StorageFull;
             return Err(self.describe_error(&error));
         }
@@ -240,26 +244,33 @@ impl Worker {
         }
         let height = index.height;
         self.reached.store(height.0, Ordering::Relaxed);
-        self.index = Some(index);
+        self.set_index(Some(index));
         Ok(height)
+    }
+
+    fn set_index(&mut self, index: Option<ChainIndex>) {
+        self.filter.publish(index.as_ref());
+        self.index = index;
+    }
+
+    /// Closes the index and marks it as unreadable, until it is opened again.
+    fn close_damaged(&mut self) {
+        self.filter.publish(None);
+        self.index.take().into_iter().for_each(ChainIndex::close_damaged);
+        self.unreadable.store(true, Ordering::Relaxed);
     }
 
     fn describe_error(&self, error: &io::Error) -> String {
         format!("{}: {error}", self.path.display())
     }
 
-    /// Runs a search. Any error but a timeout closes the index and marks it as unreadable, until it is opened again.
+    /// Runs a search. An error closes the index.
     fn look_up<T>(&mut self, find: impl FnOnce(&mut ChainIndex) -> io::Result<T>) -> Result<T, Failure> {
         let failure = |code, message| Failure { code, message };
         let Some(index) = &mut self.index else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
         find(index).map_err(|error| {
-            if error.kind() == io::ErrorKind::TimedOut {
-                return failure(FailureCode::TimedOut, error.to_string());
-            }
-            let message = self.describe_error(&error);
-            self.index = None;
-            self.unreadable.store(true, Ordering::Relaxed);
-            failure(FailureCode::Store, message)
+            self.close_damaged();
+            failure(FailureCode::Store, self.describe_error(&error))
         })
     }
 
@@ -293,8 +304,7 @@ impl Worker {
     }
 
     fn fail_unreadable(&mut self, statement: Statement, error: &io::Error) {
-        self.index = None;
-        self.unreadable.store(true, Ordering::Relaxed);
+        self.close_damaged();
         statement.fail(FailureCode::Store, self.describe_error(error));
     }
 

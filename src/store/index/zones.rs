@@ -5,11 +5,13 @@
 
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
+
 /// Number of rows in a zone.
 pub(super) const ZONE_ROWS: u64 = 512;
 
 /// The earliest and the latest time of each zone, in milliseconds since 1970.
-#[derive(Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct ZoneMap(Vec<(u64, u64)>);
 
 impl ZoneMap {

@@ -1,0 +1,103 @@
+//! Reads an entry with the rows that belong to it.
+
+use std::io;
+
+use super::book::ChainIndex;
+use super::row::{DETAILS_ROWS_MAX, DetailsRow, ENTRY_ROWS_MAX, ROW_BYTES, Row, Span, decode_details};
+use crate::ledger::Details;
+use crate::ledger::split::refund_part_id;
+use crate::types::{PAYERS_MAX, TransferId};
+
+/// An entry with the rows that belong to it.
+pub(super) struct EntryRows {
+    rows: Vec<Row>,
+    /// The refund to several payers that this entry continues. People see its id and its reference (L16).
+    continued: Option<RefundLabel>,
+}
+
+struct RefundLabel {
+    id: TransferId,
+    reference: Option<Box<str>>,
+}
+
+impl ChainIndex {
+    /// Reads an entry with its details. Also reads the spans that end with it if `with_spans` is true.
+    pub(super) fn read_entry(&self, position: u64, with_spans: bool) -> io::Result<EntryRows> {
+        let rows = self.rows_at(position, if with_spans { ENTRY_ROWS_MAX } else { 1 + DETAILS_ROWS_MAX })?;
+        Ok(EntryRows { continued: self.find_continued_refund(&rows)?, rows })
+    }
+
+    /// Reads an entry and the rows after it, `count` at most.
+    pub(super) fn rows_at(&self, position: u64, count: usize) -> io::Result<Vec<Row>> {
+        let mut bytes = [0; ENTRY_ROWS_MAX * ROW_BYTES];
+        let length = self.rows.read(position, &mut bytes[..count * ROW_BYTES])?;
+        let (rows, _) = bytes[..length].as_chunks::<ROW_BYTES>();
+        let rows: Vec<Row> = rows.iter().map_while(|bytes| Row::decode(bytes, &self.nodes)).collect();
+        let unreadable = || io::Error::new(io::ErrorKind::InvalidData, "an entry of the index cannot be read");
+        if rows.is_empty() { Err(unreadable()) } else { Ok(rows) }
+    }
+
+    /// Searches the previous entries of a refunding account for the one from whose id that of `rows` is derived.
+    fn find_continued_refund(&self, rows: &[Row]) -> io::Result<Option<RefundLabel>> {
+        let [Row::Transfer { id, sides: [debit, _], .. }, Row::Details(own), ..] = rows else { return Ok(None) };
+        if own.refund_of.is_none() {
+            return Ok(None);
+        }
+        let (mut position, mut parts) = (debit.previous, 0);
+        // A repayment may follow each part.
+        for _ in 0..2 * PAYERS_MAX {
+            let rows = self.rows_at(position, 1 + DETAILS_ROWS_MAX)?;
+            let (Row::Transfer { id: first, sides, .. }, Some((_, details))) = (rows[0], decode_details(&rows[1..]))
+            else {
+                break;
+            };
+            if details.refund_of == own.refund_of {
+                parts += 1;
+                if refund_part_id(first, parts) == *id {
+                    return Ok(Some(RefundLabel { id: first, reference: details.reference }));
+                }
+            } else if details.debt.is_none() {
+                break;
+            }
+            position = sides[usize::from(sides[0].account != debit.account)].previous;
+        }
+        Ok(None)
+    }
+}
+
+impl EntryRows {
+    pub(super) fn entry(&self) -> Row {
+        let mut entry = self.rows[0];
+        if let (Row::Transfer { id, .. }, Some(refund)) = (&mut entry, &self.continued) {
+            *id = refund.id;
+        }
+        entry
+    }
+
+    pub(super) fn details(&self) -> Option<Details> {
+        self.details_with_row().map(|(_, details)| details)
+    }
+
+    pub(super) fn details_with_row(&self) -> Option<(DetailsRow, Details)> {
+        let (row, mut details) = decode_details(&self.rows[1..])?;
+        if let Some(refund) = &self.continued {
+            details.reference.clone_from(&refund.reference);
+        }
+        Some((row, details))
+    }
+
+    /// Returns true for each entry of a refund to several payers but the first.
+    pub(super) fn continues_refund(&self) -> bool {
+        self.continued.is_some()
+    }
+
+    /// Returns the spans that end with the entry, those of each account from the narrowest to the widest.
+    pub(super) fn spans(&self) -> impl DoubleEndedIterator<Item = Span> {
+        let is_details = |row: &&Row| matches!(row, Row::Details(_) | Row::Text(_));
+        let spans = self.rows[1..].iter().skip_while(is_details).map_while(|row| match row {
+            Row::Span(span) => Some(*span),
+            _ => None,
+        });
+        spans.collect::<Vec<_>>().into_iter()
+    }
+}

@@ -1,0 +1,65 @@
+//! A split block Bloom filter: all bits of a key are in one cache line, one in each word.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use super::KeyHash;
+
+/// Number of keys from which on a filter saves memory. Each filter adds its false positives, so the small ones have
+/// next to none.
+const LARGE_KEYS: u64 = 16 << 20;
+
+/// Bits for each key of a small and of a large filter. About 1 in 25,000 and 1 in 1,100 other keys pass.
+const SMALL_BITS: u64 = 28;
+const LARGE_BITS: u64 = 16;
+
+const WORDS: usize = 8;
+pub(super) const LINE_BYTES: usize = size_of::<CacheLine>();
+
+#[derive(Default)]
+#[repr(align(64))]
+struct CacheLine([AtomicU64; WORDS]);
+
+/// A filter to which one thread adds keys, while others may read it.
+pub(in crate::store::index) struct BloomFilter(Vec<CacheLine>);
+
+impl BloomFilter {
+    pub(super) fn with_room_for(keys: u64) -> Self {
+        let bits = keys * if keys < LARGE_KEYS { SMALL_BITS } else { LARGE_BITS };
+        Self((0..=bits / (8 * LINE_BYTES as u64)).map(|_| CacheLine::default()).collect())
+    }
+
+    /// Returns the words of a key, each with its bit. Sorted keys fill the filter from its beginning to its end.
+    #[inline]
+    fn bits(&self, KeyHash(hash): KeyHash) -> impl Iterator<Item = (&AtomicU64, u64)> {
+        let line = (u128::from(hash << 9) * self.0.len() as u128) >> 64;
+        let mixed = hash.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16;
+        let words = self.0[line as usize].0.iter().enumerate();
+        words.map(move |(number, word)| (word, 1 << ((mixed >> (6 * number)) & 63)))
+    }
+
+    #[inline]
+    pub(super) fn add(&self, hash: KeyHash) {
+        self.bits(hash).for_each(|(word, bit)| word.store(word.load(Ordering::Relaxed) | bit, Ordering::Relaxed));
+    }
+
+    /// Returns false if a filtered key was certainly not added.
+    #[inline]
+    pub(in crate::store::index) fn may_have(&self, hash: KeyHash) -> bool {
+        // Without a branch for each word, the processor loads the lines of several filters at once.
+        self.bits(hash).fold(0, |missing, (word, bit)| missing | bit & !word.load(Ordering::Relaxed)) == 0
+    }
+
+    /// Returns the number of cache lines.
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn line(&self, number: usize) -> [[u8; 8]; WORDS] {
+        self.0[number].0.each_ref().map(|word| word.load(Ordering::Relaxed).to_le_bytes())
+    }
+
+    pub(super) fn set_line(&mut self, number: usize, bytes: &[u8; LINE_BYTES]) {
+        let words = self.0[number].0.iter_mut().zip(bytes.as_chunks().0);
+        words.for_each(|(word, bytes)| *word.get_mut() = u64::from_le_bytes(*bytes));
+    }
+}

@@ -1,0 +1,135 @@
+//! A copy of the index's memory at one seal, so that a start reads only the rows after it.
+//!
+//! The file is a sequence of records, each with its length and its checksum: the head, the checksums of the rows, and
+//! the accounts in portions.
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::account::Account;
+use super::book::ChainIndex;
+use super::replacements::Replacements;
+use super::rows::{SealMark, extend_chunk_sums};
+use super::side_files::{self, NewFile};
+use super::zones::ZoneMap;
+use crate::ledger::Accounts;
+use crate::types::AccountId;
+
+/// The version of the format. It seeds the checksums, so a start ignores a file of another version.
+const FORMAT: u64 = 1;
+
+/// Number of accounts in a record.
+const PORTION_ACCOUNTS: usize = 4096;
+
+/// Number of new rows for each account after which a snapshot is worth writing.
+const ROWS_PER_ACCOUNT: u64 = 4;
+
+/// A snapshot also grows with the rows, so it waits for at least one new row for so many old ones.
+const OLD_ROWS_PER_NEW: u64 = 400;
+
+pub(super) struct Snapshot {
+    head: SnapshotHead,
+    accounts: Accounts<Account>,
+    chunk_sums: Arc<Mutex<Vec<u64>>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct SnapshotHead {
+    seal: SealMark,
+    accounts_len: usize,
+    zones: ZoneMap,
+    replacements: Replacements,
+    has_references_of_shares: bool,
+}
+
+/// The facts that the next snapshot builds on.
+#[derive(Default)]
+pub(super) struct LastSnapshot {
+    rows: u64,
+    /// The checksums of the rows. The thread that writes a snapshot extends them.
+    chunk_sums: Arc<Mutex<Vec<u64>>>,
+}
+
+impl ChainIndex {
+    /// Returns a snapshot at the last seal, if one is due.
+    pub(super) fn take_snapshot(&mut self, seal: &SealMark) -> Option<Snapshot> {
+        let new_rows = seal.end - self.last_snapshot.rows;
+        if new_rows < ROWS_PER_ACCOUNT * self.accounts.len() as u64 + seal.end / OLD_ROWS_PER_NEW {
+            return None;
+        }
+        self.last_snapshot.rows = seal.end;
+        let head = SnapshotHead {
+            seal: seal.clone(),
+            accounts_len: self.accounts.len(),
+            zones: self.zones.clone(),
+            replacements: self.replacements.clone(),
+            has_references_of_shares: self.has_references_of_shares,
+        };
+        Some(Snapshot { head, accounts: self.accounts.clone(), chunk_sums: self.last_snapshot.chunk_sums.clone() })
+    }
+
+    /// Takes the state of the stored snapshot, and returns its seal. Changes nothing if there is none, or if it does not
+    /// fit the rows and their keys.
+    pub(super) fn restore_snapshot(&mut self) -> Option<SealMark> {
+        let file = File::open(path_of(self.rows.path())).ok()?;
+        let head: SnapshotHead = read_record(&file).ok()?;
+        if head.seal.end > self.keys.covered_rows() || !self.rows.has_seal(&head.seal) {
+            return None;
+        }
+        let chunk_sums: Vec<u64> = read_record(&file).ok()?;
+        let mut accounts = Accounts::with_room_for(head.accounts_len);
+        while accounts.len() < head.accounts_len {
+            for (name, account) in read_record::<Vec<(AccountId, Account)>>(&file).ok()? {
+                accounts.push(name, account);
+            }
+        }
+        self.rows.check_when_read(head.seal.end, &chunk_sums).ok()?;
+        self.last_snapshot = LastSnapshot { rows: head.seal.end, chunk_sums: Mutex::new(chunk_sums).into() };
+        (self.accounts, self.zones, self.replacements) = (accounts, head.zones, head.replacements);
+        self.has_references_of_shares = head.has_references_of_shares;
+        Some(head.seal)
+    }
+}
+
+impl Snapshot {
+    /// Replaces the stored snapshot of the index at this path.
+    pub(super) fn write(&self, rows_path: &Path) -> io::Result<()> {
+        let mut chunk_sums = self.chunk_sums.lock().unwrap_or_else(PoisonError::into_inner);
+        extend_chunk_sums(&mut chunk_sums, rows_path, self.head.seal.end)?;
+        let mut file = NewFile::create(&path_of(rows_path), (self.accounts.len() * size_of::<Account>()) as u64)?;
+        write_record(&mut file, &self.head)?;
+        write_record(&mut file, &*chunk_sums)?;
+        let mut accounts = self.accounts.entries();
+        while accounts.len() > 0 {
+            write_record(&mut file, &accounts.by_ref().take(PORTION_ACCOUNTS).collect::<Vec<_>>())?;
+        }
+        file.finish()
+    }
+}
+
+pub(super) fn path_of(rows_path: &Path) -> PathBuf {
+    side_files::path_of(rows_path, "snapshot")
+}
+
+fn write_record(file: &mut NewFile, value: &impl Serialize) -> io::Result<()> {
+    let bytes = rmp_serde::to_vec(value).map_err(io::Error::other)?;
+    file.append([bytes.len() as u64, xxh3_64_with_seed(&bytes, FORMAT)].map(u64::to_le_bytes).as_flattened())?;
+    file.append(&bytes)
+}
+
+fn read_record<T: DeserializeOwned>(mut file: &File) -> io::Result<T> {
+    let (mut numbers, mut bytes) = ([[0; 8]; 2], Vec::new());
+    file.read_exact(numbers.as_flattened_mut())?;
+    let [length, checksum] = numbers.map(u64::from_le_bytes);
+    file.take(length).read_to_end(&mut bytes)?;
+    if xxh3_64_with_seed(&bytes, FORMAT) != checksum {
+        return Err(ErrorKind::InvalidData.into());
+    }
+    rmp_serde::from_slice(&bytes).map_err(io::Error::other)
+}
