@@ -31,6 +31,8 @@ const STILL_CROWDED: Duration = Duration::from_millis(10);
 pub(super) struct Pace(Arc<Mutex<Writes>>);
 
 struct Writes {
+    /// False if the process may use less than two cores. Spins would use up a container's quota, and then it is paused.
+    has_cores: bool,
     began: Instant,
     ended: Instant,
     /// True if the next write is expected within [`SPIN_MAX`] after the current one.
@@ -42,7 +44,8 @@ struct Writes {
 
 impl Pace {
     pub(super) fn new() -> Self {
-        Self(Arc::new(Mutex::new(Writes::new(now()))))
+        let has_cores = std::thread::available_parallelism().is_ok_and(|cores| cores.get() >= 2);
+        Self(Arc::new(Mutex::new(Writes { has_cores, ..Writes::new(now()) })))
     }
 
     fn writes(&self) -> MutexGuard<'_, Writes> {
@@ -77,6 +80,7 @@ impl Pace {
 impl Writes {
     fn new(now: Instant) -> Self {
         Self {
+            has_cores: true,
             began: now,
             ended: now,
             is_in_a_row: false,
@@ -90,7 +94,7 @@ impl Writes {
         // The last write has no end if it has failed.
         let was_quick = self.ended > self.began && self.ended - self.began <= SPIN_MAX;
         let pause = now - self.ended;
-        let spins = is_small && was_quick && pause <= PAUSE_MAX && now >= self.crowded_until;
+        let spins = self.has_cores && is_small && was_quick && pause <= PAUSE_MAX && now >= self.crowded_until;
         (self.began, self.is_in_a_row) = (now, spins && pause <= SPIN_MAX);
         self.awake_until = if spins { now + SPIN_MAX } else { now };
         spins
@@ -138,6 +142,12 @@ mod tests {
         assert_eq!(write(writes, 100, 3_000, false), (false, false), "batches keep the threads busy");
         assert_eq!(write(writes, 100, 200, true), (false, false), "the last write was slow");
         assert_eq!(write(writes, 100, 200, true), (true, true));
+    }
+
+    #[test]
+    fn no_thread_spins_with_a_quota_below_two_cores() {
+        let writes = &mut Writes { has_cores: false, ..Writes::new(now()) };
+        assert!((0..10).all(|_| write(writes, 100, 200, true) == (false, false)));
     }
 
     #[test]
