@@ -36,6 +36,18 @@ async fn a_load_is_measured_against_its_floor_and_verified_after_a_kill() {
 }
 
 #[tokio::test]
+async fn the_default_request_has_references_and_uses_http_unless_it_is_verified() {
+    for batch in ["1", "20"] {
+        let size = ["--batch", batch, "--connections", "2"];
+        let load = &bench(&size).await[0];
+        assert_eq!((&load["references"], &load["http"]), (&true.into(), &cfg!(feature = "http").into()));
+        assert!(load["transfers"].as_u64() > Some(0), "{load}");
+    }
+    let measured = bench(&["--batch", "20", "--connections", "2", "--verify", "--kill"]).await;
+    assert_eq!([&measured[0]["references"], &measured[0]["http"], &measured[1]["verified"]], [true, false, true]);
+}
+
+#[tokio::test]
 async fn a_caller_beside_a_load_is_measured_separately_and_its_approvals_are_verified() {
     let measured = bench(&["local", "--batch", "2000", "--connections", "2", "--beside", "--verify"]).await;
     let [load, beside, verified] = &measured[..] else { panic!("{measured:?}") };

@@ -39,8 +39,18 @@ impl LoadAccounts {
 fn card_name(number: u64) -> String {
     let hash = Hasher::new("paxbank bench").number(number).finish();
     let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
-    let hex = format!("{random:032x}");
-    format!("card:{}-{}-{}-{}-{}", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..])
+    format!("card:{}", String::from_utf8_lossy(&uuid(random)))
+}
+
+/// Writes bits in the form of a UUID.
+pub(super) fn uuid(mut bits: u128) -> [u8; 36] {
+    std::array::from_fn(|position| match position {
+        8 | 13 | 18 | 23 => b'-',
+        _ => {
+            bits = bits.rotate_left(4);
+            b"0123456789abcdef"[bits as usize & 15]
+        }
+    })
 }
 
 /// Returns the account out of which a node advances money: the first of [`LoadAccounts::FEW`].

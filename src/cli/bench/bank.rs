@@ -171,9 +171,8 @@ impl LocalBank {
     }
 
     /// Returns the address at which the first node serves HTTP, if it does.
-    #[cfg(feature = "http")]
-    pub(super) fn http(&self) -> Result<String, Failure> {
-        self._ports.last().map(Port::address).transpose().map_err(no_port).map(Option::unwrap_or_default)
+    pub(super) fn http(&self) -> Option<String> {
+        self._ports.get(2 * self.len())?.address().ok()
     }
 
     /// Returns the socket of the Redis, if there is one.

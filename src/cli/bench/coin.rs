@@ -114,6 +114,8 @@ pub(super) async fn rounds(bench: &RunBench, workload: Workload, report: &mut Be
         workload: workload.name(),
         store: if bank.is_some() { bench.store.name() } else { "theirs" },
         processes,
+        is_over_http: false,
+        has_references: false,
         batch: 1,
         callers: 1,
         homes: 1,

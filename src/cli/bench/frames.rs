@@ -4,7 +4,8 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::ledger::Wait;
+use super::accounts::uuid;
+use crate::ledger::{Details, Wait};
 use crate::types::codec;
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount, TransferId};
@@ -27,6 +28,9 @@ pub(super) struct LoadSpec {
     pub(super) debits: usize,
     /// True if a few accounts get most of the transfers.
     pub(super) skewed: bool,
+    pub(super) has_references: bool,
+    /// The address for HTTP, if the calls go there.
+    pub(super) http: Option<String>,
     /// Number of calls that are still to be made.
     pub(super) calls_left: Rc<Cell<u64>>,
     /// The callers' certificate, if the nodes require one.
@@ -64,6 +68,12 @@ impl Encoded {
         let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
         &self.bytes[start..self.ends[index]]
     }
+
+    /// Returns the name of an account without the marker before it, which has two bytes for a long one.
+    fn text(&self, index: usize) -> &[u8] {
+        let encoded = self.get(index);
+        &encoded[if encoded.len() > 32 { 2 } else { 1 }..]
+    }
 }
 
 /// Ids that no other run uses.
@@ -94,6 +104,7 @@ pub(super) struct Frames {
     accounts: Rc<Encoded>,
     debits: usize,
     skewed: bool,
+    pub(super) has_references: bool,
     ids: IdSequence,
     entropy: Entropy,
 }
@@ -106,6 +117,7 @@ impl Frames {
             accounts: demand.accounts.clone(),
             debits: demand.debits,
             skewed: demand.skewed,
+            has_references: demand.has_references,
             ids,
             entropy,
         }
@@ -114,16 +126,14 @@ impl Frames {
     /// Appends a call, and returns its first id.
     pub(super) fn append(&mut self, tag: u64, out: &mut Vec<u8>) -> u128 {
         let first_id = self.ids.take(self.batch);
-        let within_ms = u64::try_from(WITHIN.as_millis()).unwrap_or(u64::MAX);
         let start = out.len();
         out.extend([0; 4]);
-        codec::encode_into(
-            out,
-            &Call { tag, ask: CallBody::Transfers { wait: self.wait, within_ms, transfers: Vec::new() } },
-        );
-        // The call ends with an empty array of transfers. Replace it by a longer one.
-        let empty = out.pop();
-        debug_assert_eq!(empty, Some(0x90), "the last byte is an array of nothing");
+        codec::encode_into(out, &Call { tag, ask: self.call_without_transfers() });
+        // Replace the empty array of transfers by a longer one.
+        const EMPTY: &[u8] = b"transfers\x90";
+        let field = memchr::memmem::find(&out[start..], EMPTY).expect("the call has this field");
+        let rest = out.split_off(start + field + EMPTY.len());
+        out.pop();
         out.push(0xdd);
         out.extend(u32::try_from(self.batch).unwrap_or(u32::MAX).to_be_bytes());
         for index in 0..self.batch {
@@ -134,9 +144,33 @@ impl Frames {
             out.extend(self.accounts.get(to));
             out.push(1);
         }
+        out.extend(rest);
         let length = u32::try_from(out.len() - start - 4).unwrap_or(u32::MAX);
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());
         first_id
+    }
+
+    fn call_without_transfers(&mut self) -> CallBody {
+        let (wait, within_ms, transfers) =
+            (self.wait, u64::try_from(WITHIN.as_millis()).unwrap_or(u64::MAX), Vec::new());
+        if !self.has_references {
+            return CallBody::Transfers { wait, within_ms, transfers };
+        }
+        let mut reference = || Some(String::from_utf8_lossy(&uuid(self.entropy.wide())).into());
+        let details =
+            (0..).take(self.batch).map(|index| (index, Details { reference: reference(), ..Details::default() }));
+        CallBody::Pay { wait, within_ms, until_ms: u64::MAX, transfers, details: details.collect() }
+    }
+
+    /// Appends the JSON of one payment.
+    pub(super) fn append_json(&mut self, out: &mut Vec<u8>) {
+        let (from, to) = self.two_accounts();
+        let mut append = |parts: &[&[u8]]| parts.iter().for_each(|part| out.extend_from_slice(part));
+        append(&[br#"{"from":""#, self.accounts.text(from), br#"","to":""#, self.accounts.text(to)]);
+        if self.has_references {
+            append(&[br#"","reference":""#, &uuid(self.entropy.wide())]);
+        }
+        append(&[br#"","amount":1}"#]);
     }
 
     fn two_accounts(&mut self) -> (usize, usize) {
@@ -171,6 +205,8 @@ mod tests {
             accounts: Rc::new(Encoded::new(&accounts)),
             debits: 2,
             skewed: true,
+            has_references: false,
+            http: None,
             calls_left: Rc::default(),
             identity: None,
         };

@@ -84,6 +84,9 @@ pub(super) async fn run(
     entropy: &mut Entropy,
     phase: &Rc<Cell<LoadPhase>>,
 ) -> Result<Tally, Failure> {
+    if let Some(address) = &demand.http {
+        return super::http_callers::run(address, demand, ids, entropy, phase).await;
+    }
     let sockets = demand.callers.min(SOCKETS_MAX);
     let mut tasks = Vec::new();
     for socket in 0..sockets {
@@ -105,7 +108,7 @@ pub(super) async fn run(
     Ok(tally)
 }
 
-fn unreachable(address: &str, error: &std::io::Error) -> Failure {
+pub(super) fn unreachable(address: &str, error: &std::io::Error) -> Failure {
     Failure { code: "no_node", status: 3, message: format!("{address} cannot be used: {error}") }
 }
 
@@ -238,6 +241,8 @@ impl CallerSocket {
             match outcome.answer(self.home) {
                 // The transfer is approved, but the node has no room to wait for its settlement.
                 Some(Answer::Busy | Answer::Approved(_)) => pending.busy = true,
+                // The index is behind.
+                Some(Answer::NotReady) if self.frames.has_references => pending.busy = true,
                 answer => {
                     pending.all_approved = false;
                     self.tally.not_approved += 1;

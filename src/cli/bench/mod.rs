@@ -9,6 +9,7 @@ mod floors;
 mod frames;
 #[cfg(feature = "http")]
 mod http;
+mod http_callers;
 mod load;
 mod outage;
 mod report;
@@ -29,9 +30,12 @@ use tokio::task::LocalSet;
 use super::commands::KnownBy;
 use super::signals::Signals;
 use super::{Failure, Finished, Output, count};
+use crate::wire::client::DESCRIBED_MAX;
 
 const EXAMPLES: &str = "Examples:
-  paxbank bench                                          one node, a few seconds for each of four batch sizes
+  paxbank bench                                          one node, the recommended request, four sizes
+  paxbank bench local settled --http --references --uuids        that request, also with three nodes
+  paxbank bench local                                    bare transfers on the client port
   paxbank bench settled                                  three processes, until a block holds the transfers
   paxbank bench local --batch 100 --connections 16       one batch size only
   paxbank bench local settled --store redis
@@ -59,7 +63,7 @@ Exit status: 0 measured, 2 wrong use or no measurement, 3 no node reachable, 5 -
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(super) struct RunBench {
-    /// Workloads to measure [default: local].
+    /// Workloads to measure [default: local, with --http, --references and --uuids if the other flags allow them].
     #[arg(value_enum)]
     workloads: Vec<Workload>,
     /// Transfers per call; needs --connections [default: several sizes].
@@ -90,6 +94,12 @@ pub(super) struct RunBench {
     /// Name the accounts with a prefix and a UUID, instead of a letter and a number.
     #[arg(long, conflicts_with = "nodes")]
     uuids: bool,
+    /// Give each transfer a UUID as its reference. A call then has up to 2,048.
+    #[arg(long, conflicts_with = "beside_tigerbeetle")]
+    references: bool,
+    /// Send the calls of local, settled, restart, catch-up and growth over HTTP. Needs a build with the feature http.
+    #[arg(long, conflicts_with_all = ["nodes", "tls", "everywhere", "verify", "beside_tigerbeetle"])]
+    http: bool,
     /// Give a third of the transfers to one hundredth of the accounts.
     #[arg(long)]
     skewed: bool,
@@ -218,7 +228,7 @@ impl RunBench {
         })
     }
 
-    async fn measure(self, output: Output) -> Result<Finished, Failure> {
+    async fn measure(mut self, output: Output) -> Result<Finished, Failure> {
         // Check this before the head of the table is printed.
         if let Some(place) = self.directory.as_ref().filter(|place| !place.is_dir()) {
             let shown = place.display();
@@ -232,6 +242,7 @@ impl RunBench {
             }
             return Ok(report.end());
         }
+        self.choose_request()?;
         let mut report = report::BenchReport::begin(output);
         for workload in if self.workloads.is_empty() { &[Workload::Local][..] } else { &self.workloads } {
             match workload {
@@ -249,6 +260,23 @@ impl RunBench {
         Ok(report.end())
     }
 
+    /// Chooses the recommended request unless a workload is named, and checks that the request can be sent.
+    fn choose_request(&mut self) -> Result<(), Failure> {
+        let has_index = matches!(self.store, BenchStore::Redb | BenchStore::Archive);
+        let can_refer = has_index && self.batch.is_none_or(|batch| batch.get() <= DESCRIBED_MAX);
+        if self.workloads.is_empty() && self.nodes.is_none() && can_refer {
+            (self.references, self.uuids) = (true, true);
+            self.http |= cfg!(feature = "http") && !self.tls && !self.everywhere && !self.verify;
+            let way = if self.http { "over HTTP" } else { "on the client port" };
+            super::remark(format_args!("payments {way}, with UUIDs as names and references"));
+        }
+        if self.http && !cfg!(feature = "http") {
+            return Err(Failure::usage("this program has no HTTP; build it with --features http"));
+        }
+        let limits = format!("--references needs --store redb or archive, and a --batch of up to {DESCRIBED_MAX}");
+        if self.references && !can_refer { Err(Failure::usage(limits)) } else { Ok(()) }
+    }
+
     fn seconds(&self) -> Duration {
         Duration::from_secs(self.seconds.get() as u64)
     }
@@ -257,6 +285,7 @@ impl RunBench {
     fn sizes(&self, workload: Workload) -> Vec<(usize, usize)> {
         match (self.batch, self.connections) {
             (Some(batch), Some(connections)) => vec![(batch.get(), connections.get())],
+            _ if self.http || self.references => vec![(1, 1), (1, 16), (1, 64), (100, 8)],
             _ if workload == Workload::Local => vec![(1, 1), (1, 64), (100, 16), (8_190, 4)],
             _ => vec![(1, 1), (1, 1_000), (100, 16), (8_190, 4)],
         }

@@ -20,6 +20,8 @@ pub(super) struct Measured<'a> {
     pub(super) workload: &'a str,
     pub(super) store: &'a str,
     pub(super) processes: usize,
+    pub(super) is_over_http: bool,
+    pub(super) has_references: bool,
     pub(super) batch: usize,
     /// Number of callers at each home.
     pub(super) callers: usize,
@@ -108,6 +110,7 @@ impl BenchReport {
         }
         self.measured.push(json!({
             "workload": workload, "store": store, "processes": processes, "batch": batch, "callers": callers, "homes": homes,
+            "http": measured.is_over_http, "references": measured.has_references,
             "transfers": transfers, "seconds": seconds, "transfers_per_second": rate,
             "call_us": call_micros(calls),
             "cpu": { "nodes": nodes_cpu, "callers": callers_cpu },

@@ -30,12 +30,19 @@ pub(super) struct Target {
 /// A home, and the accounts for transfers there.
 pub(super) struct TargetHome {
     pub(super) address: String,
+    http: Option<String>,
     accounts: Rc<Encoded>,
     debits: usize,
     identity: Option<Identity>,
 }
 
 impl TargetHome {
+    /// Returns a node of a bank that this process has started. Callers use HTTP if the bank serves that.
+    pub(super) fn of(bank: &LocalBank, index: usize) -> Self {
+        let (address, accounts) = (bank.address(index).to_owned(), Rc::new(Encoded::new(&bank.accounts_at(index))));
+        Self { address, http: bank.http(), debits: accounts.len(), accounts, identity: bank.identity() }
+    }
+
     pub(super) fn demand(&self, bench: &RunBench, wait: Wait, (batch, callers): (usize, usize)) -> LoadSpec {
         let (accounts, debits) = (self.accounts.clone(), self.debits);
         let calls_left = Rc::new(Cell::new(u64::MAX));
@@ -46,6 +53,8 @@ impl TargetHome {
             accounts,
             debits,
             skewed: bench.skewed,
+            has_references: bench.references,
+            http: self.http.clone(),
             calls_left,
             identity: self.identity.clone(),
         }
@@ -55,15 +64,7 @@ impl TargetHome {
 impl Target {
     /// Uses a number of homes in a bank that this process has started.
     pub(super) fn own(bank: LocalBank, homes: usize) -> Result<Self, Failure> {
-        let home = |index| {
-            let accounts = Rc::new(Encoded::new(&bank.accounts_at(index)));
-            TargetHome {
-                address: bank.address(index).to_owned(),
-                debits: accounts.len(),
-                accounts,
-                identity: bank.identity(),
-            }
-        };
+        let home = |index| TargetHome::of(&bank, index);
         let (homes, nodes) = ((0..homes).map(home).collect(), bank.len());
         Ok(Self { client: bank.client()?, bank: Some(bank), homes, nodes })
     }
@@ -83,7 +84,8 @@ impl Target {
             return Err(Failure::usage(format!("{address} has no account with an opening balance to take from")));
         }
         let nodes = response.told.nodes().len();
-        let homes = vec![TargetHome { address, accounts: Rc::new(Encoded::new(&accounts)), debits, identity }];
+        let homes =
+            vec![TargetHome { address, http: None, accounts: Rc::new(Encoded::new(&accounts)), debits, identity }];
         Ok(Self { bank: None, client, homes, nodes })
     }
 

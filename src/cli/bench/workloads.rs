@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::accounts::LoadAccounts;
 use super::bank::{BankSettings, LocalBank};
 use super::floors::Floors;
-use super::frames::{Encoded, IdSequence, LoadSpec};
+use super::frames::IdSequence;
 use super::load::{self, LoadPhase, Tally};
 use super::report::{BenchReport, Measured, grouped, micros, time};
 use super::target::{Target, TargetHome};
@@ -21,7 +21,7 @@ use super::{BenchStore, RunBench, Workload, verify};
 use crate::cli::{Failure, remark};
 use crate::ledger::Wait;
 use crate::types::entropy::Entropy;
-use crate::wire::client::State;
+use crate::wire::client::{DESCRIBED_MAX, State};
 
 /// Time for which calls run before they are measured.
 pub(super) const WARM_UP: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ impl RunBench {
     /// result can be a few more transfers.
     fn calls_to_fill(&self, parts: usize) -> (usize, usize) {
         let wanted = self.transfers.get().div_ceil(parts);
-        let calls = wanted.div_ceil(BULK.0);
+        let calls = wanted.div_ceil(if self.references { DESCRIBED_MAX } else { BULK.0 });
         let batch = wanted.div_ceil(calls);
         if calls * batch > wanted {
             remark(format_args!("{} transfers are made, {calls} calls of {batch} each", calls * batch));
@@ -68,7 +68,7 @@ impl RunBench {
             store: self.store,
             parent: self.directory.as_deref(),
             is_secured: self.tls,
-            serves_http: false,
+            serves_http: self.http,
             round_trip: Duration::ZERO,
             advance: None,
         }
@@ -125,6 +125,8 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
             workload: workload.name(),
             store: if target.bank.is_some() { bench.store.name() } else { "theirs" },
             processes: target.nodes,
+            is_over_http: bench.http,
+            has_references: bench.references,
             batch,
             callers,
             homes,
@@ -220,19 +222,8 @@ fn check(tally: &Tally) -> Result<(), Failure> {
 async fn fill(bench: &RunBench, bank: &LocalBank, (calls, batch): (usize, usize)) -> Result<Tally, Failure> {
     let (mut entropy, phase) = (Entropy::from_os(), Rc::new(Cell::new(LoadPhase::Measured)));
     let ids = IdSequence::new(&mut entropy);
-    let accounts = Rc::new(Encoded::new(&bank.accounts_at(0)));
-    let (wait, debits, callers) = (Wait::Settled, accounts.len(), BULK.1);
-    let calls_left = Rc::new(Cell::new(calls as u64));
-    let demand = LoadSpec {
-        batch,
-        callers,
-        wait,
-        accounts,
-        debits,
-        skewed: bench.skewed,
-        calls_left,
-        identity: bank.identity(),
-    };
+    let demand = TargetHome::of(bank, 0).demand(bench, Wait::Settled, (batch, BULK.1));
+    demand.calls_left.set(calls as u64);
     let tally = load::run(bank.address(0), &demand, &ids, &mut entropy, &phase).await?;
     check(&tally)?;
     Ok(tally)
