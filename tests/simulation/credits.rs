@@ -226,9 +226,11 @@ impl Company {
         sleep(Duration::from_secs(5)).await;
         let blocks = chain(&nodes[0], 0).await.unwrap();
         let (mut paid, mut kept) = (Vec::new(), BTreeMap::<(TransferId, AccountId), i128>::new());
+        let mut payments = BTreeSet::new();
         for (entry, _, details) in blocks.iter().flat_map(|block| block.entries()) {
             let Action::Transfer { from, to, amount } = entry.operation.action else { continue };
-            if from.purse() != to.purse() {
+            // A further entry of 0 only names a payer of the list, and is in no answer.
+            if from.purse() != to.purse() && (payments.insert(entry.operation.id) || amount > Amount::ZERO) {
                 paid.push((from, to, amount));
             }
             match details.and_then(|details| details.refund_of) {
