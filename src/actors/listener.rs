@@ -245,8 +245,7 @@ impl Handler<AcceptedStream> for ListenerActor {
             return;
         }
         self.last += 1;
-        let ends =
-            stream.peer_addr().ok().zip(stream.local_addr().ok()).map(|(client, node)| SocketEnds { client, node });
+        let ends = SocketEnds::new(stream.peer_addr(), stream.local_addr());
         let gone = ctx.address().recipient();
         let connection = ClientConnection::new(self.service.clone(), stream, self.last, gone)
             .with_clock(self.clock.clone())

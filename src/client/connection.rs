@@ -29,7 +29,7 @@ use crate::wire::client::{
 use crate::wire::connect::connect_any;
 use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_frame};
 use crate::wire::shortcut::{Shortcut, SocketEnds};
-use crate::wire::socket::{ReadHalf, WriteHalf};
+use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 
 /// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
 pub(super) const REPLY_LIMITS: FrameLimits =
@@ -91,8 +91,10 @@ impl NodeConnection {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
         let began = Instant::now();
         let stream = connect_any(found, within).await.map_err(|error| unreachable(error.to_string()))?;
-        let ends =
-            stream.local_addr().ok().zip(stream.peer_addr().ok()).map(|(client, node)| SocketEnds { client, node });
+        let ends = match &stream {
+            Socket::Plain(tcp) => SocketEnds::new(tcp.local_addr(), tcp.peer_addr()),
+            _ => None,
+        };
         // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
         let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
         let greeted_at = Instant::now();

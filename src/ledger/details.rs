@@ -415,7 +415,7 @@ mod tests {
         assert_eq!(Details::new("", "two\nlines", None), Err(DetailsError::Control("note")));
         for wrong in [("a\nb".into(), "".into(), Vec::new()), ("".into(), "".into(), vec![1.into(), 2.into()])] {
             let mut bytes = Vec::new();
-            codec::encode_into(&mut bytes, &StoredDetails(wrong.0, wrong.1, wrong.2, None, None));
+            codec::encode_into(&mut bytes, &StoredDetails::<String>(wrong.0, wrong.1, wrong.2, None, None));
             assert!(codec::decode::<Details>(&bytes).is_err() && Reader::read(&bytes, Details::read).is_none());
         }
     }

@@ -15,13 +15,13 @@ use tokio::sync::oneshot;
 use super::Node;
 use crate::actors::board::{Board, Halted, Serve};
 use crate::actors::client_connection::{ClientConnection, Gone, Service};
-use crate::actors::index::ReadPast;
+use crate::actors::index::{IndexPort, ReadPast};
 use crate::actors::ledger::KeepOrdinary;
 use crate::client::json::event::{entries_of, payment_event};
 use crate::client::json::{self, OutcomeJson};
 use crate::client::{Client, ClientError, Payer};
 use crate::ledger::{Block, Genesis};
-use crate::store::index::IndexThread;
+use crate::store::index::{IndexThread, ReferenceFilter};
 use crate::types::{AccountId, Height, TransferId};
 use crate::wire::client::{Failure, FailureCode};
 use crate::wire::socket::Socket;
@@ -36,6 +36,7 @@ pub struct SimulatedListener {
     service: Service,
     connections: Vec<Addr<ClientConnection>>,
     index: IndexThread,
+    filter: ReferenceFilter,
     _folder: TempDir,
 }
 
@@ -49,13 +50,14 @@ impl SimulatedListener {
     /// # Errors
     /// The index cannot be created.
     pub fn start_for(node: &Node, genesis: Arc<Genesis>, board: &Addr<Board>) -> io::Result<Addr<Self>> {
-        let folder = TempDir::new()?;
-        let index = IndexThread::spawn(folder.path().join("index"), genesis.clone())?;
+        let (folder, filter) = (TempDir::new()?, ReferenceFilter::default());
+        let index = IndexThread::spawn(folder.path().join("index"), genesis.clone(), filter.clone())?;
         block_on(index.open((Height(0), genesis.id()), Vec::new()))?;
         let ports = node.client_ports(board.clone().recipient());
         node.ledger.do_send(KeepOrdinary(ports.ordinary.clone()));
         let service = Service { node: node.id, genesis, ports, searches: Arc::default() };
-        let listener = Self { node: node.clone(), service, connections: Vec::new(), index, _folder: folder }.start();
+        let listener =
+            Self { node: node.clone(), service, connections: Vec::new(), index, filter, _folder: folder }.start();
         board.do_send(node.summary().clone());
         board.do_send(Serve(listener.clone().recipient()));
         Ok(listener)
@@ -85,8 +87,10 @@ impl Handler<Accept> for SimulatedListener {
     fn handle(&mut self, Accept(stream): Accept, ctx: &mut Context<Self>) {
         let (socket, own) = (Socket::Simulated(stream), ctx.address());
         let connection = ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient());
-        self.connections
-            .push(connection.with_clock(Some(self.node.clock())).with_statements(Ok(own.recipient())).start());
+        // A new index is built by its first question, which the filter must not answer.
+        let filter = if self.index.reached() > Height(0) { self.filter.clone() } else { ReferenceFilter::default() };
+        let index = IndexPort { questions: own.recipient(), filter };
+        self.connections.push(connection.with_clock(Some(self.node.clock())).with_statements(Ok(index)).start());
     }
 }
 

@@ -3,6 +3,7 @@
 //! The client connects and greets as any other. Then its orders and their outcomes pass as values. Everything else stays
 //! on the socket, so the connection has the same rights, the same audit lines and the same end.
 
+use std::io;
 use std::net::SocketAddr;
 
 use tokio::sync::mpsc;
@@ -12,8 +13,14 @@ use super::client::{CallFrame, ReplyFrame};
 /// The two ends of a connection, by which its node recognizes it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SocketEnds {
-    pub(crate) client: SocketAddr,
-    pub(crate) node: SocketAddr,
+    client: SocketAddr,
+    node: SocketAddr,
+}
+
+impl SocketEnds {
+    pub(crate) fn new(client: io::Result<SocketAddr>, node: io::Result<SocketAddr>) -> Option<Self> {
+        Some(Self { client: client.ok()?, node: node.ok()? })
+    }
 }
 
 /// Passes a reply with outcomes to its call. It runs on the node's thread, and never waits.

@@ -193,7 +193,7 @@ async fn the_index_of_0_5_0_is_kept_with_its_references_and_refunds() {
     assert_eq!(rows.iter().map(|row| row.id).collect::<Vec<_>>(), [refund; 2]);
     for (amount, is_approved) in [(221, false), (220, true)] {
         let rest = Order::refund(sale, account("dora@A"), payers.clone(), Amount::new(amount));
-        assert_eq!(client.send(&rest).await.unwrap().is_approved(), is_approved);
+        assert_eq!(client.send(&rest).await.unwrap().id.is_some(), is_approved);
     }
     assert_balances(&client, [("A", 1_000), ("bob@A", 250), ("dora@A", 0)]).await;
     assert!(index().len() > before.len() && index().starts_with(&before));

@@ -62,7 +62,7 @@ impl Answerer {
         loop {
             let (reply_to, turn) = oneshot::channel();
             let read = ReadPast { question: Question::Scan(scan, reply_to), durable: durable.take() };
-            index.send(read).await.map_err(|_| stopped())?;
+            index.questions.send(read).await.map_err(|_| stopped())?;
             match await_reply(turn, SEARCH).await?? {
                 ControlFlow::Continue(unfinished) => scan = unfinished,
                 ControlFlow::Break(response) => return Ok(response),

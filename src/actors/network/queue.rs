@@ -150,13 +150,14 @@ mod tests {
             let collection = CollectionNumber(number);
             Message::Promise(Promise { ballot, height: Height(1), collection, accepted: None, log: log.clone() })
         };
-        let bulky = BulkyPermits::new();
-        let first = bulky.admit(promise(1));
-        assert!(first.is_some() && bulky.admit(promise(2)).is_none());
-        assert!(bulky.admit(Message::BlocksResponse(crate::paxos::BlocksResponse { blocks: Vec::new() })).is_some());
-        assert!(bulky.admit(Message::ReconcileRequest(ReconcileRequest {})).is_some());
-        drop(first);
-        assert!(bulky.admit(promise(3)).is_some());
+        let (sender, mut receiver) = mpsc::channel(8);
+        let mut queue = SendQueue::new(ballot.node, sender);
+        let mut push = |message| queue.push_message(message, false, |_| {});
+        assert!(push(promise(1)) && !push(promise(2)));
+        assert!(push(Message::BlocksResponse(crate::paxos::BlocksResponse { blocks: Vec::new() })));
+        assert!(push(Message::ReconcileRequest(ReconcileRequest {})));
+        receiver.try_recv().unwrap().release_permit();
+        assert!(push(promise(3)));
     }
 
     #[test]

@@ -15,6 +15,7 @@ use crate::types::{Ballot, Height, NodeId};
 
 /// An action of a core, as its caller performs it.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "most steps are messages, and none is stored")]
 pub enum Step<T> {
     /// A message for other roles.
     Send(RoleMessage),
