@@ -73,7 +73,12 @@ impl Shops {
     /// Restarts the nodes that ask for it, until none has for a while and all are connected.
     pub async fn restart_outdated(&mut self) {
         while let Ok(Some(outdated)) = timeout(Duration::from_millis(700), self.0.outdated.recv()).await {
+            let was_running = self.0.is_running(outdated.0);
             self.0.restart_outdated(outdated).await;
+            // The simulated restart is a crash, which may tear a write. The store is whole again after one refusal.
+            if was_running {
+                self.0.revive(outdated.0).await;
+            }
         }
         self.0.wait_until_ready(PATIENCE).await;
     }
