@@ -80,17 +80,19 @@ impl Client {
         let parts = paying.map(|(_, found)| PaymentPart::new(found.from, found.to, found.amount));
         let parts = parts.filter(|_| !leg.others.is_empty()).collect();
         let refunded = entries.iter().filter_map(|found| found.refunded).reduce(|one, other| sum([one, other]));
-        Ok(Receipt { paid: Some(paid), parts, refunded, ..Receipt::from(Outcome::Approved(approval)).for_request(id) })
+        let payer = Some(entries[0].from).filter(|payer| !leg.payers().any(|named| named == *payer));
+        let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
+        Ok(Receipt { payer, paid: Some(paid), parts, refunded, ..receipt })
     }
 }
 
 /// Returns the approvals of an id for the debit accounts of a payment, in their order. Another site than the named one
-/// may have paid a reference.
+/// may have paid a reference, or ended a hold.
 fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
-    let is_order = leg.payment.details.is_invoice();
+    let any_site = leg.payment.details.is_invoice() || leg.payment.details.from_hold.is_some();
     let approval_of = |payer: AccountId| {
         let approved = findings.found.iter().filter(|found| matches!(found.verdict, Verdict::Approved(_)));
-        let own = approved.filter(|found| found.from == payer || is_order && found.from.purse() == payer.purse());
+        let own = approved.filter(|found| found.from == payer || any_site && found.from.purse() == payer.purse());
         own.min_by_key(|found| found.from != payer).cloned()
     };
     let mut entries: Vec<_> = leg.payers().filter_map(approval_of).collect();
