@@ -32,7 +32,7 @@ use super::listener::AcceptedStream;
 use super::message::{Connected, Incoming, Outgoing};
 use super::task::Task;
 use crate::actors::links::LinkPort;
-use crate::ledger::block::NODES_MAX;
+use crate::ledger::voters::NODES_MAX;
 use crate::paxos::liaison::SHOP_PROTOCOL;
 use crate::paxos::{Hello, Message};
 use crate::types::entropy::Entropy;

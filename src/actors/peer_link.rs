@@ -18,8 +18,8 @@ use super::message::{
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
 use crate::actors::advice::link_refusal_text;
-use crate::ledger::block::FIFTH_LEVEL_SITES_MAX;
 use crate::ledger::effect::Effect;
+use crate::ledger::voters::FIFTH_LEVEL_SITES_MAX;
 
 use crate::paxos::handshake::{Link, LinkAction, LinkRefusal};
 use crate::paxos::roles::ToLink;

@@ -20,7 +20,7 @@ use super::error::NodeError;
 use super::greeting::{Greeter, Greeting, greeting};
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
 use super::units::KnownUnits;
-use crate::ledger::block::SITES_MAX;
+use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,

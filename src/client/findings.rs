@@ -11,9 +11,8 @@ use tokio::time::Instant;
 use super::error::{ClientError, NodeError};
 use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN};
 use super::{Client, Outcome, Payer, Receipt, moment_after};
-use crate::ledger::home::sum;
 use crate::ledger::{Action, Found, Trace, Verdict};
-use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, Referred, ReplyBody};
 
 /// All uses of an id, from the answers of all nodes.

@@ -6,10 +6,9 @@ use std::time::Duration;
 use super::error::{Unknown, Why};
 use super::leg::CheckedLeg;
 use super::{Client, ClientError, Findings, Outcome, Payment, Receipt, Transfer};
-use crate::ledger::home::sum;
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{Found, PaymentPart, Verdict};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, TransferId, sum};
 
 impl Client {
     /// Looks up the parts of an approved leg with a list, if its receipt lacks some.

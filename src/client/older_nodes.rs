@@ -9,8 +9,7 @@ use futures_util::future::join_all;
 use super::reads::{is_impossible_share, is_too_old};
 use super::{Balance, Client, ClientError, FromNode, HoldPage, PartBalance, Payer, ReadLevel, WholeBalance, millis};
 use crate::ledger::HoldId;
-use crate::ledger::home::sum;
-use crate::types::{AccountId, NodeId, Seq};
+use crate::types::{AccountId, NodeId, Seq, sum};
 use crate::wire::client::{CallBody, ReplyBody};
 
 impl Client {

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::Outcome;
 use super::leg::CheckedLeg;
-use crate::ledger::home::sum;
 use crate::ledger::{AccountState, Cause, PayerBalance, PaymentPart};
-use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The result of a payment or of a cancellation.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,8 +10,7 @@ use tokio::time::Instant;
 use super::leg::CheckedLeg;
 use super::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
 use crate::ledger::Cause;
-use crate::ledger::home::sum;
-use crate::types::{AccountId, Amount, Height, TransferId};
+use crate::types::{AccountId, Amount, Height, TransferId, sum};
 use crate::wire::client::{CallBody, ReplyBody};
 
 /// The time for finding the refunds of one payment. The payment itself is decided.

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connection::NodeConnection;
 use super::{Client, ClientError, NodeError};
-use crate::ledger::block::NODES_MAX;
+use crate::ledger::voters::NODES_MAX;
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{
     CallBody, Condition, FailureCode, Known, READS_EXTENDED, RECALLED_MAX, RECALLS, ReplyBody, STANDS_IN, State,

@@ -13,12 +13,14 @@ use std::sync::{Arc, OnceLock};
 
 use foldhash::fast::RandomState;
 
-use super::prefetch::prefetch;
-use super::sorted_places::SortedPlaces;
+use super::prefetch::{LOOKUP_BATCH, prefetch};
 use crate::types::{AccountId, NamePacker, PackedName};
+use sorted_places::SortedPlaces;
 
 mod builder;
+pub(super) mod overlay;
 mod slots;
+mod sorted_places;
 
 pub(crate) use builder::AccountsBuilder;
 use slots::Slots;
@@ -67,10 +69,6 @@ impl Names {
         self.packer.compare(&self.by_place[one.index()], &self.by_place[other.index()])
     }
 }
-
-/// How many operations look up their accounts together. The processor then waits for all of these at once, and not for
-/// each.
-pub(crate) const LOOKUP_BATCH: usize = 32;
 
 /// The position of an account in a table and in all its copies. It never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::request::Reason;
+use super::reason::Reason;
 use crate::types::text;
 use crate::types::{Amount, TransferId};
 

@@ -8,8 +8,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use serde::{Deserialize, Serialize};
 
-use super::home::sum;
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, sum};
 
 /// The effect of a transfer on a debt. Only homes make such transfers, and nobody can refund them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -3,16 +3,18 @@
 //! *Terms* are the details that need format level 3: those of holds and groups. The mark of an advance or
 //! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6.
 
+pub(super) mod keys;
+
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize, Serializer};
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
-use super::keys::{OrderKey, ReferenceKind, StoredKeys};
 use super::level::{LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT};
 use crate::types::codec::Reader;
 use crate::types::{AccountId, Amount, Hasher, NoShare, NodeId, TransferId};
+use keys::{OrderKey, ReferenceKind, StoredKeys};
 
 /// The longest reference of a payment, in bytes.
 pub const REFERENCE_BYTES_MAX: usize = 64;

@@ -11,7 +11,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::{Block, BlockFault, Checkpoint, EntryFault, Extras, Operation, Refusal};
+use super::bank::{BlockFault, EntryFault};
+use super::block::Block;
+use super::checkpoint::Checkpoint;
+use super::entry::Operation;
+use super::extras::Extras;
+use super::outcome::Refusal;
 use crate::types::{AccountId, Ballot, Hash, Height, Incarnation, NodeId, Seq, TransferId};
 pub use queue::{ReleaseQueue, Released, Write};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::cause::Deadline;
 use super::details::Details;
-use super::home::{Described, Past};
 use super::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_WITH_UNIT};
+use super::past::{Described, Past};
 use super::request::Request;
 use super::split::Price;
 use crate::types::{AccountId, Amount};

@@ -1,17 +1,18 @@
 //! Orders: the one form in which the requests of a client's call reach the ledger.
 
+pub(super) mod released;
+
 use super::cause::Deadline;
 use super::details::Details;
+use super::details::keys::ReferenceKind;
 use super::entry::{AccountState, Action, EXPIRY_ID, Operation};
 use super::exclusions::{Exclusion, LegOptions};
 use super::extras::TOGETHER_MAX;
-use super::home::{Described, Home, HomeAction, Past};
-use super::keys::ReferenceKind;
 use super::leg::Leg;
-use super::released::UpTo;
-use super::request::{Opening, Request, Ticket, Wait};
-use crate::ledger::effect::Effect;
+use super::past::{Described, Past};
+use super::request::{Opening, Request, Wait};
 use crate::types::{AccountId, AccountList, PAYERS_MAX, TransferId};
+use released::UpTo;
 
 /// Maximum duration of a hold: 400 days, in milliseconds.
 const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
@@ -241,23 +242,5 @@ fn check_leg(leg: &Leg, is_group_alone: bool) -> Result<(), FormError> {
             Err(FormError::ReservedId)
         }
         _ => options.check().map_err(FormError::Excluded),
-    }
-}
-
-impl Home {
-    /// Decides all requests of an order. The answers have the number `batch`, and the index of their request.
-    pub fn execute(&mut self, batch: u64, order: &Order) -> Vec<Effect<HomeAction>> {
-        let ticket = |index| Ticket { batch, index };
-        match *order {
-            Order::Transfers(ref requests, until) => {
-                self.submit_until((0..).zip(requests).map(|(index, request)| (ticket(index), request, until)))
-            }
-            Order::Legs { ref legs, together } => self.submit_legs((0..).map(ticket), legs, together),
-            Order::Payments(_) | Order::UpTo(_) => self.execute(batch, &order.clone().into_current()),
-            Order::Open(opening) => self.open(ticket(0), opening),
-            Order::Set { id, account, state, wait } => self.set(ticket(0), (id, account, state), wait),
-            Order::Account(ref order) => self.submit_account_order(ticket(0), order),
-            Order::Cancel { id, account } => self.cancel(ticket(0), account, id),
-        }
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::cause::{Cause, Grounds};
 use super::details::Details;
 use super::entry::{AccountState, Action};
-use super::request::{Reason, Request};
+use super::request::{Reason, Request, refused_action};
 use crate::types::{AccountId, Amount, Seq, TransferId};
 
 /// A request that was refused for good.
@@ -58,23 +58,6 @@ impl From<RefusalRecord> for Refusal {
         let RefusalRecord { id, from, to, amount, reason, cause, is_hold, from_hold } = record;
         let action = refused_action((from, to, amount), is_hold, (&reason, cause.as_ref()));
         Self { id, action, from_hold, grounds: Grounds { reason, cause } }
-    }
-}
-
-/// Reads the action of a refused request from its [`Action::parts`].
-///
-/// A payment from an account to itself has the parts of a state change, or of an opening. Its refusal tells them apart.
-pub(super) fn refused_action(
-    (from, to, amount): (AccountId, AccountId, Amount),
-    is_hold: bool,
-    (reason, cause): (&Reason, Option<&Cause>),
-) -> Action {
-    let is_payment = matches!(reason, Reason::SameAccount | Reason::AmountZero)
-        || matches!(cause, Some(Cause::Together | Cause::TooLate));
-    match (is_hold, is_payment) {
-        (true, _) => Action::Hold { from, to, amount },
-        (false, true) => Action::Transfer { from, to, amount },
-        (false, false) => Action::of_parts(from, to, amount),
     }
 }
 

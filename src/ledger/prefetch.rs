@@ -3,8 +3,11 @@
 
 use prefetch_index::prefetch_index;
 
-use super::accounts::LOOKUP_BATCH;
 use crate::types::TransferId;
+
+/// How many operations look up their accounts together. The processor then waits for all of these at once, and not for
+/// each.
+pub(crate) const LOOKUP_BATCH: usize = 32;
 
 /// Prefetches the first cache line of `value`.
 pub(super) fn prefetch<T>(value: &T) {

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::{Bank, Block, BlockFault, Genesis};
+use super::bank::{Bank, BlockFault};
+use super::block::{Block, Genesis};
 use crate::types::{Amount, Hash, Height};
 
 /// A chain that was computed from its genesis up to some height.

@@ -1,6 +1,5 @@
 //! Requests of clients, and the answers of a home.
 
-use std::collections::BTreeSet;
 use std::ops::Deref;
 
 use serde::{Deserialize, Deserializer, Serialize};
@@ -8,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use super::cause::{Cause, Grounds};
 use super::details::Details;
 use super::entry::Action;
-use super::outcome::refused_action;
+pub use super::reason::Reason;
 use super::split::PaymentPart;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 
@@ -79,58 +78,6 @@ pub struct Approval {
     pub seq: Seq,
     /// The height of its block, if the home has applied that block and still knows its height.
     pub height: Option<Height>,
-}
-
-/// The reason of a refusal. A refusal is final: the same id gets the same answer again.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case", tag = "code")]
-pub enum Reason {
-    /// The balance is too small, after all nodes within reach were asked for money.
-    InsufficientFunds {
-        /// The height of the chain at the decision.
-        height: Height,
-        /// The amount that could be spent.
-        spendable: Amount,
-        /// Nodes whose unsettled entries are not included.
-        not_heard: BTreeSet<NodeId>,
-    },
-    /// The debit or the credit account does not exist.
-    UnknownAccount {
-        /// The height of the chain at the decision.
-        height: Height,
-        /// The missing account.
-        account: AccountId,
-    },
-    /// The account exists already, or its opening is approved and not settled yet.
-    AccountExists {
-        /// The height of the chain at the decision.
-        height: Height,
-        /// The account.
-        account: AccountId,
-    },
-    /// The amount of a transfer is 0.
-    AmountZero,
-    /// Debit and credit account are the same.
-    SameAccount,
-    /// Another node decides about this account.
-    NotHome {
-        /// The home of the account.
-        home: NodeId,
-    },
-}
-
-impl Reason {
-    /// Returns the stable, machine-readable name of the reason.
-    pub fn code(&self) -> &'static str {
-        match self {
-            Self::InsufficientFunds { .. } => "insufficient_funds",
-            Self::UnknownAccount { .. } => "unknown_account",
-            Self::AccountExists { .. } => "account_exists",
-            Self::AmountZero => "amount_zero",
-            Self::SameAccount => "same_account",
-            Self::NotHome { .. } => "not_home",
-        }
-    }
 }
 
 /// The answer of a home to a [`Request`] or an [`Opening`].
@@ -309,4 +256,21 @@ pub enum Verdict {
 /// Reads the reason of a refusal. An unknown reason of a later version is still a refusal.
 fn reason<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Reason, D::Error> {
     Grounds::deserialize(deserializer).map(|grounds| grounds.reason)
+}
+
+/// Reads the action of a refused request from its [`Action::parts`].
+///
+/// A payment from an account to itself has the parts of a state change, or of an opening. Its refusal tells them apart.
+pub(super) fn refused_action(
+    (from, to, amount): (AccountId, AccountId, Amount),
+    is_hold: bool,
+    (reason, cause): (&Reason, Option<&Cause>),
+) -> Action {
+    let is_payment = matches!(reason, Reason::SameAccount | Reason::AmountZero)
+        || matches!(cause, Some(Cause::Together | Cause::TooLate));
+    match (is_hold, is_payment) {
+        (true, _) => Action::Hold { from, to, amount },
+        (false, true) => Action::Transfer { from, to, amount },
+        (false, false) => Action::of_parts(from, to, amount),
+    }
 }

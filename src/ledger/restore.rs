@@ -4,8 +4,10 @@ pub(crate) mod continuation;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use super::bank::Bank;
 use super::encumbrances::{AccountEvent, Encumbrances};
-use super::{Action, Bank, Entry, Extras};
+use super::entry::{Action, Entry};
+use super::extras::Extras;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
 
 /// Maximum number of numbered names to try for an account.

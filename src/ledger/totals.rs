@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::level::Change;
+use super::change::Change;
 use crate::types::{AccountId, Amount, FurtherUnit, Unit, UnitTable, UnitTableError};
 
 /// The sum of all balances in each unit of a bank.

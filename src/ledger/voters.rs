@@ -4,6 +4,20 @@ use std::collections::BTreeSet;
 
 use crate::types::NodeId;
 
+/// The most nodes that a bank may begin with, and have while its voters are not named.
+pub const NODES_MAX: usize = 15;
+
+/// The most nodes of a bank with named voters (V9).
+pub const SITES_MAX: usize = 256;
+
+/// The most nodes of such a bank together with those that have left. The index numbers them with two bytes.
+pub const NODES_EVER_MAX: usize = 4_096;
+
+/// Like [`SITES_MAX`] and [`NODES_EVER_MAX`], for a chain of format level 5.
+pub(crate) const FIFTH_LEVEL_SITES_MAX: usize = 64;
+
+pub(crate) const FIFTH_LEVEL_NODES_EVER_MAX: usize = 255;
+
 /// The largest number of voters that a block can name (V1).
 pub const VOTERS_MAX: usize = 7;
 

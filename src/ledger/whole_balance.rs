@@ -9,8 +9,7 @@ use std::iter::once;
 use serde::{Deserialize, Serialize};
 
 use super::entry::AccountState;
-use super::home::sum;
-use crate::types::{AccountId, Amount, Height, NodeId, Seq};
+use crate::types::{AccountId, Amount, Height, NodeId, Seq, sum};
 
 /// The money of an account at all sites: the state of one chain, and the unsettled entries of the sites that answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -129,6 +129,11 @@ impl FromStr for Amount {
     }
 }
 
+/// Adds amounts. The sum saturates: for a moment, money can be counted twice.
+pub(crate) fn sum(amounts: impl IntoIterator<Item = Amount>) -> Amount {
+    Amount::new(amounts.into_iter().fold(0, |sum: u64, amount| sum.saturating_add(amount.units())))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

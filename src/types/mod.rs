@@ -33,6 +33,7 @@ pub(crate) mod unit;
 mod unit_table;
 
 pub use account_list::{AccountList, ListError, PAYERS_MAX};
+pub(crate) use amount::sum;
 pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
 pub use hash::{Hash, HashError, Hasher};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix::Message as ActixMessage;
 use tokio::time::Instant;
 
-use crate::ledger::block::SITES_MAX;
+use crate::ledger::voters::SITES_MAX;
 use crate::types::{Incarnation, NodeId};
 use crate::wire::client::PeerStatus;
 

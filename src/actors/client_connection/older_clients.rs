@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::caller::Reads;
 use super::units::{further_units_for, unusable_unit, uses_further_unit, uses_own_unit};
 use super::{Service, failure};
-use crate::ledger::block::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
 use crate::ledger::level::program_for;
+use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
 use crate::ledger::{Found, LEVEL_FIFTH, LEVEL_SIXTH, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, Height, TransferId, Unit};
 use crate::wire::client::{

@@ -8,7 +8,7 @@ use super::Service;
 use super::caller::Reads;
 use super::questions::{Answerer, SEARCH, await_reply};
 use crate::ledger::details::canonical;
-use crate::ledger::parts::RefundRelabeler;
+use crate::ledger::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Entry};
 use crate::store::index;
 use crate::types::{AccountId, Amount, Height, Seq, TransferId};

@@ -12,9 +12,8 @@ use super::{ClientConnection, Service};
 use crate::actors::index::{ReadPast, Statements};
 use crate::ledger::Answers;
 use crate::ledger::answers::RepeatedEntry;
-use crate::ledger::home::sum;
 use crate::store::index::Question;
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, sum};
 
 /// Time limit for the index. The payment itself is decided.
 const WITHIN: Duration = Duration::from_secs(2);

@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 
 use super::caller::Reads;
 use super::{Service, failure};
-use crate::ledger::parts::parts_around;
+use crate::ledger::payment_parts::parts_around;
 use crate::ledger::{Approval, Block, Entry, Found, Verdict};
 use crate::types::{Height, Seq, TransferId};
 use crate::wire::client::{Failure, FailureCode};

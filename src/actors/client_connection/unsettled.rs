@@ -9,7 +9,7 @@ use std::ops::Range;
 use super::caller::Reads;
 use super::questions::Answerer;
 use super::{Service, failure};
-use crate::ledger::parts::RefundRelabeler;
+use crate::ledger::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Details, Entry, Operation};
 use crate::store::index::{Candidate, PaymentFilter};
 use crate::types::{AccountId, Amount, Height, Seq};

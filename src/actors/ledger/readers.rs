@@ -14,8 +14,9 @@ use crate::actors::message::{
 };
 use crate::actors::task::next_turn;
 use crate::ledger::effect::Effect;
-use crate::ledger::home::{Tracing, sum};
+use crate::ledger::home::Tracing;
 use crate::ledger::{Action, Change, Found, Home, HomeAction, Ticket};
+use crate::types::sum;
 use crate::wire::client::{AccountsPage, Condition, ListedAccount};
 
 /// Maximum size of the answers that wait for a store that does not answer. Further readers have to ask again.

@@ -6,7 +6,7 @@ use actix::{Context, Handler, Message as ActixMessage};
 use serde::{Deserialize, Serialize};
 
 use super::TcpNetwork;
-use crate::ledger::block::SITES_MAX;
+use crate::ledger::voters::SITES_MAX;
 use crate::paxos::Hello;
 use crate::types::text::is_address;
 use crate::types::{Incarnation, NodeId, codec};

@@ -10,9 +10,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 pub(in crate::cli) use self::reader::{peek, read};
 use crate::cli::csv::{Dialect, to_read_back};
-use crate::ledger::home::sum;
 use crate::ledger::{AccountState, Details, PaymentPart};
-use crate::types::{AccountId, Amount, Height, TransferId, Unit};
+use crate::types::{AccountId, Amount, Height, TransferId, Unit, sum};
 
 /// An approval that a store had, and the bank lacks.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,9 +8,8 @@ use super::fields::DetailsJson;
 use super::parties::{PartiesJson, split_share};
 use super::{Digits, UnitJson, time};
 use crate::client::{self, Findings, FromNode, PastBalance, ReadLevel, Referred, WholeBalance};
-use crate::ledger::home::sum;
 use crate::ledger::{AccountState, DebtMark};
-use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
 
 /// Money that is reserved for a payee.
 #[derive(Clone, Debug, Serialize)]

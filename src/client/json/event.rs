@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde_json::{Value, json};
 
 use crate::client::json::{self, EntryJson};
-use crate::ledger::parts::RefundRelabeler;
+use crate::ledger::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Block, Details, Entry};
 use crate::types::{AccountId, Amount, Height};
 

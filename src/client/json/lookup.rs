@@ -9,9 +9,8 @@ use super::payment::{HeldMoney, OutcomeCode, OutcomeJson};
 use super::split::SplitJson;
 use super::{Digits, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt};
-use crate::ledger::home::sum;
 use crate::ledger::{Action, Cause, Found, Verdict};
-use crate::types::{AccountId, TransferId, nodes_text};
+use crate::types::{AccountId, TransferId, nodes_text, sum};
 
 /// Message for an id that is refused for one account, which may be only one payer of a paid list.
 const NAME_ALL_PAYERS: &str = "another account has paid with this id; if the payment had several payers, name them all";

@@ -4,8 +4,7 @@ use serde::Serialize;
 
 use super::Digits;
 use crate::client::{PaymentPart, Receipt};
-use crate::ledger::home::sum;
-use crate::types::{AccountId, Amount, NodeId};
+use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// The amounts that the deciding site reports.
 #[derive(Clone, Debug, Default, Serialize)]

@@ -7,7 +7,8 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::slots::{Slots, capacity_for};
-use super::{Accounts, LOOKUP_BATCH, Names, Place, SortedPlaces};
+use super::{Accounts, Names, Place, SortedPlaces};
+use crate::ledger::prefetch::LOOKUP_BATCH;
 use crate::types::{AccountId, NamePacker, PackedName};
 
 /// The accounts for a table, in any order.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::{Bank, BlockFault, EntryFault, Trial};
+use crate::ledger::change::{Change, Supply};
 use crate::ledger::entry::Operation;
-use crate::ledger::level::{Change, Supply};
 use crate::ledger::totals::Totals;
 use crate::types::{AccountId, Amount, FurtherUnit, NodeId, Seq};
 

@@ -9,6 +9,7 @@ use crate::ledger::accounts::Accounts;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::level::{LEVEL_FIFTH, LEVEL_FIRST, LEVEL_FOURTH, LEVEL_WITH_UNIT};
 use crate::ledger::totals::Totals;
+use crate::ledger::voters::NODES_MAX;
 use crate::types::{AccountId, Amount, FurtherUnit, Hash, Hasher, NodeId, Unit, UnitTable};
 
 /// The beginning of a bank: its nodes and opening balances. Its hash is the cluster id, until a restore.
@@ -45,19 +46,6 @@ pub enum GenesisError {
     #[error("the opening balances add up to more than {max}, the most that fits", max = u64::MAX)]
     TotalTooLarge,
 }
-
-/// The most nodes that a bank may begin with, and have while its voters are not named.
-pub const NODES_MAX: usize = 15;
-
-/// The most nodes of a bank with named voters (V9).
-pub const SITES_MAX: usize = 256;
-
-/// The most nodes of such a bank together with those that have left. The index numbers them with two bytes.
-pub const NODES_EVER_MAX: usize = 4_096;
-
-/// Like [`SITES_MAX`] and [`NODES_EVER_MAX`], for a chain of format level 5.
-pub(crate) const FIFTH_LEVEL_SITES_MAX: usize = 64;
-pub(crate) const FIFTH_LEVEL_NODES_EVER_MAX: usize = 255;
 
 impl Genesis {
     /// Creates the genesis of a bank with an odd number of nodes.

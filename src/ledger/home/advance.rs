@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bill::{Bill, Division};
-use super::{Described, Home, Step, sum};
+use super::{Home, Step};
+use crate::ledger::past::Described;
 use crate::ledger::{DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH};
-use crate::types::{AccountId, Amount, SumError, TransferId};
+use crate::types::{AccountId, Amount, SumError, TransferId, sum};
 
 /// The money that one payer of a payment borrows.
 pub(super) struct Advance {

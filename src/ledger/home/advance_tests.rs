@@ -3,7 +3,8 @@ use std::sync::Arc;
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
 use crate::ledger::effect::{Effect, Record};
-use crate::ledger::home::{Described, HomeAction, HomeLimits, HomeStart, Lack, Manner, Past};
+use crate::ledger::home::{HomeAction, HomeLimits, HomeStart, Lack, Manner};
+use crate::ledger::past::{Described, Past};
 use crate::ledger::{
     AccountState, Action, Answer, Bank, Block, Candidate, Change, Checkpoint, Deadline, Genesis, Leg, LogOffer, Logs,
     Memory, Operation, Request, SettledAt, Value, Wait,

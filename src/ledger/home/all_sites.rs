@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Home, sum};
+use super::Home;
 use crate::ledger::{Held, HoldId, PartBalance, WholeBalance};
-use crate::types::AccountId;
+use crate::types::{AccountId, sum};
 
 impl Home {
     /// Returns the balance of an account at all sites. It has no parts if the account does not exist.

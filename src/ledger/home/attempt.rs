@@ -12,11 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::advance::Advance;
 use super::bill::{Bill, Division, Need};
 use super::decide::Admitted;
-use super::purse::sum;
 use super::rules::Judgement;
-use super::{Described, Home, TransferAccounts};
+use super::{Home, TransferAccounts};
+use crate::ledger::past::Described;
 use crate::ledger::{Answer, Cause, Details, Grounds, LEVEL_FIFTH, Leg, Price, Reason, Request};
-use crate::types::{AccountId, Amount, NodeId};
+use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Money at sites that could not be reached, by site.
 pub(super) type OutOfReach = BTreeMap<NodeId, Amount>;

@@ -3,7 +3,8 @@ use std::sync::Arc;
 use super::super::tests::{approved, node, start, ticket};
 use super::*;
 use crate::ledger::effect::{Effect, Record};
-use crate::ledger::home::{HomeAction, HomeLimits, HomeStart, Lack, Used};
+use crate::ledger::home::{HomeAction, HomeLimits, HomeStart, Lack};
+use crate::ledger::past::Used;
 use crate::ledger::{
     AccountState, Action, Answers, Bank, Block, Candidate, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs,
     Manner, Memory, Operation, PayerBalance, Value, Wait,

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use super::Home;
 use super::attempt::Attempt;
 use super::decide::Admitted;
-use super::purse::sum;
 use super::rules::{GroupTrial, Objection};
-use super::{Described, Home};
+use crate::ledger::past::Described;
 use crate::ledger::{AccountState, Action, Cause, Details, Grounds, Leg, Price, Reason, Request};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// A payer of a bill.
 pub(super) struct BillPart {

@@ -9,13 +9,13 @@ use super::attempt::{Attempt, OutOfReach, Plan, PlannedLeg, Waited};
 use super::bill::Need;
 use super::decide::{Admitted, Waiter};
 use super::pending::PendingOrder;
-use super::purse::sum;
-use super::{ArrivalNumber, Described, Home, Step};
+use super::{ArrivalNumber, Home, Step};
 use crate::ledger::answers::Facts;
 use crate::ledger::cause::{Cause, Deadline, Grounds};
 use crate::ledger::outcome::Refusal;
+use crate::ledger::past::Described;
 use crate::ledger::{Answer, Details, Leg, PayerBalance, PaymentPart, Price, Request, Split};
-use crate::types::{Amount, NodeId, Seq};
+use crate::types::{Amount, NodeId, Seq, sum};
 
 /// Maximum time for which an order waits for money that it can do without, or that a site decides alone, in
 /// milliseconds. A customer waits at the till.

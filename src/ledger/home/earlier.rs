@@ -5,14 +5,14 @@
 
 use super::attempt::OutOfReach;
 use super::decide::Waiter;
-use super::purse::sum;
-use super::{ArrivalNumber, Described, Home, Step, TransferAccounts, Used};
+use super::{ArrivalNumber, Home, Step, TransferAccounts};
 use crate::ledger::answers::Facts;
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::outcome::{Content, Lookup, Outcome};
+use crate::ledger::past::{Described, Used};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{Answer, Approval, Details, Leg, PaymentPart, Price, Request, Split, Ticket, Wait};
-use crate::types::{AccountId, Amount, Seq, TransferId};
+use crate::types::{AccountId, Amount, Seq, TransferId, sum};
 
 /// The fate of an earlier request with the same id or reference.
 #[derive(Clone, Debug, PartialEq, Eq)]

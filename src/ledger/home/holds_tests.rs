@@ -1,6 +1,7 @@
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
-use crate::ledger::home::{Described, HomeLimits, HomeStart, Paid, Past};
+use crate::ledger::home::{HomeLimits, HomeStart};
+use crate::ledger::past::{Described, Paid, Past};
 use crate::ledger::{
     Answer, Bank, Block, Change, Extras, Genesis, LEVEL_WITH_EXTRAS, Memory, Opening, Removal, Run, Wait,
 };

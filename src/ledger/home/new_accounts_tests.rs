@@ -1,6 +1,6 @@
 use super::super::sites::{Sites, account, outcomes, payment};
 use super::super::tests::{node, ticket};
-use super::super::{Described, Paid, Past};
+use crate::ledger::past::{Described, Paid, Past};
 use crate::ledger::{AccountState, Change, Details, LEVEL_FOURTH, Opening, Request, Wait};
 use crate::types::{Amount, FurtherUnit, Height};
 

@@ -7,9 +7,9 @@ use std::ops::Range;
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
 
-use super::references::Used;
 use crate::ledger::Details;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
+use crate::ledger::past::Used;
 use crate::types::{AccountId, Amount, TransferId};
 
 /// An entry with details.

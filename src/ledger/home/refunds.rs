@@ -1,14 +1,15 @@
 //! The amounts of refunds (R15): those to several payers (L16), and those of payments that the index does not have yet
 //! (A4).
 
-use super::purse::{is_of_home, sum};
+use super::Home;
+use super::purse::is_of_home;
 use super::references::Reserved;
 use super::rules::Objection;
-use super::{Described, Home, Paid};
 use crate::ledger::answers::RepeatedEntry;
+use crate::ledger::past::{Described, Paid};
 use crate::ledger::split::{PaymentPart, refund_part_id};
 use crate::ledger::{AccountState, Action, Answer, Cause, Details, Entry, Leg, Operation, Request};
-use crate::types::{AccountId, Amount, Height, TransferId};
+use crate::types::{AccountId, Amount, Height, TransferId, sum};
 
 impl Home {
     /// Checks that a refund does not exceed its payment, together with all approved ones, those of its own order, and

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::attempt::{Attempt, OutOfReach};
-use super::purse::sum;
 use super::{Home, TransferAccounts};
 use crate::ledger::cause::{Cause, Grounds};
 use crate::ledger::encumbrances::HoldId;
 use crate::ledger::{Answer, Details, Reason, Request};
-use crate::types::{AccountId, Amount, TransferId};
+use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// The effects on holds of the earlier requests of an order, which are not in the log yet.
 #[derive(Default)]

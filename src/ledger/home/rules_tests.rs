@@ -4,7 +4,8 @@ use super::super::tests::{answer, node, start, ticket, traces};
 use super::*;
 use crate::ledger::cause::Deadline;
 use crate::ledger::effect::{Effect, Record};
-use crate::ledger::home::{Described, HomeAction, HomeLimits, HomeStart, Paid, Past};
+use crate::ledger::home::{HomeAction, HomeLimits, HomeStart};
+use crate::ledger::past::{Described, Paid, Past};
 use crate::ledger::{Action, Bank, Block, Extras, Genesis, Memory, Operation, Refusal, Run, SettledAt, Wait};
 use crate::types::{Incarnation, Seq, TransferId};
 

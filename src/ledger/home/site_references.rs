@@ -8,8 +8,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::pending::PendingOrder;
-use super::references::{KEPT, Past, Used};
-use super::{Described, Home, Step};
+use super::references::KEPT;
+use super::{Home, Step};
+use crate::ledger::past::{Described, Past, Used};
 use crate::ledger::{Answer, Bank, Block};
 use crate::types::{AccountId, Height, NodeId};
 

@@ -1,7 +1,7 @@
-use super::super::Described;
 use super::super::sites::{Sites, account, outcomes, payment};
 use super::super::tests::{answer, node, ticket};
 use super::*;
+use crate::ledger::past::Described;
 use crate::ledger::{
     AccountOrder, AccountState, Approval, Change, Deadline, Details, LEVEL_SIXTH, ReferenceKind, Wait,
 };

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::tests::{node, start, ticket};
-use super::{Described, Home, HomeAction, HomeLimits, HomeStart, Past, Used};
+use super::{Home, HomeAction, HomeLimits, HomeStart};
 use crate::ledger::effect::Effect;
+use crate::ledger::past::{Described, Past, Used};
 use crate::ledger::{
     Answer, Bank, Block, Candidate, Cause, Change, Deadline, Details, Entry, Extras, Genesis, LogOffer, Logs, Memory,
     Request, Value, Wait,

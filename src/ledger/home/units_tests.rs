@@ -3,13 +3,13 @@ use std::sync::Arc;
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
 use crate::ledger::effect::{Effect, Record};
-use crate::ledger::home::{Described, HomeAction, HomeLimits, HomeStart, Past, UpTo};
+use crate::ledger::home::{HomeAction, HomeLimits, HomeStart, UpTo};
+use crate::ledger::past::{Described, Past};
 use crate::ledger::{
     AccountState, Action, Bank, Block, BlockFault, Cause, Change, Checkpoint, Deadline, Details, EntryFault, Genesis,
     LEVEL_FOURTH, Memory, Opening, Operation, Removal, Replay, Request, Run, SettledAt, Supply, Wait,
 };
-use crate::types::codec;
-use crate::types::{AccountId, Amount, Height, Incarnation, Seq, UnitTable};
+use crate::types::{AccountId, Amount, Height, Incarnation, Seq, UnitTable, codec};
 
 type Effects = Vec<Effect<HomeAction>>;
 

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Members, hash_stores};
-use crate::ledger::block::{FIFTH_LEVEL_NODES_EVER_MAX, FIFTH_LEVEL_SITES_MAX, NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use crate::ledger::level::LEVEL_SIXTH;
-use crate::ledger::voters::{VOTERS_MAX, Voters};
+use crate::ledger::voters::{
+    FIFTH_LEVEL_NODES_EVER_MAX, FIFTH_LEVEL_SITES_MAX, NODES_EVER_MAX, NODES_MAX, SITES_MAX, VOTERS_MAX, Voters,
+};
 use crate::types::{Hasher, Height, Incarnation, NODE_NAME_BYTES_MAX, NodeId};
 
 /// The nodes that vote from the next block on.

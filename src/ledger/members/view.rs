@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Election, Members};
-use crate::ledger::LEVEL_NEWEST;
+use crate::ledger::level::LEVEL_NEWEST;
 use crate::types::{Incarnation, NodeId};
 
 /// The nodes of the bank, as one of them sees them.

@@ -6,13 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::SurvivingLog;
+use crate::ledger::bank::{Bank, BlockFault, EntryFault};
+use crate::ledger::block::{Block, Genesis};
+use crate::ledger::change::Change;
+use crate::ledger::compose::{Candidate, Value, compose};
 use crate::ledger::effect::Slot;
-use crate::ledger::home::{HORIZON_AHEAD, IDS_AHEAD_MAX};
+use crate::ledger::entry::{Entry, LogOffer};
+use crate::ledger::home::{HORIZON_AHEAD, HomeLimits, IDS_AHEAD_MAX};
+use crate::ledger::level::LEVEL_FIFTH;
 use crate::ledger::lineage::{Lineage, may_descend_from, stream_mark};
-use crate::ledger::{
-    Bank, Block, BlockFault, Candidate, Change, Entry, EntryFault, Genesis, HomeLimits, LEVEL_FIFTH, LogOffer,
-    Restoration, Value, compose,
-};
+use crate::ledger::members::Restoration;
 use crate::types::entropy::Entropy;
 use crate::types::{Hash, Height, NodeId, Seq, TransferId};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{LiaisonTimer, Roster, SHOP_PROTOCOL, ShopMessage, SiteState, Steps, send};
-use crate::ledger::block::NODES_EVER_MAX;
+use crate::ledger::voters::NODES_EVER_MAX;
 use crate::paxos::roles::{RoleMessage, Step};
 use crate::types::NodeId;
 

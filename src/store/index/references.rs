@@ -14,9 +14,8 @@ use super::past::PAGE_READS;
 use super::row::{DetailsRow, Row, Side};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::details::canonical;
-use crate::ledger::home::sum;
 use crate::ledger::{Details, Paid, Used};
-use crate::types::{AccountId, Amount, Height, TransferId};
+use crate::types::{AccountId, Amount, Height, TransferId, sum};
 use crate::wire::client::Referred;
 
 /// Number of replaced accounts in which the payment of a refund is searched.

@@ -9,8 +9,7 @@ use std::io;
 use super::book::ChainIndex;
 use super::past::Cursor;
 use super::row::Span;
-use crate::ledger::home::sum;
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, sum};
 use crate::wire::client::{StatementEntry, StatementPage, StatementQuery};
 
 impl ChainIndex {

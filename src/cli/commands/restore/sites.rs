@@ -8,8 +8,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use crate::ledger::Genesis;
-use crate::ledger::block::NODES_MAX;
 use crate::ledger::restore::Restored;
+use crate::ledger::voters::NODES_MAX;
 use crate::types::shell::{option, paxbank};
 use crate::types::{Amount, NodeId, nodes_text};
 

@@ -10,10 +10,9 @@ use crate::cli::files::table::{
     Cell, CellContent, Column, ColumnCount, Fallback, Header, Identifiers, Layout, TableOptions, is_empty,
     note_without_mark, without_mark,
 };
-use crate::ledger::home::sum;
 use crate::ledger::{Details, PaymentPart};
 use crate::types::text_file::TextReader;
-use crate::types::{AccountId, AccountList, Amount, Height, Unit};
+use crate::types::{AccountId, AccountList, Amount, Height, Unit, sum};
 
 const ROW_BYTES_MAX: usize = 64 << 10;
 

@@ -3,14 +3,14 @@
 //! A home remembers the outcomes of recent ids, and evicts from the fullest shelves first. A *shelf* contains the ids
 //! of one account, and is identified by the account's [`Place`]. Accounts that do not exist share one shelf.
 
-use super::accounts::Place;
-use super::prefetch::prefetch;
+use crate::ledger::accounts::Place;
+use crate::ledger::prefetch::prefetch;
 use crate::types::entropy::Entropy;
 
 /// All shelves, grouped into classes by size. The sizes within a class differ by less than a quarter. `None` stands for
 /// the shared shelf.
 #[derive(Clone, Debug)]
-pub(super) struct Fullest {
+pub(in crate::ledger) struct Fullest {
     /// The shared shelf first, then all others in the order of their places.
     positions: Vec<ShelfPosition>,
     /// The shelves of each class, unsorted. Empty shelves, which are class 0, are left out.
@@ -46,7 +46,7 @@ fn class_of(size: u32) -> u8 {
 
 impl Fullest {
     /// Prefetches the data of a shelf.
-    pub(super) fn prefetch(&self, shelf: Place) {
+    pub(in crate::ledger) fn prefetch(&self, shelf: Place) {
         if let Some(position) = self.positions.get(index_of(Some(shelf))) {
             prefetch(position);
         }
@@ -69,7 +69,7 @@ impl Fullest {
     }
 
     /// Returns the recorded size of a shelf.
-    pub(super) fn size(&self, shelf: Option<Place>) -> u32 {
+    pub(in crate::ledger) fn size(&self, shelf: Option<Place>) -> u32 {
         self.positions.get(index_of(shelf)).map_or(0, |position| position.size)
     }
 
@@ -105,7 +105,7 @@ impl Fullest {
     }
 
     /// Returns a shelf of the highest class.
-    pub(super) fn last(&self) -> Option<Option<Place>> {
+    pub(in crate::ledger) fn last(&self) -> Option<Option<Place>> {
         self.classes.iter().rev().find_map(|shelves| shelves.last().copied())
     }
 

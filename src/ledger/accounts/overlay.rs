@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use super::accounts::{Accounts, Place};
-use super::prefetch::prefetch;
+use super::{Accounts, Place};
+use crate::ledger::prefetch::prefetch;
 use crate::types::AccountId;
 
 #[expect(clippy::disallowed_types, reason = "its content is sorted before use")]
@@ -72,7 +72,7 @@ const fn are_few(changes: usize, accounts: usize) -> bool {
 
 /// A table with changes on top that are not applied yet.
 #[derive(Clone, Debug)]
-pub(super) struct Overlay<'a, V> {
+pub(in crate::ledger) struct Overlay<'a, V> {
     base: &'a Accounts<V>,
     changed: Changed<V>,
     added: BTreeMap<AccountId, V>,
@@ -80,7 +80,7 @@ pub(super) struct Overlay<'a, V> {
 
 /// The changes of an [`Overlay`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Changes<V> {
+pub(in crate::ledger) struct Changes<V> {
     /// The values of existing accounts, in account order.
     changed: Vec<(Place, V)>,
     added: BTreeMap<AccountId, V>,
@@ -88,7 +88,7 @@ pub(super) struct Changes<V> {
 
 impl<'a, V: Copy + Default> Overlay<'a, V> {
     /// Creates an overlay over `base` with room for this number of changes.
-    pub(super) fn new(base: &'a Accounts<V>, changes: usize) -> Self {
+    pub(in crate::ledger) fn new(base: &'a Accounts<V>, changes: usize) -> Self {
         let changed = if are_few(changes, base.len()) {
             let mut few = Few::default();
             few.reserve(changes);
@@ -101,14 +101,14 @@ impl<'a, V: Copy + Default> Overlay<'a, V> {
 
     /// Prefetches the changed value at a position.
     #[inline]
-    pub(super) fn prefetch(&self, place: Place) {
+    pub(in crate::ledger) fn prefetch(&self, place: Place) {
         if let Changed::Many(row) = &self.changed {
             prefetch(&row.values[place.index()]);
         }
     }
 
     #[inline(always)]
-    pub(super) fn get(&self, account: &AccountId, place: Option<Place>) -> Option<V> {
+    pub(in crate::ledger) fn get(&self, account: &AccountId, place: Option<Place>) -> Option<V> {
         match place {
             Some(place) => Some(self.changed.get(place).unwrap_or_else(|| *self.base.at(place))),
             None => self.added.get(account).copied(),
@@ -116,14 +116,14 @@ impl<'a, V: Copy + Default> Overlay<'a, V> {
     }
 
     #[inline]
-    pub(super) fn set(&mut self, account: &AccountId, place: Option<Place>, value: V) {
+    pub(in crate::ledger) fn set(&mut self, account: &AccountId, place: Option<Place>, value: V) {
         match place {
             Some(place) => self.changed.set(place, value),
             None => drop(self.added.insert(*account, value)),
         }
     }
 
-    pub(super) fn finish(self) -> Changes<V> {
+    pub(in crate::ledger) fn finish(self) -> Changes<V> {
         let Self { base, changed, added } = self;
         let mut sorted = Vec::new();
         match changed {
@@ -142,12 +142,12 @@ impl<'a, V: Copy + Default> Overlay<'a, V> {
 
 impl<V: Copy> Changes<V> {
     /// Returns the number of changed and new accounts.
-    pub(super) fn len(&self) -> usize {
+    pub(in crate::ledger) fn len(&self) -> usize {
         self.changed.len() + self.added.len()
     }
 
     /// Visits the changed and new accounts in account order. `base` is the table of the overlay.
-    pub(super) fn for_each(&self, base: &Accounts<V>, mut visit: impl FnMut(&AccountId, V)) {
+    pub(in crate::ledger) fn for_each(&self, base: &Accounts<V>, mut visit: impl FnMut(&AccountId, V)) {
         let mut added = self.added.iter().peekable();
         for (place, value) in &self.changed {
             let account = base.name_at(*place);
@@ -160,7 +160,7 @@ impl<V: Copy> Changes<V> {
     }
 
     /// Applies the changes to the table of the overlay.
-    pub(super) fn apply(self, base: &mut Accounts<V>) {
+    pub(in crate::ledger) fn apply(self, base: &mut Accounts<V>) {
         self.changed.into_iter().for_each(|(place, value)| *base.at_mut(place) = value);
         for (account, value) in self.added {
             base.insert(account, value);

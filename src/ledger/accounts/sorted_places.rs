@@ -2,7 +2,7 @@
 //!
 //! A *place* is the position of an account in a table.
 
-use super::accounts::Place;
+use super::Place;
 
 /// The size of the list of recent positions. When it is full, it is merged into the main list. So an insertion moves at
 /// most this many positions, and each pays for a thousandth of a merge.
@@ -10,7 +10,7 @@ const RECENT_MAX: usize = 1_024;
 
 /// Sorted positions of a table. The caller has the table, and passes `is_before`, which compares two positions.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SortedPlaces {
+pub(in crate::ledger) struct SortedPlaces {
     /// The main list, sorted.
     main: Vec<Place>,
     /// Recent positions, sorted.
@@ -24,7 +24,7 @@ impl SortedPlaces {
     }
 
     /// Inserts a new position.
-    pub(super) fn insert(&mut self, place: Place, is_before: impl Fn(Place, Place) -> bool + Copy) {
+    pub(in crate::ledger) fn insert(&mut self, place: Place, is_before: impl Fn(Place, Place) -> bool + Copy) {
         let at = self.recent.partition_point(|other| is_before(*other, place));
         self.recent.insert(at, place);
         if self.recent.len() == RECENT_MAX {
@@ -45,7 +45,7 @@ impl SortedPlaces {
     }
 
     /// Returns all positions, sorted.
-    pub(super) fn iter<F: Fn(Place, Place) -> bool>(&self, is_before: F) -> InOrder<'_, F> {
+    pub(in crate::ledger) fn iter<F: Fn(Place, Place) -> bool>(&self, is_before: F) -> InOrder<'_, F> {
         let mut places = InOrder { main: &self.main, recent: &self.recent, before_recent: 0, is_before };
         places.count_before_recent();
         places
@@ -54,7 +54,7 @@ impl SortedPlaces {
 
 /// Iterator that merges the two lists of [`SortedPlaces`].
 #[derive(Clone)]
-pub(super) struct InOrder<'a, F> {
+pub(in crate::ledger) struct InOrder<'a, F> {
     main: &'a [Place],
     recent: &'a [Place],
     /// Number of positions in `main` that come before the first one in `recent`.

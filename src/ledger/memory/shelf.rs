@@ -6,21 +6,21 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 
-use super::accounts::{Accounts, Place};
-use super::entry::Action;
-use super::ignored_in_eq::IgnoredInEq;
-use super::outcome::{Content, Outcome};
-use super::prefetch::{prefetch, prefetch_after};
+use crate::ledger::accounts::{Accounts, Place};
+use crate::ledger::entry::Action;
+use crate::ledger::ignored_in_eq::IgnoredInEq;
+use crate::ledger::outcome::{Content, Outcome};
+use crate::ledger::prefetch::{prefetch, prefetch_after};
 use crate::types::{AccountId, Amount, Seq, TransferId};
 
 /// The content and the outcome of a request.
-pub(super) type Known = (Content, Outcome);
+pub(in crate::ledger) type Known = (Content, Outcome);
 
 /// The settled balances of all accounts that exist.
 ///
 /// A row of a shelf has the position of an account in this table, in 4 bytes instead of 80. Functions that read rows
 /// need the table.
-pub(super) type Existing = Accounts<Amount>;
+pub(in crate::ledger) type Existing = Accounts<Amount>;
 
 /// An approval in a row of a shelf. Packed, because a node remembers a million of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -49,7 +49,7 @@ impl Approved {
 /// A lookup of a new id only reads this struct, which is one cache line of 64 bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[repr(align(64))]
-pub(super) struct Shelf {
+pub(in crate::ledger) struct Shelf {
     /// Approvals of an account, each with a larger id and seq than the one before it. Most approvals are here. Empty in
     /// the shared shelf.
     recent: VecDeque<Approved>,
@@ -67,20 +67,20 @@ const IN_LOG_MAX: usize = 1_024;
 /// The position of a caller that reads a shelf in several steps: the last id that it has read, in `recent` or in the
 /// other outcomes. Changes of the shelf do not move it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct ShelfCursor {
+pub(in crate::ledger) struct ShelfCursor {
     others: bool,
     id: Option<TransferId>,
 }
 
 /// The result of [`Shelf::forget`].
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Forgotten {
+pub(in crate::ledger) struct Forgotten {
     /// Number of forgotten ids.
-    pub(super) count: usize,
+    pub(in crate::ledger) count: usize,
     /// The largest forgotten id.
-    pub(super) last: Option<TransferId>,
+    pub(in crate::ledger) last: Option<TransferId>,
     /// Forgotten outcomes that were not in `recent`.
-    pub(super) others: Vec<Outcome>,
+    pub(in crate::ledger) others: Vec<Outcome>,
 }
 
 /// Fields that most shelves do not need.
@@ -98,12 +98,12 @@ impl Default for Shelf {
 }
 
 impl Shelf {
-    pub(super) fn len(&self) -> usize {
+    pub(in crate::ledger) fn len(&self) -> usize {
         self.recent.len() + self.others().len()
     }
 
     /// Prefetches the shelf into the processor's cache.
-    pub(super) fn prefetch(&self) {
+    pub(in crate::ledger) fn prefetch(&self) {
         prefetch(self);
     }
 
@@ -123,19 +123,19 @@ impl Shelf {
     }
 
     /// Returns the largest forgotten id.
-    pub(super) fn horizon(&self) -> Option<TransferId> {
+    pub(in crate::ledger) fn horizon(&self) -> Option<TransferId> {
         self.rare.as_ref().and_then(|rare| rare.horizon)
     }
 
     /// Raises the horizon. A horizon never falls.
-    pub(super) fn raise_horizon(&mut self, id: TransferId) {
+    pub(in crate::ledger) fn raise_horizon(&mut self, id: TransferId) {
         self.greatest.0 = self.greatest.0.max(id);
         let rare = self.rare.get_or_insert_default();
         rare.horizon = rare.horizon.max(Some(id));
     }
 
     /// Returns the outcomes that are not in `recent`.
-    pub(super) fn others(&self) -> &BTreeMap<(TransferId, AccountId), Known> {
+    pub(in crate::ledger) fn others(&self) -> &BTreeMap<(TransferId, AccountId), Known> {
         static NONE: BTreeMap<(TransferId, AccountId), Known> = BTreeMap::new();
         self.rare.as_ref().map_or(&NONE, |rare| &rare.others)
     }
@@ -161,11 +161,11 @@ impl Shelf {
     }
 
     /// Returns true if an id is larger than all that the shelf ever had, and therefore new.
-    pub(super) fn is_beyond(&self, id: TransferId) -> bool {
+    pub(in crate::ledger) fn is_beyond(&self, id: TransferId) -> bool {
         id > self.greatest.0
     }
 
-    pub(super) fn get(&self, key: &(TransferId, AccountId), existing: &Existing) -> Option<Known> {
+    pub(in crate::ledger) fn get(&self, key: &(TransferId, AccountId), existing: &Existing) -> Option<Known> {
         if self.is_beyond(key.0) {
             return None;
         }
@@ -233,7 +233,7 @@ impl Shelf {
     }
 
     /// Adds an approval to `recent` if its id and seq are the largest so far. Otherwise returns false.
-    pub(super) fn push(&mut self, id: TransferId, seq: Seq, amount: Amount, to: Place) -> bool {
+    pub(in crate::ledger) fn push(&mut self, id: TransferId, seq: Seq, amount: Amount, to: Place) -> bool {
         let is_last = self.is_beyond(id) && seq > self.last_seq;
         if is_last {
             self.greatest.0 = id;
@@ -255,7 +255,7 @@ impl Shelf {
     /// Stores an outcome. Returns the one that it replaces.
     ///
     /// `credited` is the position of the credit account, or `None` in the shared shelf.
-    pub(super) fn insert(
+    pub(in crate::ledger) fn insert(
         &mut self,
         key: (TransferId, AccountId),
         content: Content,

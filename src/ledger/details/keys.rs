@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use super::details::{Details, canonical};
+use super::{Details, canonical};
 use crate::types::{Amount, Hasher};
 
 /// The kind of request that a reference names. Each kind has references of its own.
@@ -57,19 +57,19 @@ pub struct OrderKey(
 
 /// The stored form of the details that need format level 6.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct StoredKeys(
-    pub(super) ReferenceKind,
-    #[serde(default, skip_serializing_if = "Option::is_none")] pub(super) Option<OrderKey>,
+pub(in crate::ledger) struct StoredKeys(
+    pub(in crate::ledger) ReferenceKind,
+    #[serde(default, skip_serializing_if = "Option::is_none")] pub(in crate::ledger) Option<OrderKey>,
 );
 
 impl StoredKeys {
     pub(super) const BYTES_MAX: usize = 32;
 
-    pub(super) fn of(details: &Details) -> Option<Self> {
+    pub(in crate::ledger) fn of(details: &Details) -> Option<Self> {
         Some(Self(details.reference_kind, details.order_key)).filter(|keys| *keys != Self::default())
     }
 
-    pub(super) fn hash_into(self, hasher: &mut Hasher) {
+    pub(in crate::ledger) fn hash_into(self, hasher: &mut Hasher) {
         hasher.text(self.0.name()).number(self.1.is_some().into());
         if let Some(OrderKey(key, legs)) = self.1 {
             hasher.number(key).number(legs);
@@ -109,7 +109,7 @@ impl Details {
     }
 
     /// Returns true if the kind of the reference is that of a leg with these details and this amount.
-    pub(super) fn has_reference_kind_of_leg(&self, amount: Amount) -> bool {
+    pub(in crate::ledger) fn has_reference_kind_of_leg(&self, amount: Amount) -> bool {
         match self.reference_kind {
             ReferenceKind::Payment => true,
             ReferenceKind::Hold => self.until_ms.is_some(),

@@ -1,0 +1,59 @@
+//! The reasons of refusals that every release knows. `cause.rs` has the finer ones.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::{AccountId, Amount, Height, NodeId};
+
+/// The reason of a refusal. A refusal is final: the same id gets the same answer again.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "code")]
+pub enum Reason {
+    /// The balance is too small, after all nodes within reach were asked for money.
+    InsufficientFunds {
+        /// The height of the chain at the decision.
+        height: Height,
+        /// The amount that could be spent.
+        spendable: Amount,
+        /// Nodes whose unsettled entries are not included.
+        not_heard: BTreeSet<NodeId>,
+    },
+    /// The debit or the credit account does not exist.
+    UnknownAccount {
+        /// The height of the chain at the decision.
+        height: Height,
+        /// The missing account.
+        account: AccountId,
+    },
+    /// The account exists already, or its opening is approved and not settled yet.
+    AccountExists {
+        /// The height of the chain at the decision.
+        height: Height,
+        /// The account.
+        account: AccountId,
+    },
+    /// The amount of a transfer is 0.
+    AmountZero,
+    /// Debit and credit account are the same.
+    SameAccount,
+    /// Another node decides about this account.
+    NotHome {
+        /// The home of the account.
+        home: NodeId,
+    },
+}
+
+impl Reason {
+    /// Returns the stable, machine-readable name of the reason.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::InsufficientFunds { .. } => "insufficient_funds",
+            Self::UnknownAccount { .. } => "unknown_account",
+            Self::AccountExists { .. } => "account_exists",
+            Self::AmountZero => "amount_zero",
+            Self::SameAccount => "same_account",
+            Self::NotHome { .. } => "not_home",
+        }
+    }
+}
