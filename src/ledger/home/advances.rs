@@ -1,0 +1,174 @@
+//! Advances (A5). A site that decides alone pays what a customer lacks out of its *float*, if its chain shows that she
+//! has the money elsewhere. She owes it to the float from then on, and `repay.rs` collects it.
+//!
+//! A *purse* is an account with its shares, and each of these is a *part*.
+
+pub(super) mod repay;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::paying::bill::{Bill, Division};
+use super::{Home, Step};
+use crate::ledger::past::Described;
+use crate::ledger::{DebtMark, DebtsPage, Details, Float, LEVEL_FIFTH};
+use crate::types::{AccountId, Amount, SumError, TransferId, sum};
+
+/// The money that one payer of a payment borrows.
+pub(super) struct Advance {
+    payment: TransferId,
+    float: AccountId,
+    payer: AccountId,
+    amount: Amount,
+}
+
+/// The floats of this node, and what it has moved out of floats and into them since its start.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Floats {
+    configured: Vec<Float>,
+    advanced: BTreeMap<AccountId, Amount>,
+    repaid: BTreeMap<AccountId, Amount>,
+}
+
+impl Floats {
+    /// Counts an advance or a repayment that this node has approved.
+    pub(super) fn count(&mut self, mark: DebtMark, float: AccountId, amount: Amount) {
+        let sums = match mark {
+            DebtMark::Advance => &mut self.advanced,
+            DebtMark::Repayment => &mut self.repaid,
+        };
+        let total = sums.entry(float).or_default();
+        *total = sum([*total, amount]);
+    }
+}
+
+/// The reason why a float makes no advances at all.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum FloatFault {
+    #[error("this node has no such account; open it, and pay money into it")]
+    Missing,
+    #[error("it is a share; name an account of this node")]
+    Share,
+    #[error("it is frozen or closed; reopen it")]
+    NotOpen,
+    #[error("{0} is the float of the same unit; give --advance once for each unit")]
+    Second(AccountId),
+    #[error("its limit is no amount in its unit: {0}")]
+    Limit(SumError),
+    #[error("the chain lacks format level 5, which needs all nodes; run paxbank upgrade if this lasts")]
+    Level,
+}
+
+impl Home {
+    /// Sets the floats out of which this node advances money, one for each unit.
+    pub fn set_floats(&mut self, floats: Vec<Float>) {
+        self.floats.configured = floats;
+    }
+
+    /// Divides the price of a sale by what its payers have at all sites, as far as each can borrow its missing part.
+    /// Returns `None` if the order gets no advance, needs none, or lacks money even then.
+    pub(super) fn find_advances(&self, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
+        let [bill @ Bill { leg, parts, .. }] = bills else { return None };
+        let Described { request, details, .. } = &leg.payment;
+        let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
+        let setting = self.float_of(request.from).filter(|_| is_sale && leg.allowance.may_borrow)?;
+        let (float, limit) = (setting.account(), self.check_float(setting).ok()?);
+        let purses = || parts.iter().map(|part| self.bank.purse_of(part.request.from));
+        if purses().any(|purse| purse == float || purse == self.bank.purse_of(request.to)) {
+            return None;
+        }
+        let here = |payer| self.spendable(payer).unwrap_or_default();
+        let mut in_float = self.spendable(float)?;
+        let division = self.divide(std::slice::from_ref(bill), |payer| {
+            let credit = self.credit_of(payer, float, limit).min(in_float);
+            // Each payer but the last one uses all its credit.
+            in_float = in_float.checked_sub(credit).unwrap_or_default();
+            sum([here(payer), credit])
+        });
+        let borrowed = parts.iter().zip(&division.amounts[0]).filter_map(|(part, amount)| {
+            let (payer, amount) = (part.request.from, amount.checked_sub(here(part.request.from))?);
+            (amount > Amount::ZERO).then_some(Advance { payment: request.id, float, payer, amount })
+        });
+        let advances: Vec<_> = borrowed.collect();
+        (division.short.is_none() && !advances.is_empty()).then_some((division, advances))
+    }
+
+    /// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
+    fn credit_of(&self, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
+        let purse = self.bank.purse_of(payer);
+        // An heir is the home of several parts.
+        let owed = sum(self.usable_parts(purse).map(|(part, _)| self.own_debts().between(part, float)));
+        let here = self.spendable(payer).unwrap_or_default();
+        let elsewhere = self.purse_spendable(purse, &BTreeSet::new()).checked_sub(here);
+        self.bank.balance(purse).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
+    }
+
+    /// Appends an advance. `together` is the size of the group that begins with it, or 0.
+    pub(super) fn append_advance(&mut self, step: &mut Step, advance: &Advance, together: u32) {
+        let mark = Details { together, debt: Some(DebtMark::Advance), ..Details::default() };
+        self.append_own_transfer(step, advance.payment, (advance.float, advance.payer, advance.amount), Some(&mark));
+    }
+
+    /// Returns the float for the unit of an account.
+    fn float_of(&self, account: AccountId) -> Option<&Float> {
+        self.floats.configured.iter().find(|float| self.bank.units().is_one_unit(float.account(), account))
+    }
+
+    /// Returns the limit of a float that can make advances.
+    fn check_float(&self, float: &Float) -> Result<Amount, FloatFault> {
+        let account = float.account();
+        match self.float_of(account).filter(|first| *first != float) {
+            _ if self.spendable(account).is_none() => Err(FloatFault::Missing),
+            _ if self.bank.share_of(account).is_some() => Err(FloatFault::Share),
+            _ if !self.state_of(account).is_open() => Err(FloatFault::NotOpen),
+            Some(first) => Err(FloatFault::Second(first.account())),
+            None => {
+                let limit = float.limit(self.bank.units()).map_err(FloatFault::Limit)?;
+                // The level of the log is not enough: other nodes must be able to settle the sales when the line is back.
+                if self.bank.level() < LEVEL_FIFTH { Err(FloatFault::Level) } else { Ok(limit) }
+            }
+        }
+    }
+
+    /// Returns the floats of this node that can make no advances.
+    pub(crate) fn float_faults(&self) -> impl Iterator<Item = (AccountId, FloatFault)> {
+        let floats = self.floats.configured.iter().filter(|_| self.is_ready());
+        floats.filter_map(|float| Some((float.account(), self.check_float(float).err()?)))
+    }
+
+    /// Returns the floats of this node, and its other accounts that are owed money, such as the floats of a node that
+    /// has left. The pages have no rows.
+    pub(crate) fn floats(&self) -> Vec<DebtsPage> {
+        let configured = self.floats.configured.iter().map(Float::account);
+        let all: BTreeSet<_> = configured.chain(self.own_debts().floats()).collect();
+        all.into_iter().filter_map(|float| self.debts_page(float, None, 0)).collect()
+    }
+
+    /// Returns up to `count` debts to an account, from the one after `after` on. `None` if the account does not exist.
+    pub fn debts_page(&self, float: AccountId, after: Option<AccountId>, count: usize) -> Option<DebtsPage> {
+        // An heir knows its new accounts only after its restart, when it is ready again (R18).
+        let own = self.spendable(float).filter(|_| self.is_ready());
+        let in_chain = || self.bank.balance(float)?.checked_sub(self.bank.marks().held_of(float));
+        let page = DebtsPage::new(float, self.bank.height(), own.or_else(in_chain)?);
+        let all = if own.is_some() { self.own_debts() } else { self.bank.marks().debts() };
+        let mut rest = all.to(float, after);
+        let debts: Vec<_> = rest.by_ref().take(count).collect();
+        let next = rest.next().and(debts.last()).map(|debt| debt.account);
+        let setting = self.floats.configured.iter().find(|setting| setting.account() == float);
+        let since_start = |sums: &BTreeMap<AccountId, Amount>| sums.get(&float).copied().unwrap_or_default();
+        let (owed, debtors) = all.total_to(float);
+        Some(DebtsPage {
+            is_current: own.is_some(),
+            limit: setting.and_then(|setting| setting.limit(self.bank.units()).ok()),
+            owed,
+            debtors: debtors as u64,
+            advanced: since_start(&self.floats.advanced),
+            repaid: since_start(&self.floats.repaid),
+            debts,
+            next,
+            ..page
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,82 @@
+//! The home of a *shop*, a site without a vote, whose settlements a voter makes (D1); and shops that are added (V6).
+
+use std::collections::BTreeSet;
+
+use crate::ledger::effect::Effect;
+use crate::ledger::home::paying::bill::Need;
+use crate::ledger::home::{ArrivalNumber, Home, HomeAction};
+use crate::ledger::{Block, Change};
+use crate::types::NodeId;
+
+/// The logs that a shop needs to have settled.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Demand {
+    /// No request waits for another node.
+    OwnLog,
+    /// The orders from `oldest` to `last` wait for money that the chain shows at sites that are on.
+    Money { oldest: ArrivalNumber, last: ArrivalNumber },
+    /// Requests up to this one wait for the logs of all nodes.
+    AllLogs(ArrivalNumber),
+}
+
+impl Demand {
+    /// Returns the content of the [`HomeAction::Settle`] for which this stands.
+    pub fn last(self) -> Option<ArrivalNumber> {
+        match self {
+            Self::OwnLog => None,
+            Self::Money { last, .. } | Self::AllLogs(last) => Some(last),
+        }
+    }
+}
+
+impl Home {
+    /// Returns what a voter has to do for a [`HomeAction::Settle`], or `None` if this node proposes by itself.
+    #[doc(hidden)]
+    pub fn demand(&self, last: Option<ArrivalNumber>) -> Option<Demand> {
+        if !self.voters.is_site(self.me) || self.has_change_to_propose() {
+            return None;
+        }
+        let Some(last) = last else { return Some(Demand::OwnLog) };
+        let is_within_reach = |need: &Need| {
+            self.spendable(need.account).unwrap_or_default() < need.amount
+                && need.amount <= self.purse_spendable(need.account, &self.unlinked)
+        };
+        let oldest = self.pending.oldest_if_all_need(is_within_reach);
+        Some(oldest.map_or(Demand::AllLogs(last), |oldest| Demand::Money { oldest, last }))
+    }
+
+    /// Like [`Home::collection_done`], for the collection of a voter.
+    ///
+    /// That may be older than this node's vote for the block that removes it, so it says nothing about a change (R18).
+    #[doc(hidden)]
+    pub fn delegation_done(
+        &mut self,
+        began: ArrivalNumber,
+        not_heard: Option<&BTreeSet<NodeId>>,
+    ) -> Vec<Effect<HomeAction>> {
+        self.collection_done(began, not_heard.filter(|_| !self.has_change_to_propose()))
+    }
+
+    /// Returns true if a shop's own collection, for a change, has missed shops that a voter would have heard.
+    pub(in crate::ledger::home) fn has_missed_shops(&self, not_heard: &BTreeSet<NodeId>) -> bool {
+        let is_shop_on = |node: &NodeId| self.voters.is_site(*node) && !self.unlinked.contains(node);
+        self.voters.is_site(self.me) && self.has_change_to_propose() && not_heard.iter().any(is_shop_on)
+    }
+
+    fn has_change_to_propose(&self) -> bool {
+        let is_awaited = self.membership.change_ticket().is_some_and(|ticket| self.pending.is_collecting_for(ticket));
+        is_awaited || self.is_leaving() || self.missing_level().is_some()
+    }
+
+    /// Sets whether this process goes on after a block that adds a shop. Its other roles must learn of the shop then.
+    #[must_use]
+    pub(crate) fn growing(self, grows: bool) -> Self {
+        Self { grows, ..self }
+    }
+
+    /// Returns the shop that a block adds, if this process goes on after it.
+    pub(crate) fn grows_by(&self, block: &Block) -> Option<NodeId> {
+        block.change().and_then(Change::added_site).filter(|_| self.grows).map(|addition| addition.node)
+    }
+}

@@ -1,0 +1,61 @@
+//! Accounts that this home has opened, and that no block has yet (A3, A4).
+//!
+//! Such an account is *new*. This home pays into it and out of it at once, because its entries follow the opening in the
+//! same log. Other homes know it only with its block. Until then, the memory keeps its ids with those of the accounts
+//! that do not exist.
+
+use crate::ledger::Request;
+use crate::ledger::accounts::Place;
+use crate::ledger::home::{Home, Step, TransferAccounts};
+use crate::types::AccountId;
+
+impl Home {
+    /// Returns the position of an account that is in the chain or new.
+    pub(in crate::ledger::home) fn usable_place(&self, account: AccountId) -> Option<Place> {
+        self.bank.balances().place(account).or_else(|| self.book.new_place(account))
+    }
+
+    /// Returns the position of an account of this home that is in the chain or new.
+    pub(in crate::ledger::home) fn own_usable_place(&self, account: AccountId) -> Option<Place> {
+        if self.is_home_of(account) { self.usable_place(account) } else { None }
+    }
+
+    /// Returns the position, unless it is that of a new account.
+    #[inline]
+    pub(in crate::ledger::home) fn in_chain(&self, place: Option<Place>) -> Option<Place> {
+        place.filter(|place| place.index() < self.bank.balances().len())
+    }
+
+    /// Returns the account under which the memory keeps the ids of a payer: `None` until a block has opened it.
+    #[inline]
+    pub(in crate::ledger::home) fn owner(&self, payer: AccountId, accounts: TransferAccounts) -> Option<AccountId> {
+        self.in_chain(accounts.from).map(|_| payer)
+    }
+
+    /// Returns true for a share that no block has yet. Other sites give nothing to such a share.
+    pub(in crate::ledger::home) fn opens_share(&self, payer: AccountId) -> bool {
+        payer.is_share() && self.bank.balances().place(payer).is_none()
+    }
+
+    /// Returns the parts of the purse that `account` belongs to, including new ones, with their positions.
+    pub(in crate::ledger::home) fn usable_parts(&self, account: AccountId) -> impl Iterator<Item = (AccountId, Place)> {
+        let purse = self.bank.purse_of(account);
+        let has_new_shares = self.book.has_openings() && self.bank.balance(purse).is_some();
+        let sites = self.bank.watermarks().keys().filter(move |_| has_new_shares);
+        let names = std::iter::once(purse).chain(sites.filter_map(move |site| purse.at(*site).ok()));
+        self.bank.parts_of(account).chain(names.filter_map(|part| Some((part, self.book.new_place(part)?))))
+    }
+
+    /// Opens this site's share of an account if a payment names it as payee (A4).
+    pub(in crate::ledger::home) fn open_payee(&mut self, step: &mut Step, &Request { id, from, to, .. }: &Request) {
+        let has_payer = || self.own_usable_place(from).is_some() || self.bank.share_of(from).is_some();
+        if to.is_share() && self.usable_place(to).is_none() && has_payer() && self.open_share(step, id, to) {
+            // Until a block has the share, balances at other nodes lack its money (S12).
+            step.settle = true;
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "new_accounts_tests.rs"]
+mod tests;

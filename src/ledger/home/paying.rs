@@ -1,0 +1,282 @@
+//! Takes the requests of clients. The legs of a group are decided as one *order*, and any other leg is an order of its
+//! own. Each order takes these steps:
+//!
+//! 1. This file checks that the home can decide it.
+//! 2. `earlier.rs` repeats the answer if its ids or its references are known (R10, R15).
+//! 3. This file *admits* it: it judges the deadline, the references and the refunds, once.
+//! 4. `attempt.rs` approves it, refuses it, or finds that it lacks money.
+//! 5. `conclude.rs` carries that out. An order that lacks money stays pending, and returns to step 4 after each block and
+//!    each collection.
+//!
+//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
+
+mod attempt;
+pub(super) mod bill;
+mod cancel;
+pub(super) mod conclude;
+mod due;
+pub(super) mod earlier;
+pub(super) mod pending;
+pub(super) mod rules;
+pub(super) mod tracing;
+mod unanswered;
+mod units;
+mod waiting;
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::references::Reserved;
+use super::{Home, HomeAction, Step, TransferAccounts};
+use crate::ledger::cause::{Cause, Deadline};
+use crate::ledger::effect::Effect;
+use crate::ledger::extras::TOGETHER_MAX;
+use crate::ledger::outcome::Lookup;
+use crate::ledger::past::Described;
+use crate::ledger::{Answer, LOOKUP_BATCH, Leg, Reason, Request, Ticket, Wait};
+use crate::types::{AccountId, Amount};
+use attempt::Attempt;
+use rules::Objection;
+
+/// A client that waits for the answer about one leg of an order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Waiter {
+    pub(super) ticket: Ticket,
+    /// The position of the leg in its order.
+    pub(super) leg: usize,
+    pub(super) wait: Wait,
+    pub(super) gets_balance: bool,
+}
+
+impl Waiter {
+    fn new(ticket: Ticket, position: usize, leg: &Leg) -> Self {
+        Self { ticket, leg: position, wait: leg.payment.request.wait, gets_balance: leg.tells_balance }
+    }
+}
+
+/// A new order whose references and refunds are judged. Only money and the states of accounts can still refuse it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Admitted<'a> {
+    pub(super) legs: Cow<'a, [Leg]>,
+    /// The entries of each refund to several payers, by the position of its leg.
+    pub(super) refunds: BTreeMap<usize, Vec<Described>>,
+}
+
+impl<'a> Admitted<'a> {
+    pub(super) fn new(legs: &'a [Leg]) -> Self {
+        Self { legs: legs.into(), refunds: BTreeMap::new() }
+    }
+
+    /// Returns the requests of which a leg makes its entries.
+    pub(super) fn parts_of(&self, leg: usize) -> impl Iterator<Item = &Described> {
+        let refunds = self.refunds.get(&leg);
+        refunds.into_iter().flatten().chain(self.legs[leg].parts().filter(move |_| refunds.is_none()))
+    }
+
+    /// Returns the requests of all legs, each with the position of its leg.
+    pub(super) fn parts(&self) -> impl Iterator<Item = (usize, &Described)> {
+        (0..self.legs.len()).flat_map(|leg| self.parts_of(leg).map(move |part| (leg, part)))
+    }
+
+    /// Returns the only request of an order that has one entry of a known amount.
+    pub(super) fn simple(&self) -> Option<&Described> {
+        if let [leg] = &*self.legs { leg.is_simple().then_some(&leg.payment) } else { None }
+    }
+
+    pub(super) fn is_alone(&self) -> bool {
+        self.legs.iter().any(|leg| leg.manner.is_alone)
+    }
+
+    pub(super) fn into_owned(self) -> Admitted<'static> {
+        Admitted { legs: self.legs.into_owned().into(), refunds: self.refunds }
+    }
+}
+
+impl Home {
+    /// Decides legs, each with the ticket at its position: one after the other, or `together` as a group.
+    pub fn submit_legs(
+        &mut self,
+        tickets: impl IntoIterator<Item = Ticket>,
+        legs: &[Leg],
+        together: bool,
+    ) -> Vec<Effect<HomeAction>> {
+        let mut step = Step::with_capacity(legs.len());
+        if self.is_halted() || legs.is_empty() {
+            return self.finish(step);
+        }
+        self.end_holds(&mut step);
+        let legs_with_tickets = legs.iter().zip(tickets);
+        if together {
+            let waiters = legs_with_tickets.enumerate().map(|(at, (leg, ticket))| Waiter::new(ticket, at, leg));
+            self.decide(&mut step, legs, &waiters.collect::<Vec<_>>());
+        } else {
+            let mut places = Vec::new();
+            for (position, (leg, ticket)) in legs_with_tickets.enumerate() {
+                if legs.len() > 1 && position.is_multiple_of(LOOKUP_BATCH) {
+                    let next = legs[position..].iter().take(LOOKUP_BATCH).map(|leg| &leg.payment.request);
+                    self.bank.balances().find_all(next.map(|request| [&request.from, &request.to]), &mut places);
+                    self.prefetch(&places);
+                }
+                self.decide(&mut step, std::slice::from_ref(leg), &[Waiter::new(ticket, 0, leg)]);
+            }
+        }
+        self.refuse_late(&mut step);
+        self.finish(step)
+    }
+
+    /// Decides a transfer without details.
+    #[inline]
+    pub(super) fn decide_transfer(
+        &mut self,
+        step: &mut Step,
+        (ticket, request, deadline): (Ticket, &Request, Deadline),
+        accounts: TransferAccounts,
+    ) {
+        // The fast path of nearly all requests.
+        if self.check_home(request).is_ok()
+            && Self::form_fault(request, None).is_none()
+            && self.is_new_transfer(request, accounts)
+            && !self.is_paused()
+            && deadline > self.clock.now()
+            && self.passes_at_once(request, accounts)
+        {
+            let seq = self.approve(step, (request, None), accounts);
+            self.request_funds_early(step, request, accounts);
+            return self.reply_approved(step, (ticket, request.wait), seq, None);
+        }
+        self.decide_as_leg(step, ticket, Leg::plain(*request, deadline));
+    }
+
+    #[cold]
+    fn decide_as_leg(&mut self, step: &mut Step, ticket: Ticket, leg: Leg) {
+        let waiter = Waiter::new(ticket, 0, &leg);
+        self.decide(step, &[leg], &[waiter]);
+    }
+
+    /// Returns true if the id of a transfer is neither pending nor decided, and not ahead of the clock.
+    #[inline]
+    fn is_new_transfer(&self, request: &Request, accounts: TransferAccounts) -> bool {
+        // Most ids are larger than all that their account has used.
+        let is_beyond = || self.shelf(accounts).is_some_and(|shelf| self.memory.is_beyond(shelf, request.id));
+        self.pending.find(request.from, request.id).is_none()
+            && !self.clock.is_ahead(request.id)
+            && (is_beyond() || self.look_up(request, None, accounts) == Lookup::New)
+    }
+
+    /// Decides an order, which has one waiter for each leg. The first check that fails determines the answer.
+    fn decide(&mut self, step: &mut Step, legs: &[Leg], waiters: &[Waiter]) {
+        if let Err(answer) = self.check_order(legs) {
+            return step.actions.reply_all(waiters, &answer);
+        }
+        if self.answer_as_before(step, legs, waiters) {
+            return;
+        }
+        if self.is_paused() {
+            return waiters.iter().for_each(|waiter| self.reply_paused(step, waiter.ticket));
+        }
+        match self.admit_order(legs) {
+            Ok(order) => self.attempt_new(step, order, waiters),
+            Err(attempt) => self.conclude(step, &Admitted::new(legs), waiters, attempt),
+        }
+    }
+
+    /// Checks what does not depend on balances or on earlier requests.
+    fn check_order(&self, legs: &[Leg]) -> Result<(), Answer> {
+        let requests = || legs.iter().flat_map(Leg::parts).map(|part| &part.request);
+        if let Some(foreign) = requests().find(|request| !self.is_home_of(request.from)) {
+            return Err(self.not_home(foreign.from));
+        }
+        // A malformed leg of a group refuses the others, so `admit_order` remembers that.
+        if let [leg] = legs
+            && let Some(reason) = Self::fault_of(leg)
+        {
+            return Err(Answer::Refused(reason));
+        }
+        requests().try_for_each(|request| self.check_home(request))?;
+        let fits_group = || self.has_terms() && requests().count() <= TOGETHER_MAX;
+        let has_room = legs.iter().all(|leg| leg.level() <= self.level()) && (legs.len() == 1 || fits_group());
+        if has_room { Ok(()) } else { Err(Answer::NotReady) }
+    }
+
+    /// Checks that this home can decide a request now.
+    #[inline]
+    fn check_home(&self, request: &Request) -> Result<(), Answer> {
+        if !self.is_home_of(request.from) {
+            return Err(self.not_home(request.from));
+        }
+        if self.is_ready() && self.can_name_both(request) { Ok(()) } else { Err(Answer::NotReady) }
+    }
+
+    /// Returns why a leg is refused, whatever the state of the bank is.
+    fn fault_of(leg: &Leg) -> Option<Reason> {
+        leg.parts().find_map(|Described { request, details, .. }| {
+            let amount = if leg.may_pay_nothing() { Amount::new(1) } else { request.amount };
+            Self::form_fault(&Request { amount, ..*request }, Some(details))
+        })
+    }
+
+    /// Returns the answer for an account that this node does not serve.
+    ///
+    /// `NotHome` needs a node that has caught up: one that still lacks blocks may have taken over the account, and a
+    /// refusal would be final. A node that has left the bank answers `NotReady` for its own accounts, because its
+    /// clients may not know their new home yet.
+    pub(super) fn not_home(&self, account: AccountId) -> Answer {
+        if !self.is_ready() || account.home() == self.me {
+            return Answer::NotReady;
+        }
+        Answer::Refused(Reason::NotHome { home: self.bank.home_of(account) })
+    }
+
+    /// Judges the deadline, the references and the refunds of a new order. Nothing of that changes while it is pending,
+    /// because it reserves them.
+    fn admit_order<'a>(&self, legs: &'a [Leg]) -> Result<Admitted<'a>, Attempt> {
+        if has_repetition(legs) {
+            return Err(Attempt::NotNow(Answer::Conflict));
+        }
+        let is_late = |leg: &Leg| leg.payment.until <= self.clock.now();
+        let mut payers = legs.iter().flat_map(Leg::payers).map(|part| part.request.from);
+        if legs.iter().any(is_late) && payers.any(|payer| self.is_draining_payer(payer)) {
+            return Err(Attempt::NotNow(Answer::NotReady));
+        }
+        let (mut order, mut own_refunds) = (Admitted::new(legs), Reserved::default());
+        for (position, leg) in legs.iter().enumerate() {
+            let refunds = self.admit_leg(leg, &mut own_refunds).map_err(|objection| objection.against(position))?;
+            order.refunds.extend(refunds.map(|refunds| (position, refunds)));
+        }
+        Ok(order)
+    }
+
+    /// Admits one leg after the refunds of the legs before it. Returns the entries of a refund to several payers.
+    fn admit_leg(&self, leg: &Leg, own_refunds: &mut Reserved) -> Result<Option<Vec<Described>>, Objection> {
+        let Described { request, details, until, .. } = &leg.payment;
+        if let Some(reason) = Self::fault_of(leg) {
+            return Err(Objection::Refused(reason.into()));
+        }
+        if *until <= self.clock.now() {
+            return Err(Objection::Refused(self.grounds_for(request, Cause::TooLate)));
+        }
+        // The pending order may still be refused, which frees its reference.
+        if leg.parts().any(|part| self.pending.reserved().has_reference_of(part)) {
+            return Err(Objection::NotNow(Answer::Busy));
+        }
+        if details.refund_of.is_none() || details.is_hold(request.amount) {
+            return Ok(None);
+        }
+        let refunds = leg.is_split_refund().then(|| self.divide_refund(leg, own_refunds)).transpose()?;
+        for refund in refunds.as_deref().unwrap_or(std::slice::from_ref(&leg.payment)) {
+            self.check_refund(refund, own_refunds)?;
+            own_refunds.reserve(refund);
+        }
+        Ok(refunds)
+    }
+}
+
+/// Returns true if a payer has the same id or the same reference in two legs.
+fn has_repetition(legs: &[Leg]) -> bool {
+    let (mut ids, mut references) = (BTreeSet::new(), BTreeSet::new());
+    legs.len() > 1
+        && legs.iter().flat_map(Leg::payers).any(|part| {
+            let Request { from, id, .. } = part.request;
+            !ids.insert((from, id)) || part.reference_key().is_some_and(|key| !references.insert((from, key)))
+        })
+}

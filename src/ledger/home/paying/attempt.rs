@@ -1,0 +1,297 @@
+//! Finds out whether an admitted order is approved, is refused, or has to wait for money (R9, L14, A2). Changes nothing.
+//!
+//! The home divides the prices twice: by what the payers have at this site, and by what they have at all sites. If the
+//! two agree, it pays. Otherwise it asks the other sites for the difference, until a collection shows that no more will
+//! come, or the patience of the order ends.
+//!
+//! A *site* is a node at which an account or one of its shares can be spent. A *collection* gets the unsettled logs of
+//! all nodes for the next block.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Admitted;
+use super::bill::{Bill, Division, Need};
+use super::rules::Judgement;
+use crate::ledger::home::advances::Advance;
+use crate::ledger::home::{Home, TransferAccounts};
+use crate::ledger::past::Described;
+use crate::ledger::{Answer, Cause, Details, Grounds, LEVEL_FIFTH, Leg, Price, Reason, Request};
+use crate::types::{AccountId, Amount, NodeId, sum};
+
+/// Money at sites that could not be reached, by site.
+pub(in crate::ledger::home) type OutOfReach = BTreeMap<NodeId, Amount>;
+
+/// The events that an order has waited for.
+#[derive(Clone, Copy, Default)]
+pub(in crate::ledger::home) struct Waited<'a> {
+    /// The nodes that a collection has missed, if one that began after the order arrived has just ended. Only such a
+    /// collection shows that there is no more money (R9).
+    pub(in crate::ledger::home) not_heard: Option<&'a BTreeSet<NodeId>>,
+    /// Like `not_heard`, for the last such collection, whenever it ended.
+    pub(super) last_not_heard: Option<&'a BTreeSet<NodeId>>,
+    /// True if the order is decided by the money that is here.
+    pub(super) is_impatient: bool,
+    /// True if other sites were asked for the money often enough. One with an old program or a full log never sends it.
+    pub(super) has_asked_enough: bool,
+}
+
+/// The result of an attempt.
+pub(in crate::ledger::home) enum Attempt {
+    /// The only request of a simple order passes as it is.
+    Passes(TransferAccounts),
+    /// The order is made with these entries.
+    Approved(Plan),
+    /// The leg at this position is refused for good, and the others with it.
+    Refused { leg: usize, grounds: Grounds, out_of_reach: OutOfReach },
+    /// Nothing is decided, and all clients get this answer.
+    NotNow(Answer),
+    /// The order waits for a settlement, which may bring this money or a missing account.
+    Waits(Vec<Need>),
+}
+
+/// The entries of an approved order, which are one group.
+pub(in crate::ledger::home) struct Plan {
+    pub(in crate::ledger::home) advances: Vec<Advance>,
+    pub(in crate::ledger::home) legs: Vec<PlannedLeg>,
+}
+
+/// The entries of one leg. There is at least one.
+pub(in crate::ledger::home) struct PlannedLeg {
+    pub(in crate::ledger::home) entries: Vec<(Request, Details)>,
+    pub(super) out_of_reach: OutOfReach,
+}
+
+/// An order whose bills are divided by the money at this site, and by the money at all sites.
+struct Divided<'a> {
+    bills: Vec<Bill<'a>>,
+    here: Division,
+    anywhere: Division,
+    /// The first bill with an account that does not exist, and that account.
+    missing: Option<(usize, AccountId)>,
+    last_not_heard: Option<&'a BTreeSet<NodeId>>,
+}
+
+impl Divided<'_> {
+    fn can_pay(&self) -> bool {
+        self.missing.is_none() && self.here.short.is_none()
+    }
+
+    /// Returns true if the order can be paid in full, and money at other sites would change nothing.
+    fn is_whole(&self) -> bool {
+        self.can_pay() && !self.here.is_partial && self.here.amounts == self.anywhere.amounts
+    }
+
+    fn payers(&self) -> impl Iterator<Item = AccountId> {
+        self.bills.iter().flat_map(|bill| &bill.parts).map(|part| part.request.from)
+    }
+}
+
+impl Home {
+    /// Tries to decide an order.
+    pub(super) fn attempt(&self, order: &Admitted<'_>, waited: Waited<'_>) -> Attempt {
+        // The fast path: most orders need no division.
+        if let Some(attempt) = order.simple().and_then(|simple| self.attempt_simple(simple, waited)) {
+            return attempt;
+        }
+        let bills = match self.make_bills(order) {
+            Ok(bills) => bills,
+            Err(attempt) => return attempt,
+        };
+        // The payee may have got money that this home does not know of (L17).
+        if waited.last_not_heard.is_none() && order.legs.iter().any(|leg| leg.price == Price::FillTo) {
+            return Attempt::Waits(Vec::new());
+        }
+        let divided = Divided {
+            here: self.divide(&bills, |payer| self.spendable(payer).unwrap_or_default()),
+            anywhere: self.divide(&bills, |payer| self.reachable(payer, &BTreeSet::new())),
+            missing: bills.iter().enumerate().find_map(|(at, bill)| Some((at, self.find_missing(bill)?))),
+            last_not_heard: waited.last_not_heard,
+            bills,
+        };
+        if let Some(leg) = find_over_limit(&divided) {
+            let grounds = self.grounds_for(&order.legs[leg].payment.request, Cause::OverLimit);
+            return Attempt::Refused { leg, grounds, out_of_reach: OutOfReach::new() };
+        }
+        if divided.is_whole() {
+            return self.plan(&divided, &divided.here, Vec::new(), None);
+        }
+        if divided.payers().any(|payer| self.is_draining_payer(payer)) {
+            // The other sites have the money, and this one must not take it back.
+            return Attempt::NotNow(Answer::NotReady);
+        }
+        self.attempt_without_all_money(&divided, order.is_alone(), waited)
+    }
+
+    /// Judges an order with one entry of a known amount. Returns `None` if it lacks money, and its wait may be over.
+    fn attempt_simple(&self, Described { request, details, .. }: &Described, waited: Waited<'_>) -> Option<Attempt> {
+        let accounts = self.find_accounts(request.from, request.to);
+        match self.judge((request, Some(details)), accounts) {
+            Judgement::Passes => Some(Attempt::Passes(accounts)),
+            Judgement::Fails(objection) => Some(objection.against(0)),
+            Judgement::Lacks if waited.not_heard.is_some() || waited.is_impatient || self.is_draining() => None,
+            Judgement::Lacks => {
+                let need = accounts.to.map(|_| Need { account: request.from, id: request.id, amount: request.amount });
+                Some(Attempt::Waits(need.into_iter().collect()))
+            }
+        }
+    }
+
+    /// Decides an order for which this site has too little, or for which money at other sites would count.
+    fn attempt_without_all_money(&self, divided: &Divided<'_>, is_alone: bool, waited: Waited<'_>) -> Attempt {
+        let Divided { bills, here, anywhere, missing, .. } = divided;
+        let reached = waited.not_heard.map(|not_heard| self.divide(bills, |payer| self.reachable(payer, not_heard)));
+        let brings_no_more = |reached: &Division| {
+            missing.is_some() || reached.short.is_some() || divided.can_pay() && reached.amounts == here.amounts
+        };
+        // Set if the sites that were heard have nothing more that counts.
+        let silent = waited.not_heard.filter(|_| reached.as_ref().is_some_and(brings_no_more));
+        let gives_up = waited.is_impatient || waited.has_asked_enough;
+        let is_cut_off = is_alone && silent.map_or(gives_up, |silent| !silent.is_empty());
+        if is_cut_off
+            && missing.is_none()
+            && let Some((division, advances)) = self.find_advances(bills)
+        {
+            return self.plan(divided, &division, advances, silent);
+        }
+        if divided.can_pay() && (silent.is_some() || gives_up) {
+            return self.plan(divided, here, Vec::new(), silent);
+        }
+        if !is_cut_off && silent.is_none() && !waited.has_asked_enough {
+            let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
+            let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
+            return Attempt::Waits(largest_needs(wanted));
+        }
+        let short = reached.as_ref().filter(|_| silent.is_some() && !is_cut_off).unwrap_or(here);
+        let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
+        let grounds = match missing {
+            Some((_, account)) => Reason::UnknownAccount { height: self.bank.height(), account: *account }.into(),
+            None if is_cut_off => self.grounds_alone(&bills[leg], short.total(leg), silent),
+            None => self.insufficient_funds(divided, short.total(leg), waited.not_heard, silent.is_none()).into(),
+        };
+        Attempt::Refused { leg, grounds, out_of_reach: self.left_out_of_reach(divided, here, leg, silent) }
+    }
+
+    /// Returns the entries for a division, unless the log has no room for them.
+    fn plan(
+        &self,
+        divided: &Divided<'_>,
+        division: &Division,
+        advances: Vec<Advance>,
+        silent: Option<&BTreeSet<NodeId>>,
+    ) -> Attempt {
+        let planned = |(position, bill): (usize, &Bill<'_>)| PlannedLeg {
+            entries: bill.entries(&division.amounts[position], self.level() >= LEVEL_FIFTH),
+            out_of_reach: self.left_out_of_reach(divided, division, position, silent),
+        };
+        let legs: Vec<_> = divided.bills.iter().enumerate().map(planned).collect();
+        // The share of a payer may have to be opened first.
+        let room = |(request, _): &(Request, Details)| 1 + usize::from(self.spendable(request.from).is_none());
+        let entries = advances.len() + legs.iter().flat_map(|leg| &leg.entries).map(room).sum::<usize>();
+        if self.book.len() + entries > self.limits.log_entries_max {
+            return Attempt::NotNow(Answer::Busy);
+        }
+        Attempt::Approved(Plan { advances, legs })
+    }
+
+    /// Returns what a payer can spend here, if the other sites that were heard send their money.
+    pub(super) fn reachable(&self, payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
+        self.purse_spendable(payer, not_heard).max(self.spendable(payer).unwrap_or_default())
+    }
+
+    /// Returns the first payer that does not exist at any site, or else the first payee that does not exist.
+    fn find_missing(&self, bill: &Bill<'_>) -> Option<AccountId> {
+        let requests = || bill.parts.iter().map(|part| &part.request);
+        let payer =
+            requests().map(|one| one.from).find(|payer| self.usable_place(self.bank.purse_of(*payer)).is_none());
+        let payee = requests().map(|one| one.to).find(|payee| self.usable_place(*payee).is_none());
+        // This site has opened the payee's share, unless the account of that share is missing (A4).
+        payer
+            .map(|payer| payer.purse())
+            .or(payee.map(|payee| if self.is_home_of(payee) { payee.purse() } else { payee }))
+    }
+
+    /// Returns the money at other sites of those payers of a leg that pay less than they would with it.
+    fn left_out_of_reach(
+        &self,
+        divided: &Divided<'_>,
+        division: &Division,
+        leg: usize,
+        silent: Option<&BTreeSet<NodeId>>,
+    ) -> OutOfReach {
+        let amounts = |division: &Division| division.amounts.get(leg).cloned().unwrap_or_default();
+        let pairs = amounts(division).into_iter().zip(amounts(&divided.anywhere));
+        let short = divided.bills[leg].parts.iter().zip(pairs).filter(|(_, (paid, wanted))| paid < wanted);
+        let silent = [silent, divided.last_not_heard];
+        self.out_of_reach(divided.bills[leg].leg, short.map(|(part, _)| part.request.from), silent)
+    }
+
+    /// Returns the money of these payers at the first `silent` sites, and that of an account to fill at the second,
+    /// because these may have spent it. `None` stands for all other sites.
+    pub(super) fn out_of_reach(
+        &self,
+        leg: &Leg,
+        payers: impl Iterator<Item = AccountId>,
+        [silent_for_payers, silent_for_payee]: [Option<&BTreeSet<NodeId>>; 2],
+    ) -> OutOfReach {
+        let mut by_site = OutOfReach::new();
+        if leg.is_simple() || leg.payment.details.refund_of.is_some() {
+            return by_site;
+        }
+        let payee = (leg.price == Price::FillTo).then_some((leg.payment.request.to, silent_for_payee));
+        for (account, silent) in payers.map(|payer| (payer, silent_for_payers)).chain(payee) {
+            for part in self.whole_balance(account).parts {
+                let amount = sum([part.free(), self.book.rebalanced(part.account)]);
+                if part.site != self.me
+                    && silent.is_none_or(|silent| silent.contains(&part.site))
+                    && amount > Amount::ZERO
+                {
+                    by_site.entry(part.site).and_modify(|at_site| *at_site = sum([*at_site, amount])).or_insert(amount);
+                }
+            }
+        }
+        by_site
+    }
+
+    /// Returns the reason of a refusal for lack of money. If other sites `have_kept` money for which they were asked,
+    /// they count as not heard (S7).
+    fn insufficient_funds(
+        &self,
+        divided: &Divided<'_>,
+        spendable: Amount,
+        not_heard: Option<&BTreeSet<NodeId>>,
+        have_kept: bool,
+    ) -> Reason {
+        let mut not_heard = not_heard.cloned().unwrap_or_default();
+        not_heard.extend(divided.payers().filter(|_| have_kept).flat_map(|payer| self.other_sites_with_money(payer)));
+        Reason::InsufficientFunds { height: self.bank.height(), spendable, not_heard }
+    }
+
+    /// Returns the grounds of a refusal by a site that has not heard all others (A2). `not_heard` is the result of a
+    /// collection, if one has ended.
+    fn grounds_alone(&self, bill: &Bill<'_>, spendable: Amount, not_heard: Option<&BTreeSet<NodeId>>) -> Grounds {
+        let others = || self.bank.nodes().filter(|node| *node != self.me).collect();
+        let not_heard = not_heard.cloned().unwrap_or_else(others);
+        let payers: BTreeSet<_> = bill.parts.iter().map(|part| part.request.from).collect();
+        let at_all_sites = sum(payers.into_iter().map(|payer| self.purse_spendable(payer, &BTreeSet::new())));
+        let reason = Reason::InsufficientFunds { height: self.bank.height(), spendable, not_heard };
+        Grounds { reason, cause: Some(Cause::CutOff(at_all_sites)) }
+    }
+}
+
+/// Returns the first leg that would pay more than its client may pay at a time.
+fn find_over_limit(Divided { bills, anywhere, .. }: &Divided<'_>) -> Option<usize> {
+    (0..bills.len()).find(|leg| bills[*leg].leg.allowance.most.is_some_and(|most| anywhere.total(*leg) > most))
+}
+
+/// Returns the largest amount that any of these divisions needs of each account. Later payers need more if the money of
+/// earlier ones is out of reach.
+fn largest_needs<'a>(divisions: impl Iterator<Item = &'a Division>) -> Vec<Need> {
+    let mut needs: Vec<_> = divisions.flat_map(Division::needs).collect();
+    needs.sort_by_key(|need| (need.account, std::cmp::Reverse(need.amount)));
+    needs.dedup_by_key(|need| need.account);
+    needs
+}
+
+#[cfg(test)]
+#[path = "attempt_tests.rs"]
+mod tests;

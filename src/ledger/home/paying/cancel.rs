@@ -1,0 +1,53 @@
+//! Cancelling an id. Afterwards its request is either approved, or will never be executed (R10).
+
+use super::Waiter;
+use super::attempt::OutOfReach;
+use super::pending::PendingOrder;
+use crate::ledger::cause::{Cause, Grounds};
+use crate::ledger::effect::Effect;
+use crate::ledger::home::{Home, HomeAction, Step};
+use crate::ledger::outcome::Refusal;
+use crate::ledger::{Action, Answer, Ticket, Wait};
+use crate::types::{AccountId, TransferId};
+
+impl Home {
+    /// Returns the outcome of an id, and refuses the id if nothing was decided.
+    ///
+    /// A pending order is refused with all its legs and payers. An unknown id is refused for every content, because a
+    /// late copy of the request may still arrive.
+    pub fn cancel(&mut self, ticket: Ticket, account: AccountId, id: TransferId) -> Vec<Effect<HomeAction>> {
+        let mut step = Step::default();
+        if !self.is_halted() {
+            self.decide_cancelling(&mut step, ticket, account, id);
+        }
+        self.finish(step)
+    }
+
+    fn decide_cancelling(&mut self, step: &mut Step, ticket: Ticket, account: AccountId, id: TransferId) {
+        if !self.is_home_of(account) {
+            return step.actions.reply(ticket, self.not_home(account));
+        }
+        if !self.is_ready() || !self.can_withdraw(&account) {
+            return step.actions.reply(ticket, Answer::NotReady);
+        }
+        let reason = self.legacy_reason(account);
+        let cause = Some(Cause::Cancelled);
+        let grounds = Grounds { reason, cause };
+        if let Some((number, leg)) = self.pending.find(account, id)
+            && let Some(PendingOrder { order, mut waiters, .. }) = self.pending.remove(number)
+        {
+            waiters.push(Waiter { ticket, leg, wait: Wait::Local, gets_balance: false });
+            return self.refuse_order(step, (&order.legs, &waiters), (leg, grounds), &OutOfReach::new());
+        }
+        let owner = self.own_place(account).map(|_| account);
+        let known = self.memory.look_up_id(self.bank.balances(), owner, (id, account));
+        if let Some(earlier) = self.recognize_id(id, owner, known) {
+            return self.reply_earlier(step, (ticket, Wait::Local), earlier, None);
+        }
+        if self.is_paused() {
+            return self.reply_paused(step, ticket);
+        }
+        step.actions.reply_refused(ticket, grounds.clone());
+        self.refuse(step, Refusal { id, action: Action::Open { account }, from_hold: None, grounds });
+    }
+}

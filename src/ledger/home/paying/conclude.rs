@@ -1,0 +1,261 @@
+//! Carries out the result of an attempt: appends the entries of an order, refuses it, or keeps it pending. A pending order
+//! is attempted again after each block and each collection, and when its patience ends.
+//!
+//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement.
+
+use std::collections::BTreeSet;
+
+use super::attempt::{Attempt, OutOfReach, Plan, PlannedLeg, Waited};
+use super::bill::Need;
+use super::pending::PendingOrder;
+use super::{Admitted, Waiter};
+use crate::ledger::answers::Facts;
+use crate::ledger::cause::{Cause, Deadline, Grounds};
+use crate::ledger::home::{ArrivalNumber, Home, Step};
+use crate::ledger::outcome::Refusal;
+use crate::ledger::past::Described;
+use crate::ledger::{Answer, Details, Leg, PayerBalance, PaymentPart, Price, Request, Split};
+use crate::types::{Amount, NodeId, Seq, sum};
+
+/// Maximum time for which an order waits for money that it can do without, or that a site decides alone, in
+/// milliseconds. A customer waits at the till.
+pub(crate) const PATIENCE_MS: u64 = 1_500;
+
+/// Like [`PATIENCE_MS`], for an order without a fixed price. No customer waits for it.
+const LONG_PATIENCE_MS: u64 = 5_000;
+
+impl Home {
+    /// Makes the first attempt at an order.
+    pub(super) fn attempt_new(&mut self, step: &mut Step, order: Admitted<'_>, waiters: &[Waiter]) {
+        // No opening may come between the entries of a group.
+        order.parts().for_each(|(_, part)| self.open_payee(step, &part.request));
+        let waited = Waited { is_impatient: order.is_alone() && self.is_cut_off(), ..Waited::default() };
+        match self.attempt(&order, waited) {
+            Attempt::Waits(_) if self.pending.undecided_len() >= self.limits.waiting_max => {
+                step.actions.reply_all(waiters, &Answer::Busy);
+            }
+            Attempt::Waits(needs) => {
+                let (deadline, patience) = self.time_limits(&order);
+                let number = self.pending.insert(order.into_owned(), deadline, patience);
+                waiters.iter().for_each(|waiter| self.pending.add_waiter(number, *waiter));
+                self.wait_for(step, number, &needs);
+                needs.iter().for_each(|need| self.request_funds_at_once(step, need.account));
+                step.settle = true;
+            }
+            attempt => self.conclude(step, &order, waiters, attempt),
+        }
+    }
+
+    /// Returns the deadline of an order, and the end of its patience. That takes half of the time to the deadline at
+    /// most, so that the answer is in time.
+    fn time_limits(&self, order: &Admitted<'_>) -> (Deadline, Deadline) {
+        let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
+        let patience_ms = match &order.legs {
+            legs if legs.iter().any(|leg| !leg.price.is_fixed()) => LONG_PATIENCE_MS,
+            legs if order.is_alone() || !legs.iter().all(Leg::is_simple) => PATIENCE_MS,
+            _ => return (deadline, Deadline::NEVER),
+        };
+        let now = self.clock.now().0;
+        (deadline, Deadline(now.saturating_add(patience_ms.min(deadline.0.saturating_sub(now) / 2))))
+    }
+
+    /// Records the money that a pending order needs, and opens the shares that are to get it (S4).
+    fn wait_for(&mut self, step: &mut Step, number: ArrivalNumber, needs: &[Need]) {
+        let Some(pending) = self.pending.get(number) else { return };
+        // The collection may bring money to the first payer.
+        let Request { id, from, .. } = pending.order.legs[0].payment.request;
+        let first = needs.is_empty().then_some((id, from));
+        for (id, account) in needs.iter().map(|need| (need.id, need.account)).chain(first) {
+            if self.opens_share(account) {
+                self.open_share(step, id, account);
+                self.pending.note_new_share(number);
+            }
+        }
+        self.pending.set_needs(number, needs);
+    }
+
+    /// Attempts the pending orders again, in the order of their arrival.
+    ///
+    /// Only a complete collection can refuse an order for lack of money, if it began after the order arrived (R9):
+    /// `collection` is the number at which it began, and the nodes that it did not reach.
+    pub(in crate::ledger::home) fn decide_pending(
+        &mut self,
+        step: &mut Step,
+        collection: Option<(ArrivalNumber, &BTreeSet<NodeId>)>,
+    ) {
+        self.refuse_late(step);
+        for number in self.pending.numbers() {
+            let not_heard = collection.filter(|(began, _)| number <= *began).map(|(_, not_heard)| not_heard);
+            self.attempt_again(step, number, not_heard);
+        }
+    }
+
+    /// Attempts a pending order again. `not_heard` is the result of a collection that counts for it.
+    pub(super) fn attempt_again(
+        &mut self,
+        step: &mut Step,
+        number: ArrivalNumber,
+        not_heard: Option<&BTreeSet<NodeId>>,
+    ) {
+        let Some(pending) = self.pending.get(number) else { return };
+        let waited = Waited {
+            not_heard,
+            last_not_heard: not_heard.or(pending.last_not_heard.as_ref()),
+            is_impatient: pending.patience <= self.clock.now() || pending.order.is_alone() && self.is_cut_off(),
+            has_asked_enough: not_heard.is_some() && pending.failed_rebalances > 2 * self.bank.nodes().count(),
+        };
+        match self.attempt(&pending.order, waited) {
+            Attempt::Waits(needs) => {
+                self.wait_for(step, number, &needs);
+                if let Some(not_heard) = not_heard {
+                    // Other sites give nothing to a share that no block has.
+                    let has_asked = !needs.iter().any(|need| self.opens_share(need.account));
+                    self.pending.note_collection(number, not_heard, has_asked);
+                }
+            }
+            // The next block makes room.
+            Attempt::NotNow(answer) if answer != Answer::NotReady => {}
+            attempt => {
+                let Some(PendingOrder { order, waiters, has_new_share, .. }) = self.pending.remove(number) else {
+                    return;
+                };
+                // The customer may never come back to this site, so it asks for no more money (S8).
+                self.conclude_asking(step, (&order, &waiters), attempt, !has_new_share);
+            }
+        }
+    }
+
+    /// Approves or refuses an order that is not pending, and answers its clients.
+    pub(in crate::ledger::home) fn conclude(
+        &mut self,
+        step: &mut Step,
+        order: &Admitted<'_>,
+        waiters: &[Waiter],
+        attempt: Attempt,
+    ) {
+        self.conclude_asking(step, (order, waiters), attempt, true);
+    }
+
+    /// Like [`Home::conclude`]. With `asks_early`, payers that have little left request more money.
+    fn conclude_asking(
+        &mut self,
+        step: &mut Step,
+        (order, waiters): (&Admitted<'_>, &[Waiter]),
+        attempt: Attempt,
+        asks_early: bool,
+    ) {
+        match attempt {
+            Attempt::Passes(accounts) => {
+                let leg @ Leg { payment: Described { request, details, .. }, .. } = &order.legs[0];
+                let seq = self.approve(step, (request, Some(details).filter(|one| !one.is_empty())), accounts);
+                if asks_early {
+                    self.request_funds_early(step, request, accounts);
+                }
+                for waiter in waiters {
+                    let facts = self.facts_of_approval(leg, *waiter, &[], OutOfReach::new());
+                    self.reply_approved(step, (waiter.ticket, waiter.wait), seq, facts);
+                }
+            }
+            Attempt::Approved(plan) => {
+                let firsts = self.append_plan(step, order, &plan, asks_early);
+                for waiter in waiters {
+                    let PlannedLeg { entries, out_of_reach } = &plan.legs[waiter.leg];
+                    let entries = entries.iter().map(|(one, _)| PaymentPart::new(one.from, one.to, one.amount));
+                    let (leg, entries) = (&order.legs[waiter.leg], entries.collect::<Vec<_>>());
+                    let facts = self.facts_of_approval(leg, *waiter, &entries, out_of_reach.clone());
+                    self.reply_approved(step, (waiter.ticket, waiter.wait), firsts[waiter.leg], facts);
+                }
+            }
+            Attempt::Refused { leg, grounds, out_of_reach } => {
+                self.refuse_order(step, (&order.legs, waiters), (leg, grounds), &out_of_reach);
+            }
+            Attempt::NotNow(answer) => {
+                step.settle |= answer == Answer::Busy;
+                step.actions.reply_all(waiters, &answer);
+            }
+            Attempt::Waits(_) => step.actions.reply_all(waiters, &Answer::Pending),
+        }
+    }
+
+    /// Appends the advances and the entries of an order as one group. Returns the first entry of each leg.
+    fn append_plan(&mut self, step: &mut Step, order: &Admitted<'_>, plan: &Plan, asks_early: bool) -> Vec<Seq> {
+        let entries = || plan.legs.iter().flat_map(|leg| &leg.entries);
+        for (request, _) in entries() {
+            if self.spendable(request.from).is_none() {
+                self.open_share(step, request.id, request.from);
+            }
+        }
+        let count = plan.advances.len() + entries().count();
+        let mut together = u32::try_from(count).ok().filter(|count| *count > 1);
+        for advance in &plan.advances {
+            self.append_advance(step, advance, together.take().unwrap_or_default());
+        }
+        let mut firsts = Vec::with_capacity(plan.legs.len());
+        for (leg, planned) in order.legs.iter().zip(&plan.legs) {
+            firsts.push(self.last_seq().next());
+            for (request, details) in &planned.entries {
+                let details = Details { together: together.take().unwrap_or_default(), ..details.clone() };
+                let accounts = self.find_accounts(request.from, request.to);
+                self.approve(step, (request, Some(&details).filter(|one| !one.is_empty())), accounts);
+                // An account that is emptied asks for no more money (S8).
+                if asks_early && leg.price != Price::All {
+                    self.request_funds_early(step, request, accounts);
+                }
+            }
+        }
+        firsts
+    }
+
+    /// Refuses an order for good, because of the leg at this position. The refusal is remembered for each payer.
+    pub(super) fn refuse_order(
+        &mut self,
+        step: &mut Step,
+        (legs, waiters): (&[Leg], &[Waiter]),
+        (position, grounds): (usize, Grounds),
+        out_of_reach: &OutOfReach,
+    ) {
+        let grounds_of = |(at, Leg { payment: Described { request, details, .. }, .. }): (usize, &Leg)| {
+            let grounds = if at == position { grounds.clone() } else { self.grounds_for(request, Cause::Together) };
+            // The payee can also pay out of a hold, and must not learn the payer's balance.
+            if details.from_hold.is_some() { grounds.without_balance() } else { grounds }
+        };
+        let all_grounds: Vec<_> = legs.iter().enumerate().map(grounds_of).collect();
+        for (leg, grounds) in legs.iter().zip(&all_grounds) {
+            for part @ Described { request, details, .. } in leg.payers() {
+                let action = Request { amount: self.refused_amount(leg, part), ..*request }.action(Some(details));
+                let (id, from_hold, grounds) = (request.id, details.from_hold, grounds.clone());
+                self.refuse(step, Refusal { id, action, from_hold, grounds });
+            }
+        }
+        for waiter in waiters {
+            step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
+            let split = Split { out_of_reach: out_of_reach.clone(), ..Split::default() };
+            step.actions.describe(waiter.ticket, Facts::new(None, split).filter(|_| waiter.leg == position));
+        }
+    }
+
+    /// Returns what a client learns about its approved leg besides the first entry. A simple leg needs no `entries`.
+    pub(super) fn facts_of_approval(
+        &self,
+        leg: &Leg,
+        waiter: Waiter,
+        entries: &[PaymentPart],
+        out_of_reach: OutOfReach,
+    ) -> Option<Facts> {
+        let paid = sum(entries.iter().map(|entry| entry.amount));
+        let is_shown = |(index, entry): &(usize, &PaymentPart)| entry.amount > Amount::ZERO || *index == 0;
+        let parts = entries.iter().enumerate().filter(|_| !leg.others.is_empty()).filter(is_shown);
+        let balance = waiter.gets_balance.then(|| self.balance_of_payers(leg));
+        let split =
+            Split { parts: parts.map(|(_, entry)| *entry).collect(), out_of_reach, balance, ..Split::default() };
+        Facts::new((leg.may_pay_less() && paid < leg.payment.request.amount).then_some(paid), split)
+    }
+
+    /// Returns the money of a leg's payers at all sites, as far as this one knows it, less their debts.
+    fn balance_of_payers(&self, leg: &Leg) -> PayerBalance {
+        let balances: Vec<_> = leg.payers().map(|part| self.whole_balance(part.request.from)).collect();
+        let left = balances.iter().map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
+        let mut parts = balances.iter().flat_map(|balance| &balance.parts);
+        PayerBalance::new(sum(left), parts.any(|part| self.unlinked.contains(&part.site)))
+    }
+}

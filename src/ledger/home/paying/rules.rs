@@ -1,0 +1,168 @@
+//! The rules that decide whether a transfer or a hold passes. New, pending and grouped requests are all judged here.
+
+use std::collections::BTreeSet;
+
+use super::attempt::{Attempt, OutOfReach};
+use crate::ledger::cause::{Cause, Grounds};
+use crate::ledger::encumbrances::HoldId;
+use crate::ledger::home::{Home, TransferAccounts};
+use crate::ledger::{Answer, Details, Reason, Request};
+use crate::types::{AccountId, Amount, TransferId, sum};
+
+/// The effects on holds of the earlier requests of an order, which are not in the log yet.
+#[derive(Default)]
+pub(in crate::ledger::home) struct GroupTrial {
+    ended_holds: BTreeSet<HoldId>,
+    new_holds: usize,
+}
+
+impl GroupTrial {
+    /// Adds the effects of a request that has passed.
+    pub(in crate::ledger::home) fn add(&mut self, request: &Request, details: &Details) {
+        self.ended_holds.extend(details.from_hold.map(|id| (request.from, id)));
+        self.new_holds += usize::from(details.until_ms.is_some());
+    }
+}
+
+/// A reason against a request that more money would not remove.
+pub(in crate::ledger::home) enum Objection {
+    /// The request is refused for good.
+    Refused(Grounds),
+    /// Nothing is decided, and the client gets this answer.
+    NotNow(Answer),
+}
+
+impl Objection {
+    /// Returns the result for an order whose leg at this position has this objection.
+    pub(super) fn against(self, leg: usize) -> Attempt {
+        match self {
+            Self::Refused(grounds) => Attempt::Refused { leg, grounds, out_of_reach: OutOfReach::new() },
+            Self::NotNow(answer) => Attempt::NotNow(answer),
+        }
+    }
+}
+
+/// The result of the rules for a request with a new id.
+pub(in crate::ledger::home) enum Judgement {
+    /// The payer has the money, and nothing speaks against the request.
+    Passes,
+    Fails(Objection),
+    /// Money or an account is missing here. The next block may bring it.
+    Lacks,
+}
+
+impl Home {
+    /// Checks what does not depend on the state of the bank.
+    pub(super) fn form_fault(request: &Request, details: Option<&Details>) -> Option<Reason> {
+        // A hold is released by a payment of 0 out of it.
+        if request.amount == Amount::ZERO && details.is_none_or(|details| details.from_hold.is_none()) {
+            return Some(Reason::AmountZero);
+        }
+        (request.from == request.to).then_some(Reason::SameAccount)
+    }
+
+    /// Returns true if a transfer without details plainly passes: the shortcut for nearly all requests.
+    ///
+    /// A new rule in [`Home::check_rules`] must make this false for the accounts that it concerns.
+    #[inline]
+    pub(super) fn passes_at_once(&self, request: &Request, accounts: TransferAccounts) -> bool {
+        let has_funds = || accounts.from.is_some_and(|from| self.book.spendable(from) >= request.amount);
+        let passes = self.are_plain(accounts) && has_funds() && self.has_room();
+        debug_assert!(
+            !passes || matches!(self.judge((request, None), accounts), Judgement::Passes),
+            "the shortcut lets {request:?} pass, and the rules do not"
+        );
+        passes
+    }
+
+    /// Judges a request that is the only one of its order, with the money at this site.
+    pub(super) fn judge(
+        &self,
+        (request, details): (&Request, Option<&Details>),
+        accounts: TransferAccounts,
+    ) -> Judgement {
+        if let Err(objection) = self.check_rules(&GroupTrial::default(), (request, details), accounts) {
+            return Judgement::Fails(objection);
+        }
+        let hold = details.and_then(|details| self.open_hold((request.from, details.from_hold?)));
+        let held = hold.map(|hold| hold.amount).unwrap_or_default();
+        match accounts {
+            TransferAccounts { from: Some(from), to: Some(_) }
+                if sum([self.book.spendable(from), held]) >= request.amount =>
+            {
+                Judgement::Passes
+            }
+            _ => Judgement::Lacks,
+        }
+    }
+
+    /// Checks a request after the effects of `trial`, apart from its money. The first rule that it breaks determines the
+    /// result.
+    ///
+    /// References and refunds are judged before, when the order is admitted.
+    pub(super) fn check_rules(
+        &self,
+        trial: &GroupTrial,
+        (request, details): (&Request, Option<&Details>),
+        accounts: TransferAccounts,
+    ) -> Result<(), Objection> {
+        let refused = |cause| Err(Objection::Refused(self.grounds_for(request, cause)));
+        // Only homes mark transfers (A6). Connections reject such a call, and this is for callers in the same process.
+        if details.is_some_and(|details| details.debt.is_some()) {
+            return Err(Objection::NotNow(Answer::Conflict));
+        }
+        if !self.bank.units().is_one_unit(request.from, request.to) {
+            return refused(Cause::OtherUnit);
+        }
+        if let Some(cause) = self.refusal_cause(request, details, accounts) {
+            return refused(cause);
+        }
+        let hold = details.and_then(|details| details.from_hold).map(|id| (request.from, id));
+        if hold.is_some_and(|id| trial.ended_holds.contains(&id)) {
+            return refused(Cause::NotHeld);
+        }
+        let makes_hold = details.is_some_and(|details| details.until_ms.is_some());
+        if makes_hold && !self.has_room_for_holds(trial.new_holds + 1) {
+            return Err(Objection::NotNow(Answer::Busy));
+        }
+        // The memory has the horizon of an inherited account only once the chain has that account.
+        let is_new = self.in_chain(accounts.from).is_none() && (accounts.from.is_some() || request.from.is_share());
+        if is_new && self.may_be_refused_by_previous_home(request.from, request.id) {
+            return Err(Objection::NotNow(Answer::Expired));
+        }
+        if let Some(account) = missing_accounts(request, accounts).find(|account| !self.may_be_opened(*account)) {
+            // Clients do not know shares, so the refusal names the account of a share.
+            let account = if account == request.from { account.purse() } else { account };
+            return Err(Objection::Refused(Reason::UnknownAccount { height: self.bank.height(), account }.into()));
+        }
+        if self.has_room() { Ok(()) } else { Err(Objection::NotNow(Answer::Busy)) }
+    }
+
+    /// Returns true if one of the next blocks may open an account.
+    fn may_be_opened(&self, account: AccountId) -> bool {
+        if !self.is_home_of(account) {
+            // Even if its node is unknown: the next blocks may add nodes.
+            return true;
+        }
+        // A share is opened by the first payment out of it, if its account exists.
+        let purse = account.purse();
+        let can_open_share = || self.bank.balances().place(purse).is_some() || self.may_be_opened(purse);
+        self.book.is_opening(account) || purse != account && can_open_share()
+    }
+
+    /// Returns true if a node that has left the bank may have refused this id, when it was the home of the account.
+    pub(in crate::ledger::home) fn may_be_refused_by_previous_home(&self, account: AccountId, id: TransferId) -> bool {
+        self.inherited_above(account).is_some_and(|last| id <= last)
+    }
+}
+
+/// Returns the accounts of a request that do not exist.
+fn missing_accounts(request: &Request, accounts: TransferAccounts) -> impl Iterator<Item = AccountId> {
+    let from = accounts.from.is_none().then_some(request.from);
+    let to = accounts.to.is_none().then_some(request.to);
+    from.into_iter().chain(to)
+}
+
+#[cfg(test)]
+#[path = "rules_tests.rs"]
+mod tests;

@@ -1,0 +1,101 @@
+//! The latest entries of a home that have details, found by their keys (K1, K4).
+
+use std::collections::VecDeque;
+use std::hash::BuildHasher as _;
+use std::ops::Range;
+
+use foldhash::fast::RandomState;
+use hashbrown::HashTable;
+
+use crate::ledger::Details;
+use crate::ledger::ignored_in_eq::IgnoredInEq;
+use crate::ledger::past::Used;
+use crate::types::{AccountId, Amount, TransferId};
+
+/// An entry with details.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(in crate::ledger::home) struct RecentEntry {
+    pub(in crate::ledger::home) used: Used,
+    pub(in crate::ledger::home) refund_of: Option<TransferId>,
+    keys: [Option<EntryKey>; 2],
+}
+
+/// One of [`Details::keys`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct EntryKey {
+    /// The place of its text among all texts since the start of the node.
+    bytes: Range<usize>,
+    amount: Amount,
+    hash: IgnoredInEq<u64>,
+}
+
+/// Entries in the order of the log. Each has a number, which counts them from the start of the node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(in crate::ledger::home) struct RecentEntries {
+    oldest_first: VecDeque<RecentEntry>,
+    first_number: usize,
+    /// The texts of the keys, one after the other, so that an entry allocates nothing.
+    texts: VecDeque<u8>,
+    first_byte: usize,
+    by_key: IgnoredInEq<HashTable<KeySlot>>,
+    /// The seed is random, so that nobody can choose references that collide. It affects no result.
+    hasher: IgnoredInEq<RandomState>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct KeySlot {
+    /// The hash of the debit account and the key.
+    hash: u64,
+    number: usize,
+}
+
+impl RecentEntries {
+    pub(in crate::ledger::home) fn push(&mut self, used: Used, refund_of: Option<TransferId>, details: &Details) {
+        let (mut keys, number) = ([None, None], self.first_number + self.oldest_first.len());
+        for (place, (key, amount)) in keys.iter_mut().zip(details.keys(used.amount)) {
+            let hash = self.hash_of(&used.from, &key);
+            self.by_key.0.insert_unique(hash, KeySlot { hash, number }, |slot| slot.hash);
+            let start = self.first_byte + self.texts.len();
+            self.texts.extend(key.as_bytes());
+            *place = Some(EntryKey { bytes: start..start + key.len(), amount, hash: IgnoredInEq(hash) });
+        }
+        self.oldest_first.push_back(RecentEntry { used, refund_of, keys });
+    }
+
+    pub(super) fn pop_oldest(&mut self) -> Option<RecentEntry> {
+        let oldest = self.oldest_first.pop_front()?;
+        for key in oldest.keys.iter().flatten() {
+            self.texts.drain(..key.bytes.len());
+            self.first_byte = key.bytes.end;
+            let own = KeySlot { hash: key.hash.0, number: self.first_number };
+            if let Ok(slot) = self.by_key.0.find_entry(own.hash, |slot| *slot == own) {
+                slot.remove();
+            }
+        }
+        self.first_number += 1;
+        Some(oldest)
+    }
+
+    /// Returns the entry after so many older ones.
+    pub(in crate::ledger::home) fn get_mut(&mut self, position: usize) -> Option<&mut RecentEntry> {
+        self.oldest_first.get_mut(position)
+    }
+
+    /// Returns the last entry for which an account has used a key.
+    pub(in crate::ledger::home) fn find(&self, account: AccountId, key: &str) -> Option<Used> {
+        let hash = self.hash_of(&account, key);
+        let text_of =
+            |bytes: &Range<usize>| self.texts.range(bytes.start - self.first_byte..bytes.end - self.first_byte);
+        let use_in = |slot: &KeySlot| {
+            let RecentEntry { used, keys, .. } = &self.oldest_first[slot.number - self.first_number];
+            let own =
+                keys.iter().flatten().find(|own| text_of(&own.bytes).eq(key.as_bytes()) && used.from == account)?;
+            Some(Used { amount: own.amount, ..*used })
+        };
+        self.by_key.0.iter_hash(hash).filter(|slot| slot.hash == hash).filter_map(use_in).max_by_key(|used| used.seq)
+    }
+
+    fn hash_of(&self, account: &AccountId, key: &str) -> u64 {
+        self.hasher.0.hash_one((account, key))
+    }
+}
