@@ -40,59 +40,16 @@
 //! }
 //! ```
 
-mod all_sites;
-mod calls;
-mod cancelling;
-mod clocks;
-mod connection;
-#[cfg(feature = "cli")]
-pub(crate) mod csv;
-mod debts;
-mod deciding;
-mod directory;
+mod administration;
+mod connections;
 mod error;
-mod findings;
-mod first_choice;
-mod forgotten;
-mod greeting;
-mod heights;
 #[doc(hidden)]
 pub mod history;
-mod hold_ends;
-mod hold_state;
-mod holds;
-pub(crate) mod json;
-pub(crate) mod keys;
-mod leg;
-mod lists;
-pub(crate) mod members;
-mod older_nodes;
-mod order;
-mod own_site;
-mod pages;
-mod payer;
-mod payer_lists;
-mod payments;
-mod reads;
-mod receipt;
-mod recorded;
-mod refunds;
+mod output;
+mod paying;
+mod reading;
 mod released;
-pub mod render;
-mod replacing;
-mod report;
-mod routing;
-mod sending;
-mod statements;
-mod states;
-mod status;
-mod steady;
-mod survey;
-mod transfers;
-mod turnover;
-mod units;
-mod upgrade;
-mod voters;
+mod sites;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -102,35 +59,41 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 
-#[doc(hidden)]
-pub use cancelling::{Decision, decision};
-pub(crate) use connection::{OwnNode, locked};
-use directory::Directory;
+pub(crate) use administration::members;
+pub use administration::status::{ClockLead, STATUS_WITHIN, StatusReport};
+pub(crate) use connections::connection::{OwnNode, locked};
+use connections::directory::Directory;
+use connections::greeting::Greeter;
 pub use error::{ClientError, NodeError, Outcome, Unknown, Why};
-pub use findings::{Findings, Traced};
-use greeting::Greeter;
-pub use hold_state::HoldState;
-pub(crate) use leg::CheckedLeg;
-pub use leg::{OneLeg, OrderError};
-pub use order::{AccountChange, ManyLegs, Order};
-pub use pages::{ChainPages, LogPages};
-pub(crate) use payer::Payer;
+#[cfg(feature = "cli")]
+pub(crate) use output::csv;
+pub(crate) use output::json;
+pub use output::recorded::{balance_line, outcome_line, receipt_line};
+pub use output::render;
 #[doc(hidden)]
-pub use payer::parts_at;
+pub use paying::cancelling::{Decision, decision};
+pub use paying::hold_state::HoldState;
+pub(crate) use paying::keys;
+pub(crate) use paying::leg::CheckedLeg;
+pub use paying::leg::{OneLeg, OrderError};
+pub use paying::order::{AccountChange, ManyLegs, Order};
 #[doc(hidden)]
-pub use payments::Payment;
-pub use reads::FromNode;
+pub use paying::payments::Payment;
+pub use paying::receipt::Receipt;
+pub(crate) use paying::sending::Delivery;
+pub use paying::sending::Legs;
+pub use reading::findings::{Findings, Traced};
+pub use reading::pages::{ChainPages, LogPages};
+pub use reading::reads::FromNode;
 #[doc(hidden)]
-pub use reads::FromNode as Heard;
-pub use receipt::Receipt;
-pub use recorded::{balance_line, outcome_line, receipt_line};
+pub use reading::reads::FromNode as Heard;
+pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
+pub use reading::statements::{PastBalance, StatementPages, WholeStatement};
 #[doc(hidden)]
 pub use released::{BalancingPayment, Draft, DraftError};
-pub use report::{PeriodReport, ReportLine, ReportQuery};
-pub(crate) use sending::Delivery;
-pub use sending::Legs;
-pub use statements::{PastBalance, StatementPages, WholeStatement};
-pub use status::{ClockLead, STATUS_WITHIN, StatusReport};
+pub(crate) use sites::payer::Payer;
+#[doc(hidden)]
+pub use sites::payer::parts_at;
 
 pub use crate::ledger::{
     Debt, DebtMark, DebtsPage, Details, DetailsError, PartBalance, PayerBalance, PaymentPart, WholeBalance,
@@ -267,7 +230,7 @@ impl Client {
 
     fn generate_id(&self, home: Option<NodeId>) -> TransferId {
         let random = locked(&self.entropy).wide();
-        self.directory.clocks.generate_id(home, deciding::with_mark(random))
+        self.directory.clocks.generate_id(home, sites::deciding::with_mark(random))
     }
 
     /// Returns the nodes that answered at the addresses that this client was given.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::BalancingPayment;
-use crate::client::leg::CheckedLeg;
-use crate::client::sending::Delivery;
+use crate::client::paying::leg::CheckedLeg;
+use crate::client::paying::sending::Delivery;
 use crate::client::{Client, ClientError, NodeError, OrderError, Outcome, Payment, Receipt, Transfer};
 use crate::ledger::{Request, Wait};
 use crate::types::TransferId;
@@ -15,7 +15,7 @@ impl Client {
     pub async fn transfer(&self, request: Request, deadline: Duration) -> Result<Outcome, ClientError> {
         let Request { id, from, to, amount, wait } = request;
         let mut outcomes = self.transfers(&[Transfer(id, from, to, amount)], wait, deadline).await;
-        outcomes.pop().unwrap_or_else(|| Ok(crate::client::payments::interrupted(id).outcome))
+        outcomes.pop().unwrap_or_else(|| Ok(crate::client::paying::payments::interrupted(id).outcome))
     }
 
     /// Makes transfers without details. Their homes may still decide them after the deadline.

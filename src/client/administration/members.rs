@@ -1,0 +1,367 @@
+//! Changes of the nodes of a bank: one is added, removed, or continues with a new store.
+//!
+//! The *contact* is the node that the client asks for the change. The *heir* of a removed node serves its customers. A
+//! *newcomer* is a store with which a node tried to connect, and which the bank does not know: the node is new, or has
+//! lost its old store. Its peers reject it, but report its id, which the client then names in the change.
+
+mod removal;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::status::{STATUS_WITHIN, StatusReport};
+use crate::client::error::{ClientError, NodeError};
+use crate::client::reading::reads::{FromNode, MoreAnswers, Retry};
+use crate::client::sites::survey::Need;
+use crate::client::{Client, millis, moment_after};
+use crate::ledger::home::HORIZON_AHEAD;
+use crate::types::{Height, Incarnation, NodeId, nodes_text};
+use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, PeerStatus, ReplyBody, State, Status};
+use crate::wire::members::name_is_used_up;
+#[cfg(feature = "cli")]
+pub(crate) use removal::Departure;
+
+/// The largest difference between clocks with which nodes can be replaced or removed.
+const CLOCKS_APART_MAX_MS: i64 = 24 * 3_600 * 1_000;
+
+/// Incarnation (store identity) that no store has, for requests that are sent before the new store is known.
+const NO_STORE: Incarnation = Incarnation(0);
+
+/// The interval at which the state of the nodes is read while a change waits for them.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Prefix of the failure with which nodes up to release 0.4.0 reject a change that needs a higher format level.
+const NO_ROOM: &str = "the chain has no room for that yet";
+
+/// Progress of [`Client::add`].
+enum Addition {
+    /// The node belongs to the bank from this height on.
+    Done(Height),
+    /// The bank was asked to add the node.
+    Asked,
+    /// The node cannot be added yet. The caller polls again, and returns this error if the deadline passes.
+    Waits(ClientError),
+}
+
+impl Client {
+    /// Returns all nodes of the bank, as one of them sees them.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn members(&self, deadline: Duration) -> Result<FromNode<Vec<MemberStatus>>, ClientError> {
+        let FromNode { node, told: response } = self.ask_any(None, || CallBody::Members, deadline).await?;
+        let ReplyBody::Members(members) = response else {
+            return Err(self.unexpected_response(node, "the nodes of its bank"));
+        };
+        Ok(FromNode { node, told: members })
+    }
+
+    /// Lets the bank continue with the new store that `node` shows, because the old one is lost. Unsettled approvals of
+    /// the node are lost for good. Returns the height from which the new store counts. The node serves clients then,
+    /// and all connected nodes know the new store. A repetition does no harm.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the node is there with its old store.
+    pub async fn replace(&self, node: NodeId, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
+        self.check_clocks().await?;
+        let until = moment_after(Instant::now(), deadline);
+        let (contact, store) = self.wait_for_new_store(node, until).await?;
+        let Some(store) = store else {
+            // Another call has let it in.
+            self.wait_until_serving(node, self.seen(), until).await?;
+            return Ok(FromNode { node: contact, told: self.seen() });
+        };
+        let ask = |within| CallBody::Replace { node, store, within_ms: millis(within) };
+        let (contact, response) = self.change(contact, &[node].into(), until, ask).await?;
+        let ReplyBody::Replaced { height } = response else {
+            return Err(self.unexpected_response(contact, "a height"));
+        };
+        self.wait_until_serving_after_loss(node, height, until).await?;
+        Ok(FromNode { node: contact, told: height })
+    }
+
+    /// Adds `node` to the bank, once it has shown itself. Returns the height from which it belongs to the bank. The
+    /// node serves clients then, and all connected nodes know it. A repetition does no harm.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the bank has a node of that name.
+    pub async fn add(&self, node: NodeId, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let left = || until.saturating_duration_since(Instant::now());
+        let mut waits_for = None;
+        loop {
+            let is_last = left() <= POLL_INTERVAL;
+            let seen = async { self.member_seen_by_peer(node, &self.direct_status().await?, left()).await };
+            match seen.await {
+                Ok((contact, member)) => match self.try_to_add(node, (contact, member), until).await? {
+                    Addition::Done(height) => {
+                        self.wait_until_serving(node, height, until).await?;
+                        return Ok(FromNode { node: contact, told: height });
+                    }
+                    Addition::Waits(error) => waits_for = Some(error),
+                    Addition::Asked => continue,
+                },
+                // The nodes restart while a node is added.
+                Err(error) => waits_for = waits_for.or(Some(error)),
+            }
+            if let Some(error) = waits_for.take_if(|_| is_last) {
+                return Err(error);
+            }
+            sleep(POLL_INTERVAL.min(left())).await;
+        }
+    }
+
+    /// Takes the next step of [`Client::add`]. `member` is what `contact` knows of the node.
+    async fn try_to_add(
+        &self,
+        node: NodeId,
+        (contact, member): (NodeId, Option<MemberStatus>),
+        until: Instant,
+    ) -> Result<Addition, ClientError> {
+        let waits = |text| Ok(Addition::Waits(failed(contact, FailureCode::NotReady, text)));
+        // The contact has not seen the node. The change is sent anyway, so that a client without the right fails now.
+        let Some(MemberStatus { heir, joined, outside, peer, .. }) = member else {
+            self.check_objections(contact, CallBody::Add { node, store: NO_STORE, within_ms: 0 }).await?;
+            return waits(format!(
+                "{node} has not connected to {contact}: start it with --founders, with {contact} among its --peer, and \
+                 with the --opening or --genesis of the others, or with the file of paxbank invite; its log shows what is wrong"
+            ));
+        };
+        let exists = || {
+            let text = format!("the bank has a node {node} already; if it has lost its store, replace it");
+            failed(contact, FailureCode::BadCall, text)
+        };
+        match peer {
+            // A node of this name has left the bank.
+            _ if heir.is_some() => Err(failed(contact, FailureCode::BadCall, name_is_used_up(node))),
+            // The node has been added, by this call or an earlier one. It only remains to wait until it is connected.
+            PeerStatus { newcomer: None, away_ms, .. } if joined > Height(0) => match away_ms {
+                None => Ok(Addition::Done(joined)),
+                Some(_) => {
+                    waits(format!("{node} has been a member since block {joined}, but is not reachable; start it"))
+                }
+            },
+            // The node is no member, and has tried to connect: ask the bank to add it with that store.
+            PeerStatus { newcomer: Some(store), .. } if outside => {
+                let ask = |within| CallBody::Add { node, store, within_ms: millis(within) };
+                match self.change(contact, &[node].into(), until, ask).await {
+                    Err(error) if matches!(error, ClientError::Failed(_)) || Instant::now() >= until => Err(error),
+                    // All nodes restart then, and the next poll shows the result.
+                    _ => {
+                        sleep_until(until.min(Instant::now() + POLL_INTERVAL)).await;
+                        Ok(Addition::Asked)
+                    }
+                }
+            }
+            // The node is a member, and shows no other store than its known one. It may just have been added, and the
+            // contact's link has not caught up, so poll again.
+            PeerStatus { newcomer, store, .. } if newcomer == store => Ok(Addition::Waits(exists())),
+            // The name is taken: by a founder of the bank, or by a member that now shows another store.
+            _ => Err(exists()),
+        }
+    }
+
+    /// Returns the error for a node that does not know the state of the bank yet.
+    pub(in crate::client) async fn not_ready(&self, node: NodeId) -> ClientError {
+        let failure = Failure { code: FailureCode::NotReady, message: self.not_ready_reason(node).await };
+        ClientError::NotReady(Arc::new(NodeError::Failed { node, failure }))
+    }
+
+    async fn not_ready_reason(&self, node: NodeId) -> String {
+        let response = self.try_once(node, Instant::now() + STATUS_WITHIN, CallBody::Status).await;
+        let Ok(ReplyBody::Status(Status { state, reason, homes, peers_up, .. })) = response else {
+            return "it has not caught up yet; ask again".to_owned();
+        };
+        let missing: Vec<_> = homes.keys().filter(|peer| **peer != node && !peers_up.contains(peer)).collect();
+        if state == State::Baby && !missing.is_empty() {
+            let missing = nodes_text(missing);
+            return format!(
+                "the bank has not started: {missing} cannot be reached. A new bank needs all nodes for its first start"
+            );
+        }
+        reason.unwrap_or_else(|| "it has not caught up yet; ask again".to_owned())
+    }
+
+    /// Returns an error if the clocks of the nodes differ by days. After a takeover of accounts, the heir rejects ids
+    /// that are older than the clock of the previous home. With a clock that is years ahead, its customers could not
+    /// pay for years.
+    async fn check_clocks(&self) -> Result<(), ClientError> {
+        let clocks = self.status().await?.clocks;
+        let last = clocks.iter().max_by_key(|(_, lead)| lead.least_ms);
+        let first = clocks.iter().min_by_key(|(_, lead)| lead.most_ms);
+        let (Some((last, ahead)), Some((first, behind))) = (last, first) else { return Ok(()) };
+        let days = ahead.least_ms.saturating_sub(behind.most_ms) / CLOCKS_APART_MAX_MS;
+        if days < 1 {
+            return Ok(());
+        }
+        let text = format!(
+            "the clock of node {last} is {days} days ahead of that of {first}, so some customers could not pay for \
+             that long; synchronize the clocks of all machines (NTP), and ask again"
+        );
+        Err(failed(*last, FailureCode::NotReady, text))
+    }
+
+    /// Returns what another serving node knows of this one, and the name of that node.
+    async fn member_seen_by_peer(
+        &self,
+        node: NodeId,
+        report: &StatusReport,
+        within: Duration,
+    ) -> Result<(NodeId, Option<MemberStatus>), ClientError> {
+        let survey = self.survey_of(report.nodes.values().flatten().map(|status| status.node)).await;
+        let ready = |status: &&Status| status.node != node && survey.can_decide(status.node, Need::Log);
+        // A new site connects to the voters, and may not know the other sites.
+        let others = report.nodes.values().flatten().filter(ready);
+        // A node that has a link with this one refuses to treat it as lost.
+        let rank = |status: &&Status| {
+            (!status.peers_up.contains(&node), status.is_site(status.node), !status.peers.contains_key(&node))
+        };
+        let Some(other) = others.min_by_key(rank) else {
+            return Err(failed(node, FailureCode::NotReady, "no other node serves clients; start them".to_owned()));
+        };
+        let (contact, response) = self.ask(Some(other.node), false, within, |_| CallBody::Members).await?;
+        let ReplyBody::Members(members) = response else {
+            return Err(self.unexpected_response(contact, "the nodes of its bank"));
+        };
+        Ok((contact, members.into_iter().find(|member| member.node == node)))
+    }
+
+    /// Waits like [`Client::wait_until_serving`], and until the node accepts ids with the present time. The block at
+    /// `height` has just given up a store. Its *horizon*, the time up to which ids count as expired, is a little in the
+    /// future (R16).
+    async fn wait_until_serving_after_loss(
+        &self,
+        node: NodeId,
+        height: Height,
+        until: Instant,
+    ) -> Result<(), ClientError> {
+        let horizon = Instant::now() + HORIZON_AHEAD;
+        self.wait_until_serving(node, height, until).await?;
+        sleep_until(horizon.min(until)).await;
+        Ok(())
+    }
+
+    /// Waits until `node` serves clients, and all nodes that this client can dial have this height.
+    async fn wait_until_serving(&self, node: NodeId, height: Height, until: Instant) -> Result<(), ClientError> {
+        self.record_height(height);
+        let nodes = self.directory.direct_nodes().into_iter().chain([node]).collect::<BTreeSet<_>>();
+        let check_node = |other| async move {
+            let silent = || (ClientError::Late(Arc::new(NodeError::Silent { node: other })), Retry::Later);
+            match self.try_once(other, until, CallBody::Status).await {
+                Ok(ReplyBody::Status(Status { state, height: node_height, .. }))
+                    if node_height >= height && (other != node || state == State::Ready) =>
+                {
+                    Ok(())
+                }
+                // The node restarts, or the others do not know its new address yet.
+                Err((ClientError::NoNode(_), _)) if other == node => Err(silent()),
+                Err(missed) => Err(missed),
+                Ok(_) => Err(silent()),
+            }
+        };
+        let mut missing = self.ask_each(nodes.into_iter(), until, check_node, |_, ()| Ok(MoreAnswers::Needed)).await;
+        match missing.remove(&node) {
+            None => Ok(()),
+            Some(ClientError::Late(_)) => {
+                let text = format!(
+                    "the change is settled in block {height}, but {node} does not serve customers yet: paxbank status \
+                     says what it waits for"
+                );
+                Err(failed(node, FailureCode::NotReady, text))
+            }
+            Some(error) => Err(error),
+        }
+    }
+
+    /// Sends the change with a dummy store, to fail early instead of waiting for the node. Returns an error only if a
+    /// retry cannot help, for example because this client lacks the right.
+    async fn check_objections(&self, contact: NodeId, change: CallBody) -> Result<(), ClientError> {
+        match self.try_once(contact, Instant::now() + STATUS_WITHIN, change).await {
+            Err((error @ ClientError::Failed(_), _)) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Asks `contact` for a change of the bank's nodes. If it answers that the format level of the chain is too low
+    /// (`NO_ROOM`), raises the level and asks again. The nodes in `without` need not read the level.
+    async fn change(
+        &self,
+        contact: NodeId,
+        without: &BTreeSet<NodeId>,
+        until: Instant,
+        ask: impl Fn(Duration) -> CallBody,
+    ) -> Result<(NodeId, ReplyBody), ClientError> {
+        let left = || until.saturating_duration_since(Instant::now());
+        let error = match self.try_for(contact, until, until, ask(left())).await {
+            Ok(response) => return Ok((contact, response)),
+            Err((error, _)) => error,
+        };
+        match error.node_error().as_deref() {
+            Some(NodeError::Failed { failure, .. }) if failure.message.starts_with(NO_ROOM) => {
+                let homes = self.directory.homes();
+                let without = without.iter().copied().filter(|node| homes.contains_key(node)).collect();
+                self.upgrade_for_all(&without, left()).await?;
+            }
+            _ if matches!(error, ClientError::Failed(_)) => return Err(error),
+            _ => {}
+        }
+        self.ask_with_attempt_limit(Some(contact), false, left(), left(), ask).await
+    }
+
+    /// Polls until `node` has tried to connect with a new store. Returns a serving node that saw the attempt, and the
+    /// id of that store. The id is `None` if the store has been replaced already, so that nothing is left to ask for.
+    async fn wait_for_new_store(
+        &self,
+        node: NodeId,
+        until: Instant,
+    ) -> Result<(NodeId, Option<Incarnation>), ClientError> {
+        let mut is_first = true;
+        loop {
+            let report = self.status().await?;
+            let others = || report.nodes.values().flatten().filter(|status| status.node != node);
+            let shown = |status: &Status| status.peers.get(&node).and_then(|peer| peer.newcomer);
+            if let Some(status) = others().find(|status| status.heirs.contains_key(&node)) {
+                return Err(failed(status.node, FailureCode::BadCall, name_is_used_up(node)));
+            }
+            let witnesses = others().filter(|status| status.state == State::Ready && shown(status).is_some());
+            let contact = witnesses.min_by_key(|status| status.is_site(status.node));
+            // A connected node has a store that the bank accepts. If it got that store after it joined, the replacement
+            // is done. Otherwise it has never lost its store.
+            if let Some(status) = others().find(|status| status.peers_up.contains(&node)) {
+                let members = self.members(until.saturating_duration_since(Instant::now())).await?.told;
+                if members.iter().any(|member| member.node == node && member.since > member.joined) {
+                    return Ok((status.node, None));
+                }
+                let message = format!("{node} is running and has its store: there is nothing to replace");
+                return Err(failed(status.node, FailureCode::BadCall, message));
+            }
+            if let Some(status) = contact {
+                return Ok((status.node, shown(status)));
+            }
+            // No new store was seen yet. Before waiting for one, check once that the change is allowed at all.
+            if std::mem::take(&mut is_first)
+                && let Some(other) = others().find(|status| status.state == State::Ready)
+            {
+                let ask = CallBody::Replace { node, store: NO_STORE, within_ms: 0 };
+                self.check_objections(other.node, ask).await?;
+            }
+            if Instant::now() + POLL_INTERVAL >= until {
+                let Some(status) = others().next() else {
+                    return Err(ClientError::Late(Arc::new(NodeError::Silent { node })));
+                };
+                let message = format!(
+                    "{node} has not connected with a new store; start {node} with an empty store, and ask again"
+                );
+                return Err(failed(status.node, FailureCode::NotReady, message));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+pub(super) fn failed(node: NodeId, code: FailureCode, message: String) -> ClientError {
+    ClientError::of(Arc::new(NodeError::Failed { node, failure: Failure { code, message } }))
+}

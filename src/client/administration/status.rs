@@ -1,0 +1,251 @@
+//! Reads the state of all nodes, and the messages between them.
+//!
+//! A node that does not answer delays the result by two seconds after its name is resolved.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, timeout_at};
+
+use crate::client::Client;
+use crate::client::error::{ClientError, NodeError};
+use crate::types::NodeId;
+use crate::wire::client::{CallBody, LastHeard, ReplyBody, SentMessage, State, Status};
+use crate::wire::connect::{LOOKUP_WITHIN, is_dial_out};
+use crate::wire::members::name_is_used_up;
+use crate::wire::wall_clock_ms;
+
+/// Time limit for the status of a node after its name is resolved. Distant nodes get more time.
+pub const STATUS_WITHIN: Duration = Duration::from_secs(2);
+
+/// Time limit for the status of the most distant nodes.
+const FAR_WITHIN: Duration = Duration::from_secs(8);
+
+/// The state of all nodes of a bank.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct StatusReport {
+    /// All known nodes; `None` for those that did not answer.
+    pub nodes: BTreeMap<NodeId, Option<Status>>,
+    /// Addresses without an answer, and the errors.
+    pub failed: BTreeMap<String, NodeError>,
+    /// Clocks of the nodes that report them.
+    pub clocks: BTreeMap<NodeId, ClockLead>,
+}
+
+impl StatusReport {
+    /// Returns the voters, if a block has named them, according to the node with the longest chain.
+    pub fn voters(&self) -> Option<&BTreeSet<NodeId>> {
+        let named = self.nodes.values().flatten().filter_map(|status| Some((status.height, status.named_voters()?)));
+        named.max().map(|(_, voters)| voters)
+    }
+
+    /// Returns true if the voters are named, and this node is none of them.
+    pub(crate) fn is_site(&self, node: NodeId) -> bool {
+        self.voters().is_some_and(|voters| !voters.contains(&node))
+    }
+
+    /// Returns the sites without a vote that do not answer, and to which no node has a link. They count as switched off.
+    pub(crate) fn sites_off(&self) -> BTreeSet<NodeId> {
+        let is_linked = |node: &NodeId| self.nodes.values().flatten().any(|status| status.peers_up.contains(node));
+        let silent = self.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| *node);
+        silent.filter(|node| self.is_site(*node) && !is_linked(node)).collect()
+    }
+
+    /// Returns the last contact of any node with this one, unless a node has a link to it now.
+    pub fn last_heard(&self, node: NodeId) -> Option<LastHeard> {
+        let statuses = || self.nodes.values().flatten();
+        let is_linked = statuses().any(|status| status.peers_up.contains(&node));
+        statuses().filter_map(|status| status.last_heard(node)).max().filter(|_| !is_linked)
+    }
+
+    /// Returns [`StatusReport::failed`] without the addresses of sites that are switched off.
+    pub(crate) fn unexpected_failures(&self) -> BTreeMap<String, NodeError> {
+        let (off, mut failed) = (self.sites_off(), self.failed.clone());
+        let homes = self.nodes.values().flatten().flat_map(|status| &status.homes);
+        let by_address: BTreeMap<_, _> = homes.filter_map(|(node, at)| Some((at.as_ref()?, *node))).collect();
+        // A node forgets the addresses of others when it restarts. Each such site explains one address of nobody.
+        let mut without_address = off.iter().filter(|site| !by_address.values().any(|node| node == *site));
+        failed.retain(|at, error| {
+            let mut is_off = || by_address.get(at).or_else(|| without_address.next()).is_some_and(|n| off.contains(n));
+            !(matches!(error, NodeError::Unreachable { .. }) && is_off())
+        });
+        failed
+    }
+}
+
+/// The lead of a node's clock over that of this machine.
+///
+/// The node read its clock at some time between request and answer, so only bounds are known. They are negative if the
+/// node's clock is behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockLead {
+    /// The smallest possible lead, in milliseconds.
+    pub least_ms: i64,
+    /// The largest possible lead, in milliseconds.
+    pub most_ms: i64,
+}
+
+impl ClockLead {
+    /// Computes the lead of a clock that showed `reported_ms`. The request was sent at `asked_ms`, and the answer
+    /// arrived at `answered_ms`, by this machine's clock.
+    fn new(reported_ms: u64, asked_ms: u64, answered_ms: u64) -> Self {
+        let [reported, asked, answered] =
+            [reported_ms, asked_ms, answered_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
+        let (one, other) = (reported.saturating_sub(asked), reported.saturating_sub(answered));
+        // If this machine's clock was set back in between, the bounds are in reverse order.
+        Self { least_ms: one.min(other), most_ms: one.max(other) }
+    }
+
+    /// Returns the smallest possible difference between the two clocks.
+    pub fn apart_ms(self) -> u64 {
+        self.least_ms.max(self.most_ms.saturating_neg()).max(0).unsigned_abs()
+    }
+}
+
+impl Client {
+    /// Asks all nodes for their status at the same time. Uses the given addresses and those that the nodes report.
+    ///
+    /// # Errors
+    /// [`ClientError`] if no node answers.
+    pub async fn status(&self) -> Result<StatusReport, ClientError> {
+        self.status_where(|_| true).await
+    }
+
+    /// Like [`Client::status`], without asking the shops that only dial out.
+    pub(crate) async fn direct_status(&self) -> Result<StatusReport, ClientError> {
+        self.status_where(|address| !is_dial_out(address)).await
+    }
+
+    async fn status_where(&self, is_asked: fn(&str) -> bool) -> Result<StatusReport, ClientError> {
+        let until = Instant::now() + LOOKUP_WITHIN + FAR_WITHIN;
+        let mut report = StatusReport::default();
+        let (mut asked, mut answered) = (BTreeSet::new(), BTreeSet::new());
+        let mut asking = FuturesUnordered::new();
+        let ask = |address: String, expected| async move {
+            let response = self.status_at(&address, expected).await;
+            (address, response)
+        };
+        for address in self.directory.given() {
+            if asked.insert(address.clone()) {
+                asking.push(ask(address.clone(), None));
+            }
+        }
+        while let Ok(Some((address, response))) = timeout_at(until, asking.next()).await {
+            answered.insert(address.clone());
+            let (status, clock) = match response {
+                Ok(response) => response,
+                Err(error) => {
+                    report.failed.insert(address, error);
+                    continue;
+                }
+            };
+            self.record_height(status.height);
+            for (node, address) in &status.homes {
+                let has_answered = report.nodes.entry(*node).or_default().is_some();
+                let Some(address) = address.clone().filter(|_| !has_answered && *node != status.node) else { continue };
+                if is_asked(&address) && asked.insert(address.clone()) {
+                    asking.push(ask(address, Some(*node)));
+                }
+            }
+            report.clocks.extend(clock.map(|clock| (status.node, clock)));
+            report.nodes.insert(status.node, Some(status));
+        }
+        drop(asking);
+        for address in asked.difference(&answered) {
+            let why = format!("no answer within {STATUS_WITHIN:.1?}");
+            let error = NodeError::Unreachable { address: address.clone(), why };
+            report.failed.insert(address.clone(), error);
+        }
+        if report.nodes.is_empty() {
+            let mut failed: Vec<_> = report.failed.into_values().collect();
+            let one = if failed.len() == 1 { failed.pop() } else { None };
+            return Err(ClientError::of(one.unwrap_or(NodeError::Nobody { failed }).into()));
+        }
+        // A new node with the name of one that has left only knows that its peers reject it.
+        let left: BTreeSet<_> =
+            report.nodes.values().flatten().flat_map(|status| status.heirs.keys().copied()).collect();
+        for status in report.nodes.values_mut().flatten() {
+            if status.state == State::Stopped && left.contains(&status.node) {
+                status.reason = Some(name_is_used_up(status.node));
+            }
+        }
+        Ok(report)
+    }
+
+    /// Returns the time by which `home` accepts ids now, if it reports that.
+    pub(crate) async fn clock_for_ids(&self, home: NodeId) -> Option<u64> {
+        // Use the connection over which ids were sent. Other connections get the wall clock of the home.
+        match self.try_once(home, Instant::now() + STATUS_WITHIN, CallBody::Status).await {
+            Ok(ReplyBody::Status(status)) => status.clock_ms,
+            _ => None,
+        }
+    }
+
+    /// Returns the last messages that a node has sent to its peers, after the number `after`.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn sent_by(&self, node: NodeId, after: u64, deadline: Duration) -> Result<Vec<SentMessage>, ClientError> {
+        let (node, response) = self.ask(Some(node), false, deadline, |_| CallBody::Sent { after }).await?;
+        let ReplyBody::Sent(messages) = response else {
+            return Err(self.unexpected_response(node, "the messages that it sent"));
+        };
+        Ok(messages)
+    }
+
+    async fn status_at(
+        &self,
+        address: &str,
+        expected: Option<NodeId>,
+    ) -> Result<(Status, Option<ClockLead>), NodeError> {
+        let mut began = Instant::now();
+        let forwarded_by = began + FAR_WITHIN;
+        let direct = async {
+            let found = self.directory.look_up(address, Instant::now() + LOOKUP_WITHIN).await?;
+            began = Instant::now();
+            self.directory.open_at(address, &found, expected, began + FAR_WITHIN).await
+        };
+        let connection = self.directory.or_forwarded(direct, address, expected, forwarded_by).await?;
+        let until = began + FAR_WITHIN;
+        // Connecting took two round trips, and the request takes one.
+        let until = until.min(Instant::now() + STATUS_WITHIN.max(began.elapsed() * 2));
+        let node = connection.node();
+        let asked_ms = wall_clock_ms();
+        match connection.ask(until, |_| CallBody::Status).await {
+            Ok(ReplyBody::Status(status)) if status.node == node => {
+                self.directory.learn_status(&status);
+                let clock = status.clock_ms.map(|reported_ms| ClockLead::new(reported_ms, asked_ms, wall_clock_ms()));
+                Ok((status, clock))
+            }
+            Ok(_) => Err(NodeError::Garbled { node, why: "it did not report its status".to_owned() }),
+            Err(error) => Err((*error).clone()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clocks_differ_only_by_the_part_that_network_delay_cannot_explain() {
+        // The node reads its clock at some time between `asked` and `answered`.
+        for (reported, asked, answered, least_ms, most_ms, apart_ms) in [
+            (1_000, 1_000, 1_000, 0, 0, 0),
+            (1_400, 1_000, 2_000, -600, 400, 0),
+            (9_000, 1_000, 2_000, 7_000, 8_000, 7_000),
+            (1_000, 9_000, 9_500, -8_500, -8_000, 8_000),
+            (1_000, 2_000, 500, -1_000, 500, 0),
+            (u64::MAX, 0, 0, i64::MAX, i64::MAX, i64::MAX.unsigned_abs()),
+        ] {
+            let lead = ClockLead::new(reported, asked, answered);
+            assert_eq!(
+                (lead, lead.apart_ms()),
+                (ClockLead { least_ms, most_ms }, apart_ms),
+                "{reported} {asked} {answered}"
+            );
+        }
+    }
+}

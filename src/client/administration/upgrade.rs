@@ -1,0 +1,240 @@
+//! Changes of the bank as a whole: its format level, its units, and the total of each.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+#[cfg(feature = "cli")]
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+
+use crate::client::connections::directory::unknown_node;
+use crate::client::connections::greeting::greeting;
+use crate::client::error::{ClientError, NodeError};
+use crate::client::reading::reads::{FromNode, Missed, MoreAnswers, Retry, too_old};
+use crate::client::sites::survey::Need;
+use crate::client::{Client, millis, moment_after};
+use crate::ledger::LEVEL_NEWEST;
+use crate::ledger::level::program_for;
+use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Unit};
+use crate::wire::client::{CallBody, Failure, FailureCode, Levels, ReplyBody, Status};
+
+impl Client {
+    /// Raises the chain to the newest format level that this program reads, and returns that level with the height.
+    ///
+    /// Every node that can be reached has the level then. All nodes have to read it, except for those in `without`,
+    /// which are off for good.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if a node runs too old a program.
+    pub async fn upgrade(
+        &self,
+        without: &BTreeSet<NodeId>,
+        deadline: Duration,
+    ) -> Result<FromNode<(u8, Height)>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let newest = self.nodes_by_level(without).await?.last().copied();
+        let FromNode { node, told: (level, height) } = self.upgrade_at(newest, without, deadline).await?;
+        if level < LEVEL_NEWEST {
+            let program = program_for(LEVEL_NEWEST);
+            let message = format!(
+                "the format level stays {level}: {node} runs too old a program; run paxbank {program} or later there"
+            );
+            let failure = Failure { code: FailureCode::Version, message };
+            return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
+        }
+        self.wait_for_level(level, without, until).await;
+        Ok(FromNode { node, told: (level, height) })
+    }
+
+    /// Raises the chain to a level that all nodes read, except for those in `without`. A node raises it to the newest
+    /// level that it reads itself, so the node with the oldest program is asked.
+    pub(super) async fn upgrade_for_all(
+        &self,
+        without: &BTreeSet<NodeId>,
+        deadline: Duration,
+    ) -> Result<(), ClientError> {
+        let oldest = self.nodes_by_level(without).await?.first().copied();
+        let FromNode { told: (level, _), .. } = self.upgrade_at(oldest, without, deadline).await?;
+        self.wait_for_level(level, without, moment_after(Instant::now(), deadline)).await;
+        Ok(())
+    }
+
+    /// Asks a node to raise the chain to the newest level that it reads. Returns that level with the height.
+    async fn upgrade_at(
+        &self,
+        wanted: Option<NodeId>,
+        without: &BTreeSet<NodeId>,
+        deadline: Duration,
+    ) -> Result<FromNode<(u8, Height)>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let ask = |within| CallBody::Upgrade { without: without.clone(), within_ms: millis(within) };
+        let connection =
+            self.directory.connection(wanted, until).await.map_err(|missing| ClientError::of(missing.error))?;
+        if connection.protocol_version() < ask(deadline).version() {
+            return Err(too_old(connection.node()));
+        }
+        let homes = self.directory.homes();
+        if let Some(stranger) = without.iter().find(|node| !homes.contains_key(node)) {
+            return Err(ClientError::of(unknown_node(*stranger, &homes).error));
+        }
+        let (node, response) =
+            self.ask_with_attempt_limit(Some(connection.node()), false, deadline, deadline, ask).await?;
+        let ReplyBody::Upgraded { level, height } = response else {
+            return Err(self.unexpected_response(node, "a format level"));
+        };
+        self.record_height(height);
+        Ok(FromNode { node, told: (level, height) })
+    }
+
+    /// Waits until all reachable nodes have this level, except for those in `without`.
+    async fn wait_for_level(&self, level: u8, without: &BTreeSet<NodeId>, until: Instant) {
+        let nodes = self.directory.homes().into_keys().filter(|node| !without.contains(node));
+        let has_level = |levels: &Levels| levels.chain >= level;
+        self.ask_each(nodes, until, |node| self.check_levels(node, until, has_level), |_, ()| Ok(MoreAnswers::Needed))
+            .await;
+    }
+
+    /// Returns the nodes that can decide now, except for those in `without`, by the newest level that they read.
+    async fn nodes_by_level(&self, without: &BTreeSet<NodeId>) -> Result<Vec<NodeId>, ClientError> {
+        let report = self.status().await?;
+        let survey = self.survey_all(Duration::MAX).await;
+        let is_serving =
+            |status: &&Status| survey.can_decide(status.node, Need::Log) && !without.contains(&status.node);
+        let mut serving: Vec<_> = report.nodes.values().flatten().filter(is_serving).collect();
+        serving.sort_by_key(|status| status.is_site(status.node));
+        serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));
+        Ok(serving.into_iter().map(|status| status.node).collect())
+    }
+
+    /// Returns the currency unit of the bank, if it has one. Until then, each call asks the nodes again.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::NotReady`] if no node has caught up.
+    pub async fn unit(&self, deadline: Duration) -> Result<Unit, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        if self.directory.has_no_connection() {
+            self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
+        }
+        let (mut wanted, mut delays, mut not_ready) = (None, self.delays(), None);
+        loop {
+            if let Some(unit) = self.directory.units.own() {
+                return Ok(unit);
+            }
+            let left = until.saturating_duration_since(Instant::now());
+            let (node, response) = match (self.ask(wanted, true, left, |_| greeting(None)).await, not_ready) {
+                // The error of a node that was reached explains more than that of an unreachable one.
+                (Err(ClientError::NoNode(_)), Some(node)) => return Err(self.not_ready(node).await),
+                (asked, _) => asked?,
+            };
+            let ReplyBody::Welcome(welcome) = response else { return Err(self.unexpected_response(node, "its unit")) };
+            self.directory.units.learn_own(welcome.unit);
+            if let Some(unit) = welcome.unit {
+                return Ok(unit);
+            }
+            let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
+            if resume >= until {
+                return Err(self.not_ready(node).await);
+            }
+            not_ready = Some(node);
+            sleep_until(resume).await;
+            wanted = self.directory.next_node(Some(node));
+        }
+    }
+
+    /// Makes this process read and write amounts in the units of this bank.
+    #[cfg(feature = "cli")]
+    #[must_use]
+    pub(crate) fn adopting_bank_unit(self) -> Self {
+        self.directory.units.is_spoken.store(true, Ordering::Relaxed);
+        self
+    }
+
+    /// Sets the currency unit of the bank. It can never be changed.
+    ///
+    /// Returns the height of the chain that contains the unit. All reachable nodes have that height.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the bank has another unit, or a node runs too old a program.
+    pub async fn name_unit(&self, unit: Unit, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
+        self.change_money(
+            deadline,
+            |within| CallBody::Unit { unit, within_ms: millis(within) },
+            |levels| levels.unit == unit,
+        )
+        .await
+    }
+
+    /// Adds a unit besides the bank's own, such as points. It can never be changed or removed. Repeating the call has
+    /// no effect.
+    ///
+    /// Returns the height of the chain that contains the unit. All reachable nodes have that height.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the word or the name is taken, if an account with the word exists,
+    /// or if a node runs too old a program.
+    pub async fn add_unit(&self, further: FurtherUnit, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
+        let ask = |within| CallBody::FurtherUnit { further, within_ms: millis(within) };
+        self.change_money(deadline, ask, |levels| levels.units().further().contains(&further)).await
+    }
+
+    /// Creates money until the total in the unit of `to` is `total`, and gives it to `to`. Repeating the call has no
+    /// effect.
+    ///
+    /// Returns the height of the chain that contains the money.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the total is already higher, or if a node runs too old a program.
+    pub async fn supply(
+        &self,
+        to: AccountId,
+        total: Amount,
+        deadline: Duration,
+    ) -> Result<FromNode<Height>, ClientError> {
+        let ask = |within| CallBody::Supply { to, total, within_ms: millis(within) };
+        self.change_money(deadline, ask, |levels| levels.total_for(to) >= Some(total)).await
+    }
+
+    /// Asks a node for a change of the unit or of the total, and waits until the other nodes have it.
+    async fn change_money(
+        &self,
+        deadline: Duration,
+        ask: impl Fn(Duration) -> CallBody,
+        is_reached: impl Fn(&Levels) -> bool,
+    ) -> Result<FromNode<Height>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let connection = self.directory.connection(self.able_node(deadline).await, until).await;
+        let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
+        if connection.protocol_version() < ask(deadline).version() {
+            return Err(too_old(connection.node()));
+        }
+        let (node, response) =
+            self.ask_with_attempt_limit(Some(connection.node()), true, deadline, deadline, ask).await?;
+        let ReplyBody::Settled { height, .. } = response else {
+            return Err(self.unexpected_response(node, "a height"));
+        };
+        self.record_height(height);
+        let others = self.directory.homes().into_keys().filter(|other| *other != node);
+        self.ask_each(
+            others,
+            until,
+            |node| self.check_levels(node, until, &is_reached),
+            |_, ()| Ok(MoreAnswers::Needed),
+        )
+        .await;
+        Ok(FromNode { node, told: height })
+    }
+
+    /// Returns an error with [`Again::Later`] unless the chain of this node has reached the wanted state.
+    async fn check_levels(
+        &self,
+        node: NodeId,
+        until: Instant,
+        is_reached: impl Fn(&Levels) -> bool,
+    ) -> Result<(), Missed> {
+        match self.try_once(node, until, CallBody::Status).await? {
+            ReplyBody::Status(Status { levels: Some(levels), .. }) if is_reached(&levels) => Ok(()),
+            _ => Err((ClientError::Late(Arc::new(NodeError::Silent { node })), Retry::Later)),
+        }
+    }
+}

@@ -1,0 +1,379 @@
+//! A connection with one node.
+//!
+//! Calls go out through a writer task behind a bounded queue. A reader task passes each reply to the call with its tag.
+//! After an error all calls fail, and the connection is not used again.
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::io::{AsyncWriteExt as _, BufReader};
+use tokio::sync::{OnceCell, Semaphore, SemaphorePermit, mpsc};
+use tokio::task::AbortHandle;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::calls::{BatchResult, Calls, FinishedBatch};
+use super::greeting::{Greeter, Greeting, greeting};
+use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
+use super::units::KnownUnits;
+use crate::client::Client;
+use crate::client::error::NodeError;
+use crate::ledger::voters::SITES_MAX;
+use crate::types::NodeId;
+use crate::wire::client::{
+    CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
+    common_version,
+};
+use crate::wire::connect::connect_any;
+use crate::wire::frame::{FrameError, FrameLimits, frame_of, read_frame};
+use crate::wire::shortcut::{Shortcut, SocketEnds};
+use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
+
+/// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
+pub(super) const REPLY_LIMITS: FrameLimits =
+    FrameLimits { bytes_max: REPLY_BYTES_MAX, idle: Duration::MAX, finish: Duration::from_secs(30) };
+
+/// Time limit for the greeting, as a multiple of the time that connecting took. It allows for one lost packet, which
+/// arrives after three round trips.
+const GREETING_TIME_FACTOR: u32 = 5;
+
+/// Maximum number of frames that wait for the writer. Each has less than two megabytes.
+const QUEUE_FRAMES: usize = 16;
+
+/// Maximum number of calls that wait for their answers.
+const CALLS_MAX: usize = 1_024;
+
+/// Time after which a node that accepts no bytes counts as broken.
+const WRITE_MAX: Duration = Duration::from_secs(10);
+
+/// Offers a shortcut to the node with this name. The result is false unless that node runs in this process.
+pub(crate) type OwnNode = Arc<dyn Fn(NodeId, Shortcut) -> BoxFuture<'static, bool> + Send + Sync>;
+
+/// The room for one call on its way to the node.
+enum QueueSlot<'a> {
+    Socket(mpsc::Permit<'a, Vec<u8>>),
+    Shortcut(mpsc::Permit<'a, Box<CallFrame>>),
+}
+
+/// An open connection whose node has identified itself.
+pub(in crate::client) struct NodeConnection {
+    address: String,
+    /// Version of the protocol on this connection.
+    protocol_version: u32,
+    /// The last reading of the node's monotonic clock. Deadlines are times on that clock.
+    steady: Mutex<SteadyReading>,
+    /// Held while the clock is read again.
+    clock_refresh: tokio::sync::Mutex<()>,
+    calls: Arc<Calls>,
+    units: Arc<KnownUnits>,
+    queue: mpsc::Sender<Vec<u8>>,
+    ends: Option<SocketEnds>,
+    /// The queue for orders if the node runs in this process. The first order finds that out.
+    shortcut: OnceCell<Option<mpsc::Sender<Box<CallFrame>>>>,
+    permits: Semaphore,
+    tasks: [AbortHandle; 2],
+}
+
+impl NodeConnection {
+    /// Connects with `address`, which was resolved to `found`, and reads the greeting. With `forward_to`, `found`
+    /// belongs to a node that forwards the connection.
+    ///
+    /// Each of these two steps may take as long as `within`. Over a slow connection the greeting may take longer.
+    /// The further units in the greeting are returned, because the node may belong to another bank.
+    pub(in crate::client) async fn open(
+        address: &str,
+        (found, forward_to): (&[SocketAddr], Option<NodeId>),
+        within: Duration,
+        (greeter, units): (&Greeter, &Arc<KnownUnits>),
+    ) -> Result<(Self, Greeting), NodeError> {
+        let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
+        let began = Instant::now();
+        let stream = connect_any(found, within).await.map_err(|error| unreachable(error.to_string()))?;
+        let ends = match &stream {
+            Socket::Plain(tcp) => SocketEnds::new(tcp.local_addr(), tcp.peer_addr()),
+            _ => None,
+        };
+        // A node that is far away, or behind a link that loses packets, also needs longer for its answer.
+        let within = within.max(began.elapsed() * GREETING_TIME_FACTOR);
+        let greeted_at = Instant::now();
+        let greeted = timeout(within, greeter.greet(address, stream, forward_to)).await;
+        let (reader, writer, greeting) =
+            greeted.map_err(|_| unreachable(format!("no answer within {within:.1?}")))??;
+        let welcome = &greeting.welcome;
+        // A node that is not in the bank also lists itself.
+        if !welcome.homes.contains_key(&welcome.node) || welcome.homes.len() > SITES_MAX + 1 {
+            return Err(unreachable(format!(
+                "it claims to be node {} of a bank whose list of nodes is invalid",
+                welcome.node
+            )));
+        }
+        let calls = Arc::new(Calls::new(welcome.node));
+        let (queue, frames) = mpsc::channel(QUEUE_FRAMES);
+        let write = tokio::spawn(write(writer, frames, calls.clone())).abort_handle();
+        let read = tokio::spawn(read(reader, calls.clone(), units.clone(), write.clone())).abort_handle();
+        let permits = Semaphore::new(CALLS_MAX);
+        let protocol_version = common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION);
+        let (steady, clock_refresh) =
+            (Mutex::new(SteadyReading::new(welcome.steady_ms, greeted_at)), Default::default());
+        let (address, units, tasks) = (address.to_owned(), units.clone(), [read, write]);
+        let shortcut = OnceCell::new();
+        let connection = Self {
+            address,
+            protocol_version,
+            steady,
+            clock_refresh,
+            calls,
+            units,
+            queue,
+            ends,
+            shortcut,
+            permits,
+            tasks,
+        };
+        Ok((connection, greeting))
+    }
+
+    /// Returns the node at the other end.
+    pub(in crate::client) fn node(&self) -> NodeId {
+        self.calls.node()
+    }
+
+    /// Returns the address of that node.
+    pub(in crate::client) fn address(&self) -> &str {
+        &self.address
+    }
+
+    /// Returns the version of the protocol on this connection.
+    pub(in crate::client) fn protocol_version(&self) -> u32 {
+        self.protocol_version
+    }
+
+    /// Converts `until` to a time on the node's monotonic clock. The result may be early, but is never late.
+    pub(in crate::client) async fn deadline(self: &Arc<Self>, until: Instant) -> u64 {
+        let reading = *locked(&self.steady);
+        if reading.has_slept() {
+            // This machine was suspended, so the node's clock is ahead of the estimate. Without a new reading, the node
+            // would refuse requests before their deadline.
+            let _guard = self.clock_refresh.lock().await;
+            if locked(&self.steady).has_slept() && !Box::pin(self.read_clock()).await {
+                let why = "this machine was suspended, and the node does not report its clock".to_owned();
+                self.close(Arc::new(NodeError::Broken { node: self.node(), why }));
+            }
+        } else if reading.received.elapsed() > READING_AGE_MAX || reading.round_trip > ROUND_TRIP_MAX {
+            // The reading is old or inexact. Refresh it in the background, for later payments.
+            let connection = self.clone();
+            drop(tokio::spawn(async move {
+                if let Ok(_guard) = connection.clock_refresh.try_lock() {
+                    connection.read_clock().await;
+                }
+            }));
+        }
+        locked(&self.steady).at(until)
+    }
+
+    /// Reads the node's clock again. Returns false if the node does not answer.
+    async fn read_clock(&self) -> bool {
+        let began = Instant::now();
+        let Some(ReplyBody::Welcome(welcome)) = self.ask_best_effort(greeting(None), CLOCK_WITHIN).await else {
+            return false;
+        };
+        locked(&self.steady).learn(SteadyReading::new(welcome.steady_ms, began));
+        true
+    }
+
+    /// Sends a call whose answer is not essential. A slow answer is no reason to close the connection.
+    pub(in crate::client) async fn ask_best_effort(&self, ask: CallBody, within: Duration) -> Option<ReplyBody> {
+        let (_permit, queue_slot) = self.reserve_call(Instant::now() + within, None).await?;
+        let (tag, answer) = self.calls.wait_for_one().ok()?;
+        self.send(queue_slot, CallFrame::new(tag.number(), ask, None));
+        timeout(within, answer).await.ok()?.ok()?.ok()
+    }
+
+    /// Returns true until an error occurs.
+    pub(super) fn is_live(&self) -> bool {
+        self.calls.broken().is_none()
+    }
+
+    /// Returns true if the node may still work on a call that this client has given up.
+    #[cfg(feature = "http")]
+    pub(in crate::client) fn is_behind(&self) -> bool {
+        self.calls.has_abandoned_call()
+    }
+
+    /// Sends a call with one answer. `ask` gets the time that the node may take.
+    pub(in crate::client) async fn ask(
+        &self,
+        until: Instant,
+        ask: impl FnOnce(Duration) -> CallBody,
+    ) -> Result<ReplyBody, Arc<NodeError>> {
+        self.ask_with_amounts(until, None, ask).await
+    }
+
+    /// Like [`Self::ask`], for a call whose amounts were parsed with this number of further units.
+    pub(in crate::client) async fn ask_with_amounts(
+        &self,
+        until: Instant,
+        parsed_with: Option<u8>,
+        ask: impl FnOnce(Duration) -> CallBody,
+    ) -> Result<ReplyBody, Arc<NodeError>> {
+        let began = Instant::now();
+        let Some((_permit, queue_slot)) = self.reserve_call(until, None).await else { return Err(self.last_error()) };
+        let (tag, answer) = self.calls.wait_for_one()?;
+        self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), parsed_with));
+        match timeout_at(until, answer).await {
+            Ok(Ok(result)) => result,
+            Ok(Err(_)) => Err(self.last_error()),
+            Err(_) => Err(self.give_up(began)),
+        }
+    }
+
+    /// Sends a call with `count` orders, and waits until all have answers, or until the deadline.
+    pub(in crate::client) async fn submit(
+        &self,
+        client: &Client,
+        until: Instant,
+        count: usize,
+        ask: impl FnOnce(Duration) -> CallBody,
+    ) -> BatchResult {
+        let began = Instant::now();
+        let Some((_permit, queue_slot)) = self.reserve_call(until, client.own_node.as_ref()).await else {
+            return BatchResult::unsent(count, self.last_error());
+        };
+        let (tag, ended) = match self.calls.wait_for_batch(count) {
+            Ok(waiting) => waiting,
+            Err(error) => return BatchResult::unsent(count, error),
+        };
+        self.send(queue_slot, CallFrame::new(tag.number(), ask(within(until)), client.parsed_with()));
+        match timeout_at(until, ended).await {
+            Ok(Ok(FinishedBatch(batch))) => batch,
+            Ok(Err(_)) => BatchResult::lost(count, self.last_error()),
+            Err(_) => {
+                let partial = tag.take_batch().unwrap_or_else(|| BatchResult::lost(count, self.last_error()));
+                BatchResult { error: Some(self.give_up(began)), ..partial }
+            }
+        }
+    }
+
+    fn send(&self, slot: QueueSlot<'_>, mut call: CallFrame) {
+        // A node that knows no further units has none.
+        call.units_known.take_if(|_| self.protocol_version < KNOWS_FURTHER_UNITS || !call.ask.has_amounts());
+        match slot {
+            QueueSlot::Socket(slot) => slot.send(frame_of(&call)),
+            QueueSlot::Shortcut(slot) => slot.send(call.into()),
+        }
+    }
+
+    /// Waits for a permit for another call, and for room in its queue.
+    async fn reserve_call(
+        &self,
+        until: Instant,
+        own_node: Option<&OwnNode>,
+    ) -> Option<(SemaphorePermit<'_>, QueueSlot<'_>)> {
+        let reserve = async {
+            let permit = self.permits.acquire().await.ok()?;
+            if let Some(own_node) = own_node
+                && let Some(shortcut) = self.shortcut.get_or_init(|| self.open_shortcut(own_node)).await
+            {
+                return Some((permit, QueueSlot::Shortcut(shortcut.reserve().await.ok()?)));
+            }
+            Some((permit, QueueSlot::Socket(self.queue.reserve().await.ok()?)))
+        };
+        timeout_at(until, reserve).await.ok()?
+    }
+
+    async fn open_shortcut(&self, own_node: &OwnNode) -> Option<mpsc::Sender<Box<CallFrame>>> {
+        let ((queue, orders), calls, units) = (mpsc::channel(CALLS_MAX), self.calls.clone(), self.units.clone());
+        let outcomes = Box::new(move |reply| {
+            if let Err(error) = deliver(reply, &calls, &units) {
+                calls.fail(error.into());
+            }
+        });
+        own_node(self.node(), Shortcut { ends: self.ends?, orders, outcomes }).await.then_some(queue)
+    }
+
+    fn last_error(&self) -> Arc<NodeError> {
+        self.calls.broken().unwrap_or_else(|| Arc::new(NodeError::Silent { node: self.node() }))
+    }
+
+    /// Returns the error for a call without an answer in time. Closes the connection if the node has sent nothing at
+    /// all since `began`, because its machine may be gone.
+    fn give_up(&self, began: Instant) -> Arc<NodeError> {
+        let silent = Arc::new(NodeError::Silent { node: self.node() });
+        if self.calls.has_reply_since(began) {
+            return silent;
+        }
+        self.close(silent)
+    }
+
+    /// Closes the connection because of `why`. Returns the first reason if it was closed before.
+    pub(super) fn close(&self, why: Arc<NodeError>) -> Arc<NodeError> {
+        self.tasks.iter().for_each(AbortHandle::abort);
+        self.calls.fail(why)
+    }
+}
+
+impl Drop for NodeConnection {
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(AbortHandle::abort);
+    }
+}
+
+/// Returns how long a node may take so that its answer arrives in time.
+fn within(until: Instant) -> Duration {
+    let left = until.saturating_duration_since(Instant::now());
+    left.saturating_sub((left / 10).min(Duration::from_millis(500)))
+}
+
+async fn write(mut to: WriteHalf, mut frames: mpsc::Receiver<Vec<u8>>, calls: Arc<Calls>) {
+    let node = calls.node();
+    while let Some(frame) = frames.recv().await {
+        let why = match timeout(WRITE_MAX, write_and_flush(&mut to, &frame)).await {
+            Ok(Ok(())) => continue,
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("it accepted no data for {WRITE_MAX:?}"),
+        };
+        calls.fail(Arc::new(NodeError::Broken { node, why }));
+        return;
+    }
+}
+
+async fn write_and_flush(to: &mut WriteHalf, frame: &[u8]) -> io::Result<()> {
+    to.write_all(frame).await?;
+    to.flush().await
+}
+
+async fn read(mut from: BufReader<ReadHalf>, calls: Arc<Calls>, units: Arc<KnownUnits>, writer: AbortHandle) {
+    let node = calls.node();
+    let why = loop {
+        match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(ReplyFrame::from_bytes(&frame)?)) {
+            Ok(reply) => {
+                if let Err(error) = deliver(reply, &calls, &units) {
+                    break error;
+                }
+            }
+            Err(error @ (FrameError::Malformed(_) | FrameError::TooLong { .. })) => {
+                break NodeError::Garbled { node, why: error.to_string() };
+            }
+            Err(FrameError::Io(error)) if error.kind() == ErrorKind::UnexpectedEof => {
+                break NodeError::Broken { node, why: "it was closed in the middle of an answer".to_owned() };
+            }
+            Err(error) => break NodeError::Broken { node, why: error.to_string() },
+        }
+    };
+    calls.fail(Arc::new(why));
+    writer.abort();
+}
+
+/// Passes a reply to its call. After an error, the connection must not be used again.
+fn deliver(reply: ReplyFrame, calls: &Calls, units: &KnownUnits) -> Result<(), NodeError> {
+    let ReplyFrame { tag, told, further_units, .. } = reply;
+    units.learn_further(further_units);
+    calls.deliver(Reply { tag, told }).map_err(|why| NodeError::Garbled { node: calls.node(), why })
+}
+
+/// Locks a mutex, also after a panic of another holder: each change under these locks is a single step.
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,402 @@
+//! The nodes of a bank, their addresses, and one connection with each.
+//!
+//! Addresses are learned from the nodes themselves.
+
+mod forwarded;
+mod search;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared};
+use tokio::time::{Instant, timeout_at};
+
+use super::clocks::Clocks;
+use super::connection::{NodeConnection, locked};
+use super::greeting::{Greeter, Greeting};
+use super::units::KnownUnits;
+use crate::client::error::NodeError;
+use crate::ledger::{Fork, Lineage};
+use crate::types::{Hash, NodeId};
+use crate::wire::client::{Status, Welcome};
+use crate::wire::connect::{is_dial_out, look_up};
+
+/// Time for which the client remembers that a node was silent.
+const SILENT_FOR: Duration = Duration::from_secs(5);
+
+/// Finds nodes, and keeps the connections with them.
+pub(in crate::client) struct Directory {
+    /// The addresses that the client was configured with.
+    given: Vec<String>,
+    connect_within: Duration,
+    pub(in crate::client) greeter: Greeter,
+    pub(in crate::client) clocks: Clocks,
+    known: Mutex<KnownNodes>,
+    pub(in crate::client) units: Arc<KnownUnits>,
+    /// Name resolutions by address, until a caller has used their results. A resolution may take longer than one
+    /// attempt to connect; the next attempt then continues with it.
+    lookups: Mutex<BTreeMap<String, Lookup>>,
+    /// Locks that allow one search at a time for each node. Other callers wait, and use the connection that the search
+    /// finds.
+    searches: Mutex<BTreeMap<Option<NodeId>, Arc<tokio::sync::Mutex<()>>>>,
+    /// Like `searches`, for asking a gateway about its links.
+    link_queries: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
+}
+
+type Lookup = Shared<BoxFuture<'static, Result<Vec<SocketAddr>, String>>>;
+
+#[derive(Default)]
+struct KnownNodes {
+    /// The bank of this client: the configured one, or that of the first node that answered.
+    cluster: Option<Hash>,
+    /// The earlier ids of that bank.
+    earlier: Vec<Fork>,
+    /// All nodes of the bank, with their last known addresses.
+    homes: BTreeMap<NodeId, Option<String>>,
+    /// Nodes that answered at the given addresses, by address.
+    at_given: BTreeMap<String, NodeId>,
+    /// True if one of these nodes advertises another address, so the client may be outside the bank's network.
+    is_outside: bool,
+    /// The peers with a working link, by the node that has reported them, with the time of the report.
+    links: BTreeMap<NodeId, (BTreeSet<NodeId>, Instant)>,
+    /// Empty unless a block has named the voters.
+    voters: BTreeSet<NodeId>,
+    live: BTreeMap<NodeId, Arc<NodeConnection>>,
+    /// The heir of each node that has left the bank: the node that serves its customers now.
+    heirs: BTreeMap<NodeId, NodeId>,
+    /// Nodes that the client has given up on since their last connection, and when.
+    silent: BTreeMap<NodeId, Instant>,
+}
+
+impl KnownNodes {
+    /// Returns true if the client may ask this node what any node knows. Other sites are behind the lines of shops (D3).
+    fn is_central(&self, node: NodeId) -> bool {
+        self.voters.is_empty() || self.voters.contains(&node) || self.at_given.values().any(|given| *given == node)
+    }
+
+    /// Returns true if the client can dial this node, or needs it for a majority.
+    fn is_direct(&self, node: NodeId) -> bool {
+        self.is_central(node) || self.homes.get(&node).and_then(Option::as_deref).is_some_and(|at| !is_dial_out(at))
+    }
+}
+
+/// The error for a node that was not found.
+pub(in crate::client) struct NotFound {
+    pub(in crate::client) error: Arc<NodeError>,
+    /// True if another search would not find the node either.
+    pub(in crate::client) is_permanent: bool,
+}
+
+impl Directory {
+    pub(in crate::client) fn new(
+        given: Vec<String>,
+        cluster: Option<Hash>,
+        connect_within: Duration,
+        greeter: Greeter,
+    ) -> Self {
+        let known = KnownNodes { cluster, ..KnownNodes::default() };
+        let (clocks, known) = (Clocks::default(), Mutex::new(known));
+        let (units, lookups, searches, link_queries) = Default::default();
+        Self { given, connect_within, greeter, clocks, known, units, lookups, searches, link_queries }
+    }
+
+    pub(in crate::client) fn given(&self) -> &[String] {
+        &self.given
+    }
+
+    fn is_given(&self, address: &str) -> bool {
+        self.given.iter().any(|given| given == address)
+    }
+
+    /// Returns the nodes that answered at the given addresses.
+    pub(in crate::client) fn given_nodes(&self) -> BTreeSet<NodeId> {
+        locked(&self.known).at_given.values().copied().collect()
+    }
+
+    /// Returns the node at the first given address, if it was ever reached.
+    pub(in crate::client) fn first_given_node(&self) -> Option<NodeId> {
+        locked(&self.known).at_given.get(self.given.first()?).copied()
+    }
+
+    /// Returns the node at the first given address. Connects with it if necessary.
+    pub(in crate::client) async fn first_given(&self, until: Instant) -> Option<NodeId> {
+        let address = self.given.first()?;
+        match self.first_given_node().filter(|node| self.live(Some(*node)).is_some()) {
+            Some(node) => Some(node),
+            None => self.open(address, None, until).await.ok().map(|connection| connection.node()),
+        }
+    }
+
+    pub(in crate::client) fn cluster(&self) -> Option<Hash> {
+        locked(&self.known).cluster
+    }
+
+    pub(in crate::client) fn lineage(&self) -> Option<Lineage> {
+        let known = locked(&self.known);
+        Some(Lineage::new(known.cluster?, known.earlier.clone()))
+    }
+
+    /// Returns all nodes of the bank with their last known addresses. Empty until a node was reached.
+    pub(in crate::client) fn homes(&self) -> BTreeMap<NodeId, Option<String>> {
+        locked(&self.known).homes.clone()
+    }
+
+    /// Returns the voters. Empty unless a block has named them.
+    pub(in crate::client) fn voters(&self) -> BTreeSet<NodeId> {
+        locked(&self.known).voters.clone()
+    }
+
+    /// Returns the voters and the nodes at the given addresses.
+    pub(in crate::client) fn central_nodes(&self) -> Vec<NodeId> {
+        let known = locked(&self.known);
+        known.homes.keys().copied().filter(|node| known.is_central(*node)).collect()
+    }
+
+    /// Returns the central nodes, and after them the other sites that have an address.
+    pub(in crate::client) fn direct_nodes(&self) -> Vec<NodeId> {
+        let known = locked(&self.known);
+        let mut nodes: Vec<_> = known.homes.keys().copied().filter(|node| known.is_direct(*node)).collect();
+        nodes.sort_by_key(|node| !known.is_central(*node));
+        nodes
+    }
+
+    /// Returns the nodes that have left the bank, with the nodes that serve their customers now.
+    pub(in crate::client) fn heirs(&self) -> BTreeMap<NodeId, NodeId> {
+        locked(&self.known).heirs.clone()
+    }
+
+    /// Returns the node that serves the customers of `node`.
+    pub(in crate::client) fn serving_node(&self, node: NodeId) -> NodeId {
+        locked(&self.known).heirs.get(&node).copied().unwrap_or(node)
+    }
+
+    /// Returns an open connection with `wanted`, or with any node if it is `None`.
+    pub(super) fn live(&self, wanted: Option<NodeId>) -> Option<Arc<NodeConnection>> {
+        let mut known = locked(&self.known);
+        known.live.retain(|_, connection| connection.is_live());
+        match wanted {
+            Some(node) => known.live.get(&node).cloned(),
+            None => known.live.iter().min_by_key(|(node, _)| !known.is_central(**node)).map(|(_, live)| live.clone()),
+        }
+    }
+
+    /// Returns true if the client has recently waited for this node in vain.
+    pub(in crate::client) fn was_silent(&self, node: NodeId) -> bool {
+        let node = self.serving_node(node);
+        locked(&self.known).silent.get(&node).is_some_and(|since| since.elapsed() < SILENT_FOR)
+    }
+
+    /// Records that a node has not answered in time, and closes its connection. A request that was sent over it would
+    /// have an unknown outcome.
+    pub(in crate::client) fn record_silence(&self, node: NodeId) {
+        if self.was_silent(node) {
+            return;
+        }
+        let node = self.serving_node(node);
+        let mut known = locked(&self.known);
+        known.silent.insert(node, Instant::now());
+        if let Some(connection) = known.live.remove(&node) {
+            connection.close(Arc::new(NodeError::Silent { node }));
+        }
+    }
+
+    /// Returns true if no node is connected.
+    pub(in crate::client) fn has_no_connection(&self) -> bool {
+        self.live(None).is_none()
+    }
+
+    /// Returns true if a node may still work on a call that this client has given up.
+    #[cfg(feature = "http")]
+    pub(in crate::client) fn is_behind(&self) -> bool {
+        locked(&self.known).live.values().any(|connection| connection.is_behind())
+    }
+
+    /// Returns the next node to ask if `node` did not answer. The order is circular.
+    pub(in crate::client) fn next_node(&self, node: Option<NodeId>) -> Option<NodeId> {
+        let known = locked(&self.known);
+        let nodes = || known.homes.keys().copied().filter(|other| known.is_direct(*other));
+        nodes().find(|other| Some(*other) > node).or_else(|| nodes().next())
+    }
+
+    /// Returns a connection with `wanted`, or with any node if it is `None`.
+    ///
+    /// Uses an existing connection if there is one, then tries the last known address of the node, then all known
+    /// addresses.
+    pub(in crate::client) async fn connection(
+        &self,
+        wanted: Option<NodeId>,
+        until: Instant,
+    ) -> Result<Arc<NodeConnection>, NotFound> {
+        let wanted = wanted.map(|node| self.serving_node(node));
+        if let Some(connection) = self.live(wanted) {
+            return Ok(connection);
+        }
+        // Boxed, because this large future would be a part of every call's, which are copied.
+        Box::pin(self.connect(wanted, until)).await
+    }
+
+    async fn connect(&self, wanted: Option<NodeId>, until: Instant) -> Result<Arc<NodeConnection>, NotFound> {
+        let search = locked(&self.searches).entry(wanted).or_default().clone();
+        let Ok(_guard) = timeout_at(until, search.lock()).await else {
+            let error = wanted.map_or_else(no_address, |node| NodeError::Silent { node });
+            return Err(NotFound { error: Arc::new(error), is_permanent: false });
+        };
+        if let Some(connection) = self.live(wanted) {
+            return Ok(connection);
+        }
+        let homes = self.homes();
+        let Some(node) = wanted else { return self.search(None, BTreeSet::new(), None, until).await };
+        let found = match homes.get(&node) {
+            // All voters were asked, so a search would find nothing more.
+            Some(Some(address)) if is_dial_out(address) => {
+                self.open(address, Some(node), until).await.map_err(|error| NotFound {
+                    is_permanent: matches!(error, NodeError::Version { .. }),
+                    error: Arc::new(error),
+                })
+            }
+            Some(Some(address)) => match self.open(address, Some(node), until).await {
+                Ok(connection) => Ok(connection),
+                Err(error) => self.search(wanted, [address.clone()].into(), Some(error), until).await,
+            },
+            _ => self.search(wanted, BTreeSet::new(), None, until).await,
+        };
+        // During the search, another node may have reported that `node` has left the bank.
+        let heir = self.serving_node(node);
+        if heir != node {
+            return self.connection(Some(heir), until).await;
+        }
+        // Call a node unknown only after the search has asked all nodes: one that is behind may not know a new node.
+        let homes = self.homes();
+        if found.is_err() && !homes.is_empty() && !homes.contains_key(&node) {
+            return Err(unknown_node(node, &homes));
+        }
+        found
+    }
+
+    /// Resolves the name in an address.
+    pub(in crate::client) async fn look_up(&self, address: &str, until: Instant) -> Result<Vec<SocketAddr>, NodeError> {
+        let lookup = locked(&self.lookups).entry(address.to_owned()).or_insert_with(|| begin_lookup(address)).clone();
+        let found = timeout_at(until, lookup).await;
+        if found.is_ok() {
+            locked(&self.lookups).remove(address);
+        }
+        let found = found.unwrap_or_else(|_| Err("its name is not resolved yet".to_owned()));
+        found.map_err(|why| NodeError::Unreachable { address: address.to_owned(), why })
+    }
+
+    /// Connects with the node at `address`. Returns an error unless it is `expected`, and belongs to this bank.
+    pub(in crate::client) async fn open(
+        &self,
+        address: &str,
+        expected: Option<NodeId>,
+        until: Instant,
+    ) -> Result<Arc<NodeConnection>, NodeError> {
+        let direct = async { self.open_at(address, &self.look_up(address, until).await?, expected, until).await };
+        let opened = self.or_forwarded(direct, address, expected, until).await?;
+        Ok(self.live(Some(opened.node())).unwrap_or(opened))
+    }
+
+    /// Connects with the node at `address`, which was resolved to `found`. Always returns a new connection, so no
+    /// payment is queued on it.
+    pub(in crate::client) async fn open_at(
+        &self,
+        address: &str,
+        found: &[SocketAddr],
+        expected: Option<NodeId>,
+        until: Instant,
+    ) -> Result<Arc<NodeConnection>, NodeError> {
+        self.open_by((address, expected), (found, None), until).await
+    }
+
+    /// Like [`Self::open_at`]. If `route` names a node, its socket addresses are those of a gateway to that node.
+    async fn open_by(
+        &self,
+        (address, expected): (&str, Option<NodeId>),
+        route: (&[SocketAddr], Option<NodeId>),
+        until: Instant,
+    ) -> Result<Arc<NodeConnection>, NodeError> {
+        let within = self.connect_within.min(until.saturating_duration_since(Instant::now()));
+        let opened =
+            timeout_at(until, NodeConnection::open(address, route, within, (&self.greeter, &self.units))).await;
+        let (connection, Greeting { welcome, further, earlier, voters }) = opened.unwrap_or_else(|_| {
+            let why = format!("no answer within {within:.1?}");
+            Err(NodeError::Unreachable { address: address.to_owned(), why })
+        })?;
+        let Welcome { node, cluster: found, homes, heirs, unit, .. } = welcome;
+        if let Some(expected) = expected.filter(|expected| *expected != node) {
+            return Err(NodeError::WrongNode { address: address.to_owned(), expected, found: node });
+        }
+        let connection = {
+            let mut known = locked(&self.known);
+            let expected = *known.cluster.get_or_insert(found);
+            if expected != found {
+                return Err(NodeError::WrongCluster { address: address.to_owned(), expected, found });
+            }
+            self.units.learn_further(further);
+            // A node that is catching up does not know them yet.
+            if !earlier.is_empty() {
+                known.earlier = earlier;
+            }
+            if !voters.is_empty() {
+                known.voters = voters;
+            }
+            if self.is_given(address) {
+                known.at_given.insert(address.to_owned(), node);
+                known.is_outside |= homes.get(&node).and_then(Option::as_deref) != Some(address);
+            }
+            let connection = Arc::new(connection);
+            known.silent.remove(&node);
+            if !known.live.get(&node).is_some_and(|live| live.is_live()) {
+                known.live.insert(node, connection.clone());
+            }
+            connection
+        };
+        self.learn(node, homes);
+        self.units.learn_own(unit);
+        // Never remove an heir, because a node that is behind may not know all of them.
+        locked(&self.known).heirs.extend(heirs);
+        locked(&self.known).homes.insert(node, Some(connection.address().to_owned()));
+        Ok(connection)
+    }
+
+    /// Records the clock and the links that a node has reported.
+    pub(in crate::client) fn learn_status(&self, status: &Status) {
+        self.clocks.learn(status);
+        locked(&self.known).links.insert(status.node, (status.peers_up.clone(), Instant::now()));
+    }
+
+    /// Adopts the addresses that `reporter` reported for other nodes. Keeps the addresses of connected nodes.
+    pub(super) fn learn(&self, reporter: NodeId, homes: BTreeMap<NodeId, Option<String>>) {
+        let mut known = locked(&self.known);
+        for (node, address) in homes {
+            let certain = node == reporter || known.live.get(&node).is_some_and(|connection| connection.is_live());
+            let is_given = known.at_given.values().any(|given| *given == node);
+            let entry = known.homes.entry(node).or_default();
+            // A shop that dials out is still at the address under which its own tills know it.
+            let is_worse = is_given && address.as_deref().is_some_and(is_dial_out);
+            if !certain && !is_worse && address.is_some() {
+                *entry = address;
+            }
+        }
+    }
+}
+
+/// Starts a name resolution, which continues if its caller stops waiting.
+fn begin_lookup(address: &str) -> Lookup {
+    let address = address.to_owned();
+    let lookup = tokio::spawn(async move { look_up(&address).await.map_err(|error| error.to_string()) });
+    lookup.map(|ended| ended.unwrap_or_else(|error| Err(error.to_string()))).boxed().shared()
+}
+
+fn no_address() -> NodeError {
+    NodeError::Unreachable { address: "the bank".to_owned(), why: "no address was left to try in time".to_owned() }
+}
+
+pub(in crate::client) fn unknown_node(node: NodeId, homes: &BTreeMap<NodeId, Option<String>>) -> NotFound {
+    let known: Vec<_> = homes.keys().map(NodeId::as_str).collect();
+    let error = Arc::new(NodeError::UnknownNode { node, known: known.join(", ") });
+    NotFound { error, is_permanent: true }
+}

@@ -1,0 +1,126 @@
+//! Reaches a node through another one, if its own address does not lead to it from this machine.
+//!
+//! That is so behind a forwarded port or a load balancer, and for a shop behind a router (D3). A *gateway* is a node that
+//! has answered at a given address. For a shop, each voter is one, too.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::{Either, select};
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use super::Directory;
+use crate::client::connections::connection::{NodeConnection, locked};
+use crate::client::error::NodeError;
+use crate::types::NodeId;
+use crate::wire::client::{CallBody, ReplyBody};
+use crate::wire::connect::is_dial_out;
+
+/// Time for which only the node's own address is tried. A firewall may drop that attempt without an error.
+const HEAD_START: Duration = Duration::from_millis(500);
+
+/// Time for which the client relies on what a gateway has said about its links to shops.
+const LINKS_VALID_FOR: Duration = Duration::from_millis(100);
+
+type Opened = Result<Arc<NodeConnection>, NodeError>;
+
+impl Directory {
+    /// Returns the connection that `direct` makes with the node at `address`, or else one that a gateway forwards. The
+    /// error is that of `direct`, unless the node itself rejects the client.
+    pub(in crate::client) async fn or_forwarded(
+        &self,
+        direct: impl Future<Output = Opened>,
+        address: &str,
+        expected: Option<NodeId>,
+        until: Instant,
+    ) -> Opened {
+        let Some(node) = expected.filter(|_| !self.is_given(address)) else { return direct.await };
+        let (mut direct, forwarded) = (pin!(direct), || Box::pin(self.forwarded(node, address, until)));
+        match timeout(HEAD_START, &mut direct).await {
+            Ok(Ok(connection)) => Ok(connection),
+            Ok(Err(error)) => forwarded().await.unwrap_or(Err(error)),
+            // In the bank's own network, a node that is silent for this client is silent for a gateway, too.
+            Err(_) if !self.is_outside() && !self.is_shop(node) => direct.await,
+            Err(_) => match select(direct, forwarded()).await {
+                Either::Left((Ok(connection), _)) | Either::Right((Some(Ok(connection)), _)) => Ok(connection),
+                Either::Left((Err(error), forwarded)) => forwarded.await.unwrap_or(Err(error)),
+                Either::Right((_, direct)) => direct.await,
+            },
+        }
+    }
+
+    fn is_outside(&self) -> bool {
+        locked(&self.known).is_outside
+    }
+
+    fn is_shop(&self, node: NodeId) -> bool {
+        let voters = &locked(&self.known).voters;
+        !voters.is_empty() && !voters.contains(&node)
+    }
+
+    /// Returns the gateways to a node, with their addresses.
+    fn gateways(&self, node: NodeId) -> Vec<(String, NodeId)> {
+        let (is_shop, known) = (self.is_shop(node), locked(&self.known));
+        let voters = known.voters.iter().filter(|voter| is_shop && !known.at_given.values().any(|at| at == *voter));
+        let voters = voters.filter_map(|voter| Some((known.homes.get(voter)?.clone()?, *voter)));
+        known.at_given.clone().into_iter().chain(voters).collect()
+    }
+
+    /// Tries the gateways in turn. One that is silent does not hold up the next.
+    async fn forwarded(&self, node: NodeId, address: &str, until: Instant) -> Option<Opened> {
+        let (mut gateways, mut attempts) = (self.gateways(node).into_iter(), FuturesUnordered::new());
+        loop {
+            attempts.extend(gateways.next().map(|gateway| self.through(gateway, node, address, until)));
+            match timeout(HEAD_START, attempts.next()).await {
+                Ok(Some(Some(Ok(connection)))) => return Some(Ok(connection)),
+                Ok(Some(Some(Err(error @ NodeError::Version { .. })))) if is_dial_out(address) => {
+                    return Some(Err(error));
+                }
+                Ok(None) => return None,
+                Ok(Some(_)) | Err(_) => {}
+            }
+        }
+    }
+
+    async fn through(
+        &self,
+        (at, gateway): (String, NodeId),
+        node: NodeId,
+        address: &str,
+        until: Instant,
+    ) -> Option<Opened> {
+        let soon = until.min(Instant::now() + self.connect_within);
+        // A load balancer has led to this very node before, and leads to any node next time.
+        if gateway != node && timeout_at(soon, self.has_link((&at, gateway), node, soon)).await != Ok(Some(true)) {
+            return None;
+        }
+        let found = self.look_up(&at, until).await.ok()?;
+        Some(self.open_by((address, Some(node)), (&found, Some(node)), until).await)
+    }
+
+    /// Returns whether a gateway has a link to `node`, or `None` if it does not say. So a node that is down costs no
+    /// further connection.
+    async fn has_link(&self, (at, gateway): (&str, NodeId), node: NodeId, until: Instant) -> Option<bool> {
+        let (asked, is_shop) = (Instant::now(), self.is_shop(node));
+        let query = locked(&self.link_queries).entry(gateway).or_default().clone();
+        let _guard = query.lock().await;
+        let report = locked(&self.known).links.get(&gateway).map(|(peers, at)| (peers.contains(&node), *at));
+        let connection = match (report, self.live(Some(gateway))) {
+            (Some((has_link, _)), _) if !is_shop => return Some(has_link),
+            (Some((has_link, reported)), _) if asked < reported + LINKS_VALID_FOR => return Some(has_link),
+            (_, Some(connection)) => connection,
+            (_, None) if is_shop => self.open_at(at, &self.look_up(at, until).await.ok()?, None, until).await.ok()?,
+            (_, None) => return None,
+        };
+        let within = until.saturating_duration_since(Instant::now());
+        let ReplyBody::Status(status) = connection.ask_best_effort(CallBody::Status, within).await? else {
+            return None;
+        };
+        self.learn_status(&status);
+        self.learn(status.node, status.homes);
+        Some(status.peers_up.contains(&node))
+    }
+}

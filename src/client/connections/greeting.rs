@@ -1,0 +1,172 @@
+//! Opens a connection, and identifies both sides.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::{Arc, Mutex};
+
+use tokio::io::BufReader;
+
+use super::connection::{REPLY_LIMITS, locked};
+use crate::client::error::NodeError;
+use crate::ledger::Fork;
+use crate::types::{FurtherUnit, NodeId, codec};
+use crate::wire::access::tls::{self, Shown};
+use crate::wire::access::{Identity, Party};
+use crate::wire::client::{
+    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, ReplyBody, ReplyFrame, Welcome,
+    common_version,
+};
+use crate::wire::forward::{ForwardCall, Forwarded};
+use crate::wire::frame::{FrameError, read_frame, write_frame};
+use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
+
+/// Number of nodes that may forward a connection: the client's own shop, and a voter.
+const HOPS_MAX: u8 = 2;
+
+/// Returns the first call of a client.
+pub(in crate::client) fn greeting(token: Option<&str>) -> CallBody {
+    let token = token.map(str::to_owned);
+    CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token }
+}
+
+/// The first answer of a node, with the further units, the earlier cluster ids and the voters of its bank.
+pub(in crate::client) struct Greeting {
+    pub(in crate::client) welcome: Welcome,
+    pub(in crate::client) further: Vec<FurtherUnit>,
+    pub(in crate::client) earlier: Vec<Fork>,
+    pub(in crate::client) voters: BTreeSet<NodeId>,
+}
+
+/// Opens connections. A client with an identity uses TLS only.
+pub(in crate::client) struct Greeter(Option<Mutex<TlsIdentity>>);
+
+/// An identity, and the TLS settings made from it.
+type TlsIdentity = (Identity, Result<Arc<rustls::ClientConfig>, String>);
+
+fn with_tls_config(identity: Identity) -> TlsIdentity {
+    let config = tls::dialling(&identity).map(Arc::new);
+    (identity, config)
+}
+
+impl Greeter {
+    pub(in crate::client) fn new(identity: Option<Identity>) -> Self {
+        Self(identity.map(|identity| Mutex::new(with_tls_config(identity))))
+    }
+
+    /// Returns the identity that this greeter shows.
+    pub(in crate::client) fn identity(&self) -> Option<Identity> {
+        self.current_identity().map(|(identity, _)| identity)
+    }
+
+    /// Returns the current identity of the client. Its file may be renewed while the client runs.
+    fn current_identity(&self) -> Option<TlsIdentity> {
+        let mut current = locked(self.0.as_ref()?);
+        if let Some(renewed) = current.0.renewed() {
+            *current = with_tls_config(renewed);
+        }
+        Some(current.clone())
+    }
+
+    /// Sends the `hello` over a new connection, and reads the answer. With `forward_to`, asks the node at the other
+    /// end to forward the connection, and then greets that node.
+    pub(super) async fn greet(
+        &self,
+        address: &str,
+        socket: Socket,
+        forward_to: Option<NodeId>,
+    ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
+        self.greet_within(HOPS_MAX, address, socket, forward_to).await
+    }
+
+    async fn greet_within(
+        &self,
+        hops: u8,
+        address: &str,
+        socket: Socket,
+        forward_to: Option<NodeId>,
+    ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
+        let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
+        let version = |why| NodeError::Version { address: address.to_owned(), why };
+        let tls_identity = self.current_identity();
+        let (socket, shown) = match (&tls_identity, socket) {
+            (None, socket) => (socket, None),
+            (Some((identity, config)), Socket::Plain(stream)) => {
+                let config = config.as_ref().map_err(|why| version(why.clone()))?;
+                let secured = tls::dial(config.clone(), stream).await;
+                let (stream, shown) = secured.map_err(|error| match is_tls_error(&error) {
+                    true => version(tls::trouble(&error, identity)),
+                    // The node may be starting or stopping.
+                    false => unreachable(tls::trouble(&error, identity)),
+                })?;
+                (Socket::from(stream), Some(shown))
+            }
+            (Some(_), _) => return Err(unreachable("TLS needs a TCP connection".to_owned())),
+        };
+        let (reader, mut writer) = socket.into_split();
+        let mut reader = BufReader::with_capacity(1 << 16, reader);
+        let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token());
+        let (tag, ask) = (0, greeting(token));
+        let written = match forward_to {
+            Some(forward_to) => write_frame(&mut writer, &ForwardCall { tag, ask, forward_to }).await,
+            None => write_frame(&mut writer, &Call { tag, ask }).await,
+        };
+        written.map_err(|error| unreachable(error.to_string()))?;
+        let frame = read_frame(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
+            // A node that rejects this client's certificate says so in place of an answer.
+            (Some((identity, _)), FrameError::Io(error)) if is_tls_error(&error) => {
+                version(tls::trouble(&error, identity))
+            }
+            (_, error) => unreachable(explain_missing_welcome(&error)),
+        })?;
+        if let Some(wanted) = forward_to
+            && let Ok(Forwarded { forwarded, .. }) = codec::decode(&frame)
+            && hops > 0
+        {
+            let stream = reader.into_inner().into_tcp(writer).map_err(|error| unreachable(error.to_string()))?;
+            return Box::pin(self.greet_within(
+                hops - 1,
+                address,
+                stream.into(),
+                (forwarded != wanted).then_some(wanted),
+            ))
+            .await;
+        }
+        let reply: ReplyFrame =
+            codec::decode(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
+        let welcome = match reply.told {
+            ReplyBody::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
+            ReplyBody::Welcome(Welcome { version: theirs, .. }) => {
+                let why = format!("it speaks version {theirs}, the client supports up to {CLIENT_PROTOCOL_NEWEST}");
+                return Err(version(why));
+            }
+            ReplyBody::Failed(failure) if failure.code == FailureCode::Version => return Err(version(failure.message)),
+            ReplyBody::Failed(failure) => return Err(unreachable(failure.message)),
+            _ => return Err(unreachable("it did not identify itself".to_owned())),
+        };
+        match shown {
+            Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
+                Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
+            }
+            _ => Ok((
+                reader,
+                writer,
+                Greeting { welcome, further: reply.further_units, earlier: reply.earlier, voters: reply.voters },
+            )),
+        }
+    }
+}
+
+fn is_tls_error(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|error| error.is::<rustls::Error>())
+}
+
+/// Returns the reason why there is no first answer, with a guess about what listens at that port.
+fn explain_missing_welcome(error: &FrameError) -> String {
+    match error {
+        FrameError::TooLong { .. } | FrameError::Malformed(_) => {
+            format!("the server at this address is not a paxbank node ({error})")
+        }
+        FrameError::Closed => format!("{error}; is this the port for peers? give the port of --client-listen"),
+        _ => error.to_string(),
+    }
+}

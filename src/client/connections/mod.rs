@@ -1,0 +1,15 @@
+//! Connections with the nodes of a bank, and what their greetings tell: addresses, clocks and units.
+//!
+//! `directory.rs` has one `connection.rs` for each node. Everything else in the client sends its calls through these.
+
+mod clocks;
+mod steady;
+mod units;
+
+pub(super) mod greeting;
+
+pub(super) mod directory;
+
+pub(super) mod connection;
+
+pub(super) mod calls;

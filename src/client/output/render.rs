@@ -1,0 +1,330 @@
+//! Output of commands and examples: JSON for programs, and text for people.
+
+mod reasons;
+mod values;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) use reasons::{cause_text, reason_text_in};
+pub use reasons::{reason_text, refusal_text};
+pub use values::{
+    balance_json, balances_json, block_json, entry_json, genesis_json, reason_json, refusal_json, replays_json,
+    set_amount, set_balances, settled_json,
+};
+#[cfg(feature = "cli")]
+pub(crate) use values::{set_totals, set_unit};
+
+use crate::client::json::{self, HeldMoney, OutcomeCode};
+use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Removal, Replay};
+pub use crate::types::nodes_text;
+use crate::types::text::printable;
+use crate::types::{AccountId, Amount, Height, NodeId, Unit};
+
+/// Returns the details of a payment as text that follows the payment: ` for R-1042 (thank you)`.
+///
+/// References and notes come from strangers, so invisible characters and control characters are escaped.
+pub fn details_text(details: Option<&Details>) -> String {
+    let Some(details) = details else { return String::new() };
+    let reference = details.reference.as_deref().map(|text| format!(" for {}", printable(text)));
+    let refund = details.refund_of.map(|id| format!(" refund of {id}"));
+    let note = details.note.as_deref().map(|text| format!(" ({})", printable(text)));
+    let until = details.until_ms.map(|until_ms| format!(" until {}", json::time(until_ms)));
+    let hold = details.from_hold.map(|id| format!(" out of the hold {id}"));
+    let debt = details.debt.map(|mark| format!(" [{}]", mark.name()));
+    let replaces = details.replaces.as_ref().map(|old| format!(" [replaces {old}]"));
+    [reference, refund, until, hold, debt, replaces, note].into_iter().flatten().collect()
+}
+
+/// Returns the genesis as one line of text.
+pub fn genesis_text(genesis: &Genesis) -> String {
+    format!("{:>6}  {}  genesis: {}", 0, genesis.id().short(), balances_text(genesis.opening()))
+}
+
+/// Maximum number of entries in the text of a block.
+const ENTRIES_SHOWN: usize = 20;
+
+/// Returns a block as one line of text.
+pub fn block_text(block: &Block) -> String {
+    let count: usize = block.runs().iter().map(|run| run.operations.len()).sum();
+    let entry = |(entry, _, details): (Entry, _, _)| entry_text(&entry) + &details_text(details);
+    let mut shown: Vec<_> = block.entries().take(ENTRIES_SHOWN).map(entry).collect();
+    match block.change() {
+        Some(Change::Level(level)) => shown.push(format!("format level {level} from here on")),
+        Some(Change::Replace(replacement)) => shown.push(format!("{} has a new store from here on", replacement.node)),
+        Some(Change::Add(addition)) => shown.push(format!("{} takes part from here on", addition.node)),
+        Some(Change::Remove(Removal { node, heir, .. })) => {
+            shown.push(format!("{node} has left, and {heir} serves its customers from here on"));
+        }
+        Some(Change::Voters(new)) => shown.push(format!("the voters are {} from here on", nodes_text(&new.voters))),
+        Some(Change::Restore(restoration)) => {
+            let (earlier, fork, voters) =
+                (restoration.earlier.short(), restoration.fork, nodes_text(&restoration.voters));
+            shown.push(format!("restored from the bank {earlier} after its block {fork}; {voters} vote from here on"));
+        }
+        Some(Change::Unit(unit)) => shown.push(format!("the unit is {unit} from here on")),
+        Some(Change::FurtherUnit(further)) => shown.push(format!("the unit is {further} from here on")),
+        Some(Change::Supply(more)) => {
+            let [added, after] = [more.added(), more.after].map(|amount| Unit::of(more.to).show(amount));
+            shown.push(format!("{added} more on {}: {after} in all from here on", more.to));
+        }
+        None => {}
+    }
+    if count > ENTRIES_SHOWN {
+        shown.push(format!("and {} more", count - ENTRIES_SHOWN));
+    }
+    format!("{:>6}  {}  {}", block.height(), block.hash().short(), shown.join(", "))
+}
+
+/// Returns an entry of a log and its id as one line of text.
+pub fn log_text(entry: &Entry) -> String {
+    format!("{:<28}  id {}", entry_text(entry), entry.operation.id)
+}
+
+/// Returns the balance of an account as text. `spendable` is `None` unless the account's home reported the balance.
+pub fn balance_text(
+    account: AccountId,
+    spendable: Option<Amount>,
+    settled: Amount,
+    height: Height,
+    node: NodeId,
+) -> String {
+    let unit = Unit::of(account);
+    let spendable = spendable.map_or_else(String::new, |spendable| format!("can spend {}; ", unit.show(spendable)));
+    let settled = unit.show(settled);
+    format!("{account}  {spendable}settled {settled} at height {height} (from node {node})")
+}
+
+/// Returns the result of a settlement as text.
+pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) -> String {
+    let mut text = format!("settled up to height {height} (from node {node})");
+    if !not_heard.is_empty() {
+        text.push_str(&format!("; not heard: {}", nodes_text(not_heard)));
+    }
+    text
+}
+
+/// Returns the results of replayed chains as text.
+pub fn replays_text(replays: &BTreeMap<NodeId, Replay>) -> String {
+    let line = |(node, replay): (&NodeId, &Replay)| {
+        let (height, tip, total) = (replay.height(), replay.tip().short(), replay.bank().totals());
+        format!("{node}  sound up to height {height}, tip {tip}, {total} in all")
+    };
+    let mut lines: Vec<_> = replays.iter().map(line).collect();
+    lines.push(match replays.keys().next() {
+        Some(node) if replays.len() == 1 => {
+            format!("Only {node} was heard: there is no other chain to compare this one with.")
+        }
+        _ => {
+            let common = common_height(replays);
+            format!("The chains agree: each two as far as both go, all of these up to height {common}.")
+        }
+    });
+    lines.join("\n")
+}
+
+fn common_height(replays: &BTreeMap<NodeId, Replay>) -> Height {
+    replays.values().map(Replay::height).min().unwrap_or_default()
+}
+
+/// Returns a message if the chain of `node` has another block than one of the others at the same height.
+pub fn two_histories(node: NodeId, replay: &Replay, others: &BTreeMap<NodeId, Replay>) -> Option<String> {
+    others.iter().find_map(|(other, known)| {
+        let height = known.differs_from(replay)?;
+        Some(format!("{other} and {node} hold different blocks at height {height}: two histories"))
+    })
+}
+
+/// Returns all entries of a block in their order.
+pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
+    block.runs().iter().flat_map(|run| run.entries())
+}
+
+/// Returns a transfer as text: `A→B 20`.
+///
+/// A share appears as its account and its site: `alice@A→shop@B 5 at B`, or `move alice@A 5 from A to B` for a transfer
+/// between the sites of one account.
+pub fn transfer_text(from: AccountId, to: AccountId, amount: Amount) -> String {
+    let (payer, payee, amount) = (from.purse(), to.purse(), Unit::of(from).show(amount));
+    if from != to && payer == payee {
+        return format!("move {payer} {amount} from {} to {}", from.home(), to.home());
+    }
+    format!("{payer}→{payee} {amount}{}{}", site_text(" at ", from), site_text(" to ", to))
+}
+
+/// Returns an account as text. A share appears as its account and its site: `alice@A at B`.
+pub(crate) fn account_text(account: AccountId) -> String {
+    format!("{}{}", account.purse(), site_text(" at ", account))
+}
+
+/// Returns the site of a share after `prefix`. Empty for other accounts.
+fn site_text(prefix: &str, account: AccountId) -> String {
+    if account.is_share() { format!("{prefix}{}", account.home()) } else { String::new() }
+}
+
+/// Returns the opening of an account as text: `open alice@A`.
+pub fn opening_text(account: AccountId) -> String {
+    format!("open {account}")
+}
+
+/// Returns the action of an entry as text: `A→C 20`.
+pub fn action_text(entry: &Entry) -> String {
+    action_text_of(&entry.operation.action)
+}
+
+pub(crate) fn action_text_of(action: &Action) -> String {
+    match *action {
+        Action::Transfer { from, to, amount } => transfer_text(from, to, amount),
+        Action::Open { account } => format!("open {}", account_text(account)),
+        Action::Hold { from, to, amount: Amount::ZERO } => {
+            format!("release {}→{}{}", from.purse(), to.purse(), site_text(" at ", from))
+        }
+        Action::Hold { from, to, amount } => format!("hold {}", transfer_text(from, to, amount)),
+        Action::Set { account, state: AccountState::Open } => format!("reopen {}", account_text(account)),
+        Action::Set { account, state: AccountState::Frozen } => format!("freeze {}", account_text(account)),
+        Action::Set { account, state: AccountState::Closed } => format!("close {}", account_text(account)),
+    }
+}
+
+/// Returns an entry with its origin and number as text: `A:1 A→C 20`.
+pub fn entry_text(entry: &Entry) -> String {
+    format!("{}:{} {}", entry.origin, entry.seq, action_text(entry))
+}
+
+/// Returns balances by account as text: `A 80, B 100`.
+pub fn balances_text<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>) -> String {
+    balances
+        .into_iter()
+        .map(|(account, amount)| format!("{account} {}", Unit::of(*account).show(*amount)))
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+/// Returns the request that an outcome belongs to as text: `A→B 20 for R-1042`.
+pub(crate) fn request_text(outcome: &json::OutcomeJson) -> String {
+    match (outcome.action(), outcome.from) {
+        (Some(action), _) if outcome.split.parts.len() > 1 => {
+            let accounts = |side: fn(&json::PartJson) -> AccountId| {
+                let mut names: Vec<_> = outcome.split.parts.iter().map(|part| side(part).purse().to_string()).collect();
+                names.dedup();
+                names.join(",")
+            };
+            let ((from, to, amount), details) = (action.parts(), details_text(Some(&outcome.details())));
+            let kind = if matches!(action, Action::Hold { .. }) { "hold " } else { "" };
+            let (payers, payees, amount) =
+                (accounts(|part| part.from), accounts(|part| part.to), Unit::of(from).show(amount));
+            format!("{kind}{payers}→{payees} {amount}{}{}{details}", site_text(" at ", from), site_text(" to ", to))
+        }
+        (Some(action), _) => action_text_of(&action) + &details_text(Some(&outcome.details())),
+        (None, Some(from)) => format!("from {}", account_text(from)),
+        (None, None) => String::new(),
+    }
+}
+
+/// Returns the outcome of a request as text: `approved as entry A:3, settled in block 7`.
+pub(crate) fn outcome_text(outcome: &json::OutcomeJson) -> String {
+    let why = || outcome.reason.as_ref().and_then(|reason| reason.message.as_deref()).unwrap_or_default();
+    match outcome.outcome {
+        OutcomeCode::Approved => {
+            let how = match outcome.paid_before {
+                Some(id) if !outcome.is_payment => format!("approved before, with the id {id},"),
+                Some(id) => format!("paid before, with the id {id},"),
+                None => "approved".to_owned(),
+            };
+            let entry = outcome.origin.zip(outcome.seq).map(|(origin, seq)| format!(" as entry {origin}:{seq}"));
+            let settled = outcome.height.map(|height| format!(", settled in block {height}"));
+            [Some(how), entry, settled].into_iter().flatten().collect()
+        }
+        OutcomeCode::Refused => format!("refused: {}", why()),
+        OutcomeCode::Unknown => format!("unknown: {}", why()),
+        OutcomeCode::NotSent => format!("not sent: {}", why()),
+    }
+}
+
+/// Returns the refunds of a payment as text that follows its outcome. Empty if there are none.
+pub(crate) fn refunded_text(outcome: &json::OutcomeJson) -> String {
+    refunds_text(outcome.refunded, outcome.payer_unit)
+}
+
+/// Returns the sum of a payment's refunds as the end of its line. Empty if there is none.
+pub(crate) fn refunds_text(refunded: Option<Amount>, unit: Unit) -> String {
+    let refunded = refunded.filter(|refunded| *refunded > Amount::ZERO);
+    refunded.map(|refunded| format!("; {} of it came back", unit.show(refunded))).unwrap_or_default()
+}
+
+/// Returns the amounts of a balancing payment as text that follows its outcome. Empty for other requests.
+pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
+    let (unit, split) = (outcome.payer_unit, &outcome.split);
+    let paid = outcome.amount.filter(|_| outcome.is_chosen).map(|paid| format!("; {} paid", unit.show(paid)));
+    let rest = outcome.rest.map(|rest| format!(", {} left to pay", unit.show(rest)));
+    let parts: Vec<_> = split.parts.iter().map(|part| transfer_text(part.from, part.to, part.amount)).collect();
+    let parts = (!parts.is_empty()).then(|| format!("; {}", parts.join(", ")));
+    let sites = || crate::types::nodes_text(&split.out_of_reach_at);
+    let out_of_reach = split.out_of_reach.map(|amount| format!("; {} out of reach at {}", unit.show(amount), sites()));
+    [paid, rest, parts, out_of_reach].into_iter().flatten().collect()
+}
+
+/// Returns a request as text: `promo@A,ann@A→shop@B up to 50 at B`. `action` is that of its first account.
+#[cfg(feature = "cli")]
+pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action) -> String {
+    use crate::ledger::Price;
+
+    let (from, to, amount) = action.parts();
+    if order.is_simple() && !order.manner.pays_part {
+        return action_text_of(action);
+    }
+    let list = |first: AccountId, has_others: bool| {
+        let accounts = std::iter::once(&first).chain(order.others.iter().filter(|_| has_others));
+        accounts.map(|account| account.purse().to_string()).collect::<Vec<_>>().join(",")
+    };
+    let (payers, payees) = (list(from, !order.is_refund()), list(to, order.is_refund()));
+    let price = match (order.price, Unit::of(from).show(amount)) {
+        (Price::All, _) => "all".to_owned(),
+        (Price::FillTo, total) => format!("fill to {total}"),
+        (Price::Fixed, price) if order.manner.pays_part => format!("up to {price}"),
+        (Price::Fixed, price) => price.to_string(),
+    };
+    let (kind, price) = match action {
+        Action::Hold { amount: Amount::ZERO, .. } => ("release ", String::new()),
+        Action::Hold { .. } => ("hold ", format!(" {price}")),
+        _ => ("", format!(" {price}")),
+    };
+    format!("{kind}{payers}→{payees}{price}{}{}", site_text(" at ", from), site_text(" to ", to))
+}
+
+/// Returns the state of a hold as text that follows its outcome. Empty if the state is unknown, or if the request was
+/// no hold.
+pub(crate) fn held_text(outcome: &json::OutcomeJson) -> String {
+    match (outcome.hold_state, outcome.charged, outcome.charged_by) {
+        (Some(HeldMoney::Open), ..) => "; it is open".to_owned(),
+        (Some(_), Some(amount), Some(id)) => {
+            format!("; {} of it was paid, with the id {id}", outcome.payer_unit.show(amount))
+        }
+        (Some(_), ..) => "; it has ended without a payment".to_owned(),
+        (None, ..) => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_share_appears_as_its_account_and_its_site() {
+        let [alice, at_b, shop, shop_at_c] =
+            ["alice@A", "alice..A@B", "shop@B", "shop..B@C"].map(|name| name.parse::<AccountId>().unwrap());
+        let amount = Amount::new(5);
+        for (action, text) in [
+            (Action::Transfer { from: alice, to: shop, amount }, "alice@A→shop@B 5"),
+            (Action::Transfer { from: at_b, to: shop, amount }, "alice@A→shop@B 5 at B"),
+            (Action::Transfer { from: at_b, to: shop_at_c, amount }, "alice@A→shop@B 5 at B to C"),
+            (Action::Transfer { from: alice, to: at_b, amount }, "move alice@A 5 from A to B"),
+            (Action::Transfer { from: alice, to: alice, amount }, "alice@A→alice@A 5"),
+            (Action::Hold { from: at_b, to: shop, amount }, "hold alice@A→shop@B 5 at B"),
+            (Action::Hold { from: at_b, to: shop, amount: Amount::ZERO }, "release alice@A→shop@B at B"),
+            (Action::Open { account: at_b }, "open alice@A at B"),
+            (Action::Set { account: at_b, state: AccountState::Frozen }, "freeze alice@A at B"),
+        ] {
+            assert_eq!(action_text_of(&action), text);
+        }
+    }
+}

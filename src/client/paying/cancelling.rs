@@ -1,0 +1,384 @@
+//! Cancelling a payment at every site that could make it, and looking up ids that homes have forgotten.
+//!
+//! A *site* is a node at which an account can pay. A *part* is the money of the account at one site: the account itself
+//! at its home, and a share of it at any other node.
+
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::payments::interrupted;
+use super::transfers::Cancelling;
+use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
+use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_share};
+use crate::client::sites::payer::Payer;
+use crate::client::{Client, Findings, Receipt, moment_after};
+use crate::ledger::{Action, Answer, Cause, Found, Reason, Verdict, Wait};
+use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody};
+use crate::wire::wall_clock_ms;
+
+/// The minimum time for searching a chain. A long chain takes longer than most deadlines, and the caller needs a
+/// definite answer.
+const SEARCH_MIN: Duration = Duration::from_secs(60);
+
+/// The time limit for finding the payment in a block if a site does not respond.
+pub(in crate::client) const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
+
+/// The time limit for the other sites after the named one has refused. They must not delay its answer for long.
+const OTHER_SITES_WITHIN: Duration = Duration::from_secs(2);
+
+/// The time for which an unreachable site is retried. It may be starting, or very busy.
+const RETRY_SITE_FOR: Duration = Duration::from_secs(3);
+
+/// The outcome of an id at all sites of an account.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision {
+    /// The site of this part has approved the payment.
+    Approved(AccountId),
+    /// No site will ever make the payment.
+    Never,
+    /// A site that did not answer may have made the payment, or may make it later.
+    Unknown,
+}
+
+/// Combines the answers of all sites of an account. Each answer is true if the payment out of that part was approved,
+/// or `None` if the site did not answer.
+#[doc(hidden)]
+pub fn decision(account: AccountId, answers: impl IntoIterator<Item = (AccountId, Option<bool>)>) -> Decision {
+    let mut decision = Decision::Never;
+    for (part, is_approved) in answers {
+        decision = match (is_approved, decision) {
+            // If several sites have made a payment with this id, the payment at the home wins.
+            (Some(true), Decision::Approved(_)) if part != account => decision,
+            (Some(true), _) => Decision::Approved(part),
+            (None, Decision::Never) => Decision::Unknown,
+            _ => decision,
+        };
+    }
+    decision
+}
+
+impl Client {
+    /// Cancels a payment out of `account`, or its opening, at every site.
+    ///
+    /// The outcome is approved if a site had approved the payment before. It is refused if the payment never will be
+    /// executed, even if a copy of the request arrives later. If a site does not respond, the outcome is unknown, and
+    /// [`Receipt::not_heard`] names the site. [`Client::cancel_at`] needs only one site.
+    ///
+    /// Other accounts may have used the same id. [`Client::find`] finds their payments. Any payer of a list stands for
+    /// the whole payment: see [`Client::cancel_list`].
+    ///
+    /// # Errors
+    /// As [`Client::open`], if no site responded. [`ClientError::WrongPlace`] if the home runs 0.1.0, which cannot
+    /// cancel.
+    pub async fn cancel(&self, id: TransferId, account: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.cancel_whole(id, &[account.into()], deadline).await
+    }
+
+    /// Cancels a payment at one site. `part` is the account's money at that site: see [`AccountId::at`]. The
+    /// answer is final, even if other sites do not respond.
+    ///
+    /// A payment with a reference may be made by [another site](crate::client::Order::at) than the named one. Its approval is
+    /// returned if a node that responds knows it, but only [`Client::cancel`] with the whole account cancels it.
+    ///
+    /// # Errors
+    /// As [`Client::cancel`].
+    pub async fn cancel_at(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
+        self.cancel_whole(id, &[Payer::Part(part)], deadline).await
+    }
+
+    async fn cancel_part(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let mut receipts = self.orders(&[Cancelling(id, part)], Wait::Local, (deadline, false)).await;
+        let left = until.saturating_duration_since(Instant::now());
+        match receipts.pop().unwrap_or_else(|| Ok(interrupted(id))) {
+            Ok(receipt) => {
+                let receipt = self.resolve_if_expired(receipt, (id, part), None, left).await?.for_request(id).by(part);
+                if !part.is_share() || !matches!(receipt.outcome, Outcome::Refused(_)) {
+                    return Ok(receipt);
+                }
+                Ok(self.find_order_elsewhere(id, part).await.unwrap_or(receipt))
+            }
+            Err(error) => self.find_approval(id, Payer::Part(part)).await.ok_or(error),
+        }
+    }
+
+    /// Cancels a payment at all sites that `payer` includes. The outcome is unknown for [`Payer::Any`].
+    pub(super) async fn cancel_of(
+        &self,
+        id: TransferId,
+        payer: Payer,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        match payer {
+            Payer::Part(part) => self.cancel_part(id, part, deadline).await,
+            Payer::Account(account) => self.cancel_everywhere(id, account, deadline).await,
+            Payer::Any => Ok(interrupted(id)),
+        }
+    }
+
+    /// Asks all sites to cancel, until one reports an approval, all have answered, or the time is over.
+    async fn cancel_everywhere(
+        &self,
+        id: TransferId,
+        account: AccountId,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let (began, payer) = (Instant::now(), Payer::Account(account));
+        let until = moment_after(began, deadline);
+        self.check_node(account.home(), deadline).await?;
+        let (mut receipts, mut not_heard, mut delays) = (BTreeMap::new(), BTreeMap::new(), self.delays());
+        // A node that responds may name sites that joined or left the bank meanwhile.
+        while let Some(sites) = self.sites_to_ask(payer, &receipts, &not_heard, until.min(began + RETRY_SITE_FOR)) {
+            if !not_heard.is_empty() {
+                sleep(delays.next().unwrap_or_default()).await;
+            }
+            let ask = |site| self.cancel_parts(site, id, &sites[&site], until);
+            let take = |_, answers: Vec<(AccountId, Receipt)>| {
+                let is_approved = answers.iter().any(|(_, receipt)| receipt.is_approved());
+                receipts.extend(answers);
+                Ok(if is_approved { MoreAnswers::Optional } else { MoreAnswers::Needed })
+            };
+            not_heard = self.ask_each(sites.keys().copied(), until, ask, take).await;
+        }
+        if not_heard.is_empty() {
+            self.resolve_expired(id, payer, until, &mut receipts).await;
+        }
+        let answers = self.parts_of(payer).into_iter().map(|part| {
+            let receipt = receipts.get(&part).filter(|receipt| !has_expired(receipt));
+            (part, receipt.map(Receipt::is_approved))
+        });
+        match (decision(account, answers), not_heard.values().next().cloned()) {
+            // A site did not respond. If it has made the payment, another node may have the block.
+            (Decision::Unknown, Some(last)) => {
+                if let Some(receipt) = self.find_approval(id, payer).await {
+                    return Ok(receipt);
+                }
+                if receipts.is_empty() {
+                    let denied = not_heard.values().find(|error| matches!(error, ClientError::Failed(_))).cloned();
+                    let home = not_heard.remove(&self.directory.serving_node(account.home()));
+                    return Err(denied.or(home).unwrap_or(last));
+                }
+                let why = Why::Deadline { within: deadline, last: last.node_error() };
+                let receipt = Receipt::from(Outcome::Unknown(Unknown { id, why }));
+                Ok(Receipt { not_heard: not_heard.into_keys().collect(), ..receipt })
+            }
+            // All sites responded, but one has forgotten the id, and the search of its chain gave no certain result.
+            (Decision::Unknown, None) => {
+                let expired = receipts.into_values().find(has_expired);
+                Ok(expired.unwrap_or_else(|| interrupted(id)))
+            }
+            (Decision::Approved(part), _) => Ok(receipts.remove(&part).unwrap_or_else(|| interrupted(id))),
+            (Decision::Never, _) => Ok(receipts.remove(&account).unwrap_or_else(|| interrupted(id))),
+        }
+    }
+
+    /// Returns the nodes that still have to cancel a payment, with the parts of the account that they decide about.
+    /// `None` if the answer is certain, or if the remaining nodes did not respond in time.
+    fn sites_to_ask(
+        &self,
+        payer: Payer,
+        receipts: &BTreeMap<AccountId, Receipt>,
+        not_heard: &BTreeMap<NodeId, ClientError>,
+        retry_until: Instant,
+    ) -> Option<BTreeMap<NodeId, Vec<AccountId>>> {
+        let mut sites: BTreeMap<NodeId, Vec<AccountId>> = BTreeMap::new();
+        for part in self.parts_of(payer).into_iter().filter(|part| !receipts.contains_key(part)) {
+            sites.entry(self.directory.serving_node(part.home())).or_default().push(part);
+        }
+        let may_respond = |site: &NodeId| match not_heard.get(site) {
+            Some(ClientError::NoNode(_) | ClientError::Late(_)) => Instant::now() < retry_until,
+            Some(_) => false,
+            None => true,
+        };
+        let is_open = !receipts.values().any(Receipt::is_approved) && sites.keys().any(may_respond);
+        is_open.then_some(sites)
+    }
+
+    /// Replaces `expired` receipts with the result of a search of the chain. These homes have forgotten the id.
+    async fn resolve_expired(
+        &self,
+        id: TransferId,
+        payer: Payer,
+        until: Instant,
+        receipts: &mut BTreeMap<AccountId, Receipt>,
+    ) {
+        let is_approved = receipts.values().any(Receipt::is_approved);
+        let expired: Vec<_> =
+            receipts.iter().filter(|(_, receipt)| has_expired(receipt)).map(|(part, _)| *part).collect();
+        if is_approved || expired.is_empty() {
+            return;
+        }
+        let left = until.saturating_duration_since(Instant::now());
+        let Ok(findings) = self.search_id(id, payer, left.max(SEARCH_MIN)).await else { return };
+        if let Some(approved) = findings.approval_of(payer) {
+            receipts.extend(approved.payer.map(|part| (part, approved)));
+            return;
+        }
+        for part in expired.into_iter().filter(|part| self.is_absent(&findings, *part)) {
+            receipts.insert(part, self.never_executed().by(part));
+        }
+    }
+
+    /// Cancels a payment out of all parts of an account that one node decides about.
+    async fn cancel_parts(
+        &self,
+        node: NodeId,
+        id: TransferId,
+        parts: &[AccountId],
+        until: Instant,
+    ) -> Result<Vec<(AccountId, Receipt)>, Missed> {
+        let mut receipts = Vec::new();
+        for part in parts {
+            let response = self.try_once(node, until, CallBody::Cancel { id, account: *part }).await;
+            if response.as_ref().is_err_and(|(error, _)| is_impossible_share(*part, error)) {
+                receipts.push((*part, self.never_executed().by(*part)));
+                continue;
+            }
+            let response = response.map_err(|(error, retry)| match error.node_error() {
+                Some(last) if last.code() == FailureCode::Version.name() => (ClientError::WrongPlace(last), retry),
+                _ => (error, retry),
+            })?;
+            let ReplyBody::Outcomes(mut outcomes) = response else {
+                return Err(self.unexpected_response(node, "an outcome").into());
+            };
+            let outcome = outcomes.pop().and_then(|mut outcome| {
+                let cause = outcome.take_cause();
+                Some((outcome.answer(node)?, cause))
+            });
+            let Some((answer, cause)) = outcome else {
+                return Err(self.unexpected_response(node, "an outcome").into());
+            };
+            let later = |code, why| (ClientError::Late(NodeError::undecided(node, code, why)), Retry::Later);
+            let outcome = match answer {
+                Answer::Approved(approval) => Outcome::Approved(approval),
+                // The node may not know yet that it is the heir of another one.
+                Answer::Refused(Reason::NotHome { .. }) | Answer::NotReady => {
+                    return Err(later(FailureCode::NotReady, "it is not ready yet, nothing was cancelled"));
+                }
+                Answer::Refused(reason) => Outcome::Refused(reason),
+                Answer::Expired => Outcome::Unknown(Unknown { id, why: Why::Expired }),
+                Answer::Conflict => return Err(ClientError::Conflict(id).into()),
+                Answer::Busy | Answer::Pending => {
+                    return Err(later(FailureCode::Busy, "it is overloaded, nothing was cancelled"));
+                }
+            };
+            receipts.push((*part, Receipt::new(outcome, cause).for_request(id).by(*part)));
+        }
+        Ok(receipts)
+    }
+
+    /// Finds the approval of a payment whose site does not respond. Any node may have the block.
+    pub(super) async fn find_approval(&self, id: TransferId, payer: Payer) -> Option<Receipt> {
+        self.search_id(id, payer, LOOKUP_WITHIN).await.ok()?.approval_of(payer)
+    }
+
+    /// Finds the approval of a payment with a reference that another part has made in place of `share` (S10).
+    async fn find_order_elsewhere(&self, id: TransferId, share: AccountId) -> Option<Receipt> {
+        let account = Payer::Account(share.purse());
+        let mut findings = self.search_id(id, account, OTHER_SITES_WITHIN).await.ok()?;
+        findings.found.retain(|found| Payer::Part(share).is_replaced_in(found));
+        findings.approval_of(account)
+    }
+
+    /// Resolves the outcome of a request out of `account` if its home has forgotten the id. Returns any other receipt
+    /// unchanged.
+    ///
+    /// The home accepts no request with such an id, so the payment is in a block if it was ever approved.
+    ///
+    /// # Errors
+    /// [`ClientError::Conflict`] if the id was used for something else than `asked`.
+    pub(crate) async fn resolve_if_expired(
+        &self,
+        receipt: Receipt,
+        (id, account): (TransferId, AccountId),
+        asked: Option<Action>,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        if !has_expired(&receipt) {
+            return Ok(receipt);
+        }
+        let (payer, ids_from_ms) = (Payer::Part(account), self.ids_from_ms(account.home()).await);
+        let Ok(findings) = self.find_forgotten(id, account, deadline).await else { return Ok(receipt) };
+        if let Some(approved) = findings.approval_of(payer) {
+            let found = findings.of(account).map(Found::action);
+            let is_same = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
+            return if is_same { Ok(approved) } else { Err(ClientError::Conflict(id)) };
+        }
+        if !self.is_absent(&findings, account) {
+            return Ok(receipt);
+        }
+        Ok(Receipt { payer: receipt.payer, ids_from_ms, ..self.never_executed() })
+    }
+
+    /// Searches the chain for an id that the home of `part` has forgotten. This may take longer than `deadline`.
+    pub(super) async fn find_forgotten(
+        &self,
+        id: TransferId,
+        part: AccountId,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
+        self.search_id(id, Payer::Part(part), deadline.max(SEARCH_MIN)).await
+    }
+
+    /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some
+    /// seconds after it has answered `expired`.
+    pub(super) async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
+        let response = self.try_once(home, Instant::now() + LOOKUP_WITHIN, CallBody::Status).await;
+        let Ok(ReplyBody::Status(status)) = response else { return None };
+        status.clock_ms.filter(|from_ms| *from_ms > wall_clock_ms())
+    }
+
+    /// Returns true if the node that decides about `part` has searched its whole chain, and has not found the id.
+    ///
+    /// A node does not search its chain if it remembers another use of the id, and it stops at the first block that has
+    /// the id.
+    pub(super) fn is_absent(&self, findings: &Findings, part: AccountId) -> bool {
+        let home = self.directory.serving_node(part.home());
+        let ends_search = |found: &Found| match found.verdict {
+            Verdict::Refused(_) => !found.was_never_seen() && self.directory.serving_node(found.from.home()) == home,
+            Verdict::Approved(_) | Verdict::Pending => true,
+        };
+        findings.heard.contains(&home) && !findings.found.iter().any(ends_search)
+    }
+
+    /// Returns the refusal of an id that was never approved, and is too old to be accepted.
+    pub(super) fn never_executed(&self) -> Receipt {
+        let (height, spendable, not_heard) = (self.seen(), Amount::ZERO, Default::default());
+        let outcome = Outcome::Refused(Reason::InsufficientFunds { height, spendable, not_heard });
+        Receipt::new(outcome, Some(Cause::Expired))
+    }
+}
+
+/// Returns true if two actions differ at most in the account that pays, which is another part at each site.
+pub(in crate::client) fn is_same_request(one: &Action, other: &Action) -> bool {
+    let content = |action: &Action| {
+        let (from, to, amount) = action.parts();
+        // A change of state names its part twice.
+        (discriminant(action), Some(to).filter(|to| *to != from), amount)
+    };
+    content(one) == content(other)
+}
+
+pub(in crate::client) fn has_expired(receipt: &Receipt) -> bool {
+    matches!(&receipt.outcome, Outcome::Unknown(unknown) if unknown.why == Why::Expired)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_approval_decides_and_one_missing_answer_leaves_all_open() {
+        let [home, b, c] = ["alice@A", "alice..A@B", "alice..A@C"].map(|name| name.parse().unwrap());
+        let decided = |answers: [Option<bool>; 3]| decision(home, [home, b, c].into_iter().zip(answers));
+        assert_eq!(decided([Some(false); 3]), Decision::Never);
+        assert_eq!(decided([Some(false), None, Some(false)]), Decision::Unknown);
+        assert_eq!(decided([None, None, Some(true)]), Decision::Approved(c));
+        assert_eq!(decided([Some(true), Some(true), None]), Decision::Approved(home));
+    }
+}

@@ -1,0 +1,101 @@
+//! Finds the entries of a leg in the chain, if its site has forgotten them. A request has the amount of its entry only if
+//! it has one payer and a fixed price, so `cancelling.rs` cannot look up any other.
+
+use std::time::Duration;
+
+use super::leg::CheckedLeg;
+use crate::client::error::{Unknown, Why};
+use crate::client::{Client, ClientError, Findings, Outcome, Payment, Receipt, Transfer};
+use crate::ledger::split::refund_part_id;
+use crate::ledger::{Found, PaymentPart, Verdict};
+use crate::types::{AccountId, Amount, TransferId, sum};
+
+impl Client {
+    /// Looks up the parts of an approved leg with a list, if its receipt lacks some.
+    pub(super) async fn complete_parts(
+        &self,
+        leg: &CheckedLeg,
+        receipt: Receipt,
+        within: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
+        let found = self.find_in_chain(&leg, receipt.id.unwrap_or(leg.id()), within).await?;
+        if !found.is_approved() {
+            return Ok(found);
+        }
+        // The receipt may be that of any one entry.
+        let Receipt { outcome, paid, parts, refunded, .. } = found;
+        Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), ..receipt })
+    }
+
+    /// Returns the receipt of a leg that is known to be made, and whose id has expired.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn find_made(&self, leg: &CheckedLeg, within: Duration) -> Result<Receipt, ClientError> {
+        let mut receipt = self.find_in_chain(leg, leg.id(), within).await?;
+        receipt.add_amounts(leg);
+        Ok(receipt)
+    }
+
+    /// Searches the chain for a leg whose id its site has forgotten.
+    ///
+    /// The outcome is never [`Why::Expired`]. Callers would search again, for a payment of the whole price, and take
+    /// the payment of a part for a conflict.
+    pub(in crate::client) async fn find_in_chain(
+        &self,
+        leg: &CheckedLeg,
+        id: TransferId,
+        within: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let Payment { from, amount, .. } = leg.payment;
+        let unknown = |last| Receipt::from(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }));
+        let ids_from_ms = self.ids_from_ms(from.home()).await;
+        let mut entries = Vec::new();
+        // The entries of a refund have one payer, and an id each.
+        for index in 0..if leg.is_refund() { leg.transfers().count() } else { 1 } {
+            let findings = match self.find_forgotten(refund_part_id(id, index), from, within).await {
+                Ok(findings) => findings,
+                Err(error) => return Ok(unknown(error.node_error())),
+            };
+            let found = approved_entries(leg, &findings);
+            if found.is_empty() && !self.is_absent(&findings, from) {
+                return Ok(unknown(findings.not_heard.into_values().next()));
+            }
+            let is_over = found.is_empty();
+            entries.extend(found);
+            if is_over || sum(entries.iter().map(|found| found.amount)) >= amount {
+                break;
+            }
+        }
+        let Some(&Verdict::Approved(approval)) = entries.first().map(|found| &found.verdict) else {
+            return Ok(Receipt { ids_from_ms, ..self.never_executed() });
+        };
+        let is_asked = |found: &Found| leg.transfers().any(|Transfer(_, _, to, _)| to == found.to);
+        let is_same_kind = entries[0].is_hold == leg.payment.details.is_hold(entries[0].amount);
+        let paid = sum(entries.iter().map(|found| found.amount));
+        if !is_same_kind || !entries.iter().all(is_asked) || paid > amount || paid < amount && !leg.may_pay_less() {
+            return Err(ClientError::Conflict(id));
+        }
+        let paying = entries.iter().enumerate().filter(|(index, found)| found.amount > Amount::ZERO || *index == 0);
+        let parts = paying.map(|(_, found)| PaymentPart::new(found.from, found.to, found.amount));
+        let parts = parts.filter(|_| !leg.others.is_empty()).collect();
+        let refunded = entries.iter().filter_map(|found| found.refunded).reduce(|one, other| sum([one, other]));
+        let payer = Some(entries[0].from).filter(|payer| !leg.payers().any(|named| named == *payer));
+        let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
+        Ok(Receipt { payer, paid: Some(paid), parts, refunded, ..receipt })
+    }
+}
+
+/// Returns the approvals of an id for the debit accounts of a payment, in their order. Another site than the named one
+/// may have paid a reference, or ended a hold.
+fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
+    let any_site = leg.payment.details.is_invoice() || leg.payment.details.from_hold.is_some();
+    let approval_of = |payer: AccountId| {
+        let approved = findings.found.iter().filter(|found| matches!(found.verdict, Verdict::Approved(_)));
+        let own = approved.filter(|found| found.from == payer || any_site && found.from.purse() == payer.purse());
+        own.min_by_key(|found| found.from != payer).cloned()
+    };
+    let mut entries: Vec<_> = leg.payers().filter_map(approval_of).collect();
+    entries
+        .sort_by_key(|found| if let Verdict::Approved(approval) = found.verdict { Some(approval.seq) } else { None });
+    entries
+}

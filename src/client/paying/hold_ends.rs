@@ -1,0 +1,32 @@
+//! Holds whose end has passed by the clock of their site. The site refuses them like requests that missed their
+//! deadline, so the client compares the end with that clock.
+
+use std::collections::BTreeMap;
+
+use super::leg::CheckedLeg;
+use crate::client::{Client, ClientError, Receipt};
+use crate::ledger::Cause;
+
+impl Client {
+    /// Sets [`Receipt::site_clock_ms`] in the receipts of holds that were refused because of their end.
+    pub(super) async fn describe_passed_ends(
+        &self,
+        legs: &[CheckedLeg],
+        receipts: &mut [Result<Receipt, ClientError>],
+    ) {
+        let mut clocks = BTreeMap::new();
+        for (CheckedLeg { payment, .. }, receipt) in legs.iter().zip(receipts) {
+            let (Some(until_ms), Ok(receipt)) = (payment.details.until_ms, receipt) else { continue };
+            if receipt.cause != Some(Cause::TooLate) {
+                continue;
+            }
+            let site = payment.from.home();
+            let clock_ms = match clocks.get(&site) {
+                Some(clock_ms) => *clock_ms,
+                None => Box::pin(self.clock_for_ids(site)).await,
+            };
+            clocks.insert(site, clock_ms);
+            receipt.site_clock_ms = clock_ms.filter(|clock_ms| until_ms <= *clock_ms);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Holds: money that is kept for a payee.
+//!
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. Any site may
+//! keep a hold, out of its own part. A payment out of a hold (a *charge*), or its release, goes to the site that keeps
+//! the hold. `deciding.rs` has the rule for retries.
+
+use std::time::Duration;
+
+use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
+use crate::client::{Client, ClientError, FromNode, Payer};
+use crate::ledger::{Action, Found, Verdict};
+use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::wire::client::{CallBody, Hold, ReplyBody};
+use crate::wire::wall_clock_ms;
+
+/// The time for one home to list its holds. After that, the others are asked.
+pub(in crate::client) const LOOKUP_WITHIN: Duration = Duration::from_secs(2);
+
+/// Returns the default end time of a hold: the end of the seventh day after the time of its id, in UTC. A repeated
+/// request has the same end time.
+pub(crate) fn default_end(id_ms: u64) -> u64 {
+    const DAY_MS: u64 = 24 * 3_600 * 1_000;
+    (id_ms / DAY_MS + 8) * DAY_MS
+}
+
+impl Client {
+    /// Lists the open holds on an account, and those of other accounts for it, as its home knows them.
+    /// [`Client::hold_page`] also has the unsettled holds of other sites.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn holds(&self, account: AccountId, deadline: Duration) -> Result<FromNode<Vec<Hold>>, ClientError> {
+        let (node, response) = self.ask(Some(account.home()), true, deadline, |_| CallBody::Holds { account }).await?;
+        let ReplyBody::Holds(holds) = response else { return Err(self.unexpected_response(node, "holds")) };
+        Ok(FromNode { node, told: holds })
+    }
+
+    /// Finds an open hold by its id, in the list of the first of these accounts that the client may read.
+    pub(crate) async fn open_hold(
+        &self,
+        id: TransferId,
+        accounts: &[AccountId],
+        within: Duration,
+    ) -> Result<Option<Hold>, ClientError> {
+        let mut failed = None;
+        for account in accounts {
+            match self.holds(*account, within).await {
+                Ok(FromNode { told: holds, .. }) => return Ok(holds.into_iter().find(|hold| hold.id == id)),
+                Err(error) => failed = failed.or(Some(error)),
+            }
+        }
+        failed.map_or(Ok(None), Err)
+    }
+
+    /// Returns the end time of a hold for which the user names none. `id` is the id that the user gave, if any.
+    pub(super) async fn end_of_hold(&self, id: Option<TransferId>, from: AccountId, within: Duration) -> u64 {
+        let now_ms = wall_clock_ms();
+        let Some(id) = id else { return default_end(now_ms) };
+        let end_ms = default_end(id.unix_ms());
+        if end_ms > now_ms {
+            return end_ms;
+        }
+        // The id may be older than its hold. A repeated request has the end time of the first.
+        let findings = self.find_from(id, from.purse(), within.min(LOOKUP_WITHIN)).await.ok();
+        let details = findings.into_iter().flat_map(|findings| findings.found).find_map(|found| found.details);
+        details.and_then(|details| details.until_ms).unwrap_or_else(|| default_end(now_ms))
+    }
+
+    /// Finds the payer and the payee of a hold that may have ended. `account` is one of the two.
+    pub(crate) async fn parties_of_hold(
+        &self,
+        id: TransferId,
+        account: AccountId,
+        within: Duration,
+    ) -> Result<Option<(AccountId, AccountId)>, ClientError> {
+        let findings = self.search_id(id, Payer::Any, within).await?;
+        let mut holds = findings.found.iter().filter(|found| is_approved_hold(found));
+        let names_account = |found: &Found| [found.from, found.from.purse(), found.to].contains(&account);
+        let hold = holds.find(|hold| findings.entries_with(hold).any(names_account));
+        match (hold, findings.not_heard.values().next()) {
+            (Some(hold), _) => Ok(Some((if hold.from == account { account } else { hold.from.purse() }, hold.to))),
+            (None, Some(error)) => Err(ClientError::of(error.clone())),
+            (None, None) => Ok(None),
+        }
+    }
+
+    /// Returns the site that must make a payment out of a hold, for groups of payments, which one site decides. `None`
+    /// stands for the payer's own home. `charge` is the id of the payment if it may be a repetition.
+    ///
+    /// # Errors
+    /// [`ClientError`] if no site is known to have the hold, and one did not respond.
+    pub(in crate::client) async fn site_of_hold(
+        &self,
+        (hold, charge): (TransferId, Option<TransferId>),
+        (from, to): (AccountId, AccountId),
+        within: Duration,
+    ) -> Result<Option<NodeId>, ClientError> {
+        if from.is_share() {
+            return Ok(None);
+        }
+        let action = Action::Transfer { from, to, amount: Amount::ZERO };
+        let kind = SiteRequestKind::EndOfHold(hold);
+        let request = SiteRequest { kind, sent_id: charge, named: from, action, may_pay_less: false };
+        let patience = self.patience(within);
+        let survey = self.survey_for(&[request], patience).await;
+        let part = match self.site_with_id(request, &survey) {
+            Some((_, part)) => part,
+            None => self.site_with_hold(hold, request, &survey, patience).await?,
+        };
+        Ok((part != from).then(|| part.home()))
+    }
+}
+
+pub(super) fn is_approved_hold(found: &Found) -> bool {
+    found.is_hold && matches!(found.verdict, Verdict::Approved(_))
+}

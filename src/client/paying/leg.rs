@@ -1,0 +1,241 @@
+//! A leg of an order: as a person asks for it, with accounts and sites, and after its check, with the parts that pay.
+//!
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site.
+
+use crate::client::{ClientError, Payment};
+use crate::ledger::exclusions::LegOptions;
+use crate::ledger::extras::TOGETHER_MAX;
+use crate::ledger::{Action, Details, DetailsError, Manner, Price, ReferenceKind, SiteError};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
+use crate::wire::client::{CallLeg, Transfer};
+
+/// One payment, hold, charge, release or refund. [`Order`](crate::client::Order) builds it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OneLeg {
+    /// The id of an earlier try, or `None` for a new id.
+    pub(crate) id: Option<TransferId>,
+    pub(crate) from: AccountList,
+    pub(crate) to: AccountList,
+    /// The site that pays. `None` stands for the payer's home, or for the site that keeps the hold.
+    pub(crate) site: Option<NodeId>,
+    pub(crate) payee_site: Option<NodeId>,
+    pub(crate) amount: Amount,
+    pub(crate) price: Price,
+    pub(crate) manner: Manner,
+    pub(crate) details: Details,
+    /// The fault of a reference or a note that is not in `details`.
+    pub(crate) invalid_text: Option<DetailsError>,
+    /// True for a hold, even if `details` lack its end.
+    pub(crate) is_hold: bool,
+    /// The hold that this one replaces.
+    pub(crate) instead_of: Option<TransferId>,
+}
+
+/// The reason why an order is not sent, or why its only leg got no answer.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum OrderError {
+    /// Two options exclude each other.
+    #[error("{0}")]
+    Excluded(String),
+    /// A reference or a note is invalid.
+    #[error(transparent)]
+    Details(#[from] DetailsError),
+    /// The site cannot make the payment.
+    #[error(transparent)]
+    Site(#[from] SiteError),
+    /// A leg is to be decided alone, and names no site.
+    #[error("`alone` needs the site that decides in `at`")]
+    NoSite,
+    /// Payers that one node must decide about have different homes.
+    #[error("{0} and {1} have different homes, and one node must decide; name a site at which both pay")]
+    Homes(AccountId, AccountId),
+    /// A group is too large.
+    #[error("payments that are made together have up to {TOGETHER_MAX} payers in all")]
+    GroupTooLarge,
+    /// No node has decided the order.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+}
+
+impl OneLeg {
+    /// Returns a payment without any option.
+    pub(crate) fn new(from: AccountList, to: AccountList, amount: Amount) -> Self {
+        let (id, site, payee_site, price, manner, details, invalid_text, is_hold, instead_of) = Default::default();
+        Self { id, from, to, site, payee_site, amount, price, manner, details, invalid_text, is_hold, instead_of }
+    }
+
+    /// Takes the reference and the note that a person has written.
+    pub(crate) fn add_texts(&mut self, texts: Result<Details, DetailsError>) {
+        match texts {
+            Ok(Details { reference, note, .. }) => {
+                self.details.reference = reference.or(self.details.reference.take());
+                self.details.note = note.or(self.details.note.take());
+            }
+            Err(error) => self.invalid_text = Some(error),
+        }
+    }
+
+    /// Checks the options, and chooses the parts of the accounts. `new_id` makes an id for the first payer, if the leg has
+    /// none.
+    pub(crate) fn check(&self, new_id: impl FnOnce(AccountId) -> TransferId) -> Result<CheckedLeg, OrderError> {
+        let Self { from, to, site, amount, price, manner, details, instead_of, .. } = self;
+        if let Some(error) = &self.invalid_text {
+            return Err(error.clone().into());
+        }
+        let as_hold = self.is_hold.then(|| details.clone().held_until(u64::MAX));
+        let (has_several_payers, has_several_payees) = (!from.others().is_empty(), !to.others().is_empty());
+        let (price, manner, checked) = (*price, *manner, as_hold.as_ref().unwrap_or(details));
+        let options = LegOptions { details: checked, price, manner, has_several_payers, has_several_payees };
+        options.check().map_err(|exclusion| OrderError::Excluded(exclusion.to_string()))?;
+        if manner.is_alone && site.is_none() {
+            return Err(OrderError::NoSite);
+        }
+        let payee = |account: AccountId| self.payee_site.map_or(Ok(account), |site| Ok(account.at(site)?));
+        let first_payee = payee(to.first())?;
+        let payer = |account: AccountId| self.part_of(account, first_payee);
+        let first_payer = payer(from.first())?;
+        let others = from.others().iter().copied().map(payer).chain(to.others().iter().copied().map(payee));
+        let others = others.collect::<Result<_, SiteError>>()?;
+        let id = self.id.unwrap_or_else(|| new_id(first_payer));
+        let kind = reference_kind(self.is_hold, details, *amount);
+        let payment = Payment::new(id, first_payer, first_payee, *amount).with(details.clone().naming(kind));
+        Ok(CheckedLeg { others, price, manner, instead_of: *instead_of, ..payment.into() })
+    }
+
+    /// Returns the part of a payer that the site of the leg spends.
+    pub(in crate::client) fn part_of(&self, payer: AccountId, payee: AccountId) -> Result<AccountId, SiteError> {
+        let is_refund_alone =
+            self.manner.is_alone && self.details.refund_of.is_some() && payer.purse() != payee.purse();
+        match self.site {
+            None => Ok(payer),
+            // Each part refunds only what it was paid itself, so no two sites refund the same money (A1).
+            Some(site) if is_refund_alone => Ok(payer.at(site)?),
+            Some(site) => self.details.payer_at(payer, payee, site),
+        }
+    }
+}
+
+/// Returns the kind of request that the reference of a leg names (K1).
+fn reference_kind(is_hold: bool, details: &Details, amount: Amount) -> ReferenceKind {
+    match details.from_hold {
+        _ if is_hold => ReferenceKind::Hold,
+        Some(_) if amount == Amount::ZERO => ReferenceKind::Release,
+        _ => ReferenceKind::Payment,
+    }
+}
+
+/// A leg that can be sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CheckedLeg {
+    /// The payment out of the first payer, or the refund to it.
+    pub(crate) payment: Payment,
+    /// The further payers. A refund goes to them.
+    pub(crate) others: Vec<AccountId>,
+    pub(crate) price: Price,
+    pub(crate) manner: Manner,
+    /// The hold that this one replaces.
+    pub(crate) instead_of: Option<TransferId>,
+    /// True if the leg pays 0, and only records its reference.
+    pub(crate) is_record: bool,
+    /// True if the leg goes to the site that it names, whichever site has its id or its hold.
+    pub(crate) is_pinned: bool,
+}
+
+impl From<Payment> for CheckedLeg {
+    fn from(payment: Payment) -> Self {
+        let (others, price, manner, instead_of, is_record, is_pinned) = Default::default();
+        Self { payment, others, price, manner, instead_of, is_record, is_pinned }
+    }
+}
+
+impl CheckedLeg {
+    pub(crate) fn id(&self) -> TransferId {
+        self.payment.id
+    }
+
+    /// Returns the same leg under another id.
+    pub(crate) fn with_id(&self, id: TransferId) -> Self {
+        Self { payment: Payment { id, ..self.payment.clone() }, ..self.clone() }
+    }
+
+    /// Returns the same leg, whose reference also counts if it is a hold or a release.
+    #[cfg(feature = "cli")]
+    pub(crate) fn with_reference_kind(mut self) -> Self {
+        let Payment { amount, details, .. } = self.payment;
+        let kind = reference_kind(details.until_ms.is_some(), &details, amount);
+        self.payment.details = details.naming(kind);
+        self
+    }
+
+    /// Returns the same leg at the site of `part`, which is a part of one of its payers.
+    pub(in crate::client) fn at_site_of(&self, part: AccountId) -> Self {
+        let moved = |payer: AccountId| match payer.purse() {
+            account if account == part.purse() => part,
+            account => account.at(part.home()).unwrap_or(payer),
+        };
+        let mut leg = self.clone();
+        let others = if self.is_refund() { &mut [][..] } else { &mut leg.others[..] };
+        others.iter_mut().chain([&mut leg.payment.from]).for_each(|payer| *payer = moved(*payer));
+        leg
+    }
+
+    pub(crate) fn is_refund(&self) -> bool {
+        self.payment.details.refund_of.is_some()
+    }
+
+    /// Returns true if one account is to pay a fixed price, or some of it.
+    pub(crate) fn is_simple(&self) -> bool {
+        self.others.is_empty() && self.price.is_fixed()
+    }
+
+    /// Returns true if the request has the amount of its only entry, and waits for money until its deadline.
+    pub(crate) fn is_ordinary(&self) -> bool {
+        self.is_simple() && self.manner == Manner::default() && !self.is_record
+    }
+
+    /// Returns true if less than the amount of the request may be paid.
+    pub(crate) fn may_pay_less(&self) -> bool {
+        self.manner.pays_part || !self.price.is_fixed()
+    }
+
+    /// Returns the transfer for each account of the list, with the whole amount.
+    pub(crate) fn transfers(&self) -> impl Iterator<Item = Transfer> {
+        let Payment { id, from, to, amount, .. } = self.payment;
+        let others = self.others.iter().map(move |other| if self.is_refund() { (from, *other) } else { (*other, to) });
+        std::iter::once((from, to)).chain(others).map(move |(from, to)| Transfer(id, from, to, amount))
+    }
+
+    /// Returns each account that pays, once.
+    pub(crate) fn payers(&self) -> impl Iterator<Item = AccountId> {
+        std::iter::once(self.payment.from).chain(self.others.iter().copied().filter(|_| !self.is_refund()))
+    }
+
+    /// Returns true if the leg has a reference and names a site, which need not be the one that makes it (S10). Payers
+    /// with different homes have no home to prefer, so the named site decides.
+    pub(crate) fn is_order_at_site(&self) -> bool {
+        let home = self.payment.from.purse().home();
+        self.payment.is_order_at_site() && !self.manner.is_alone && self.payers().all(|one| one.purse().home() == home)
+    }
+
+    /// Returns the request of the first payer. It names no site if any site may decide it.
+    pub(crate) fn action(&self) -> Action {
+        let Payment { from, to, amount, ref details, .. } = self.payment;
+        let from = if self.is_order_at_site() { from.purse() } else { from };
+        if details.is_hold(amount) { Action::Hold { from, to, amount } } else { Action::Transfer { from, to, amount } }
+    }
+
+    /// Returns the leg as a call has it.
+    pub(in crate::client) fn for_call(&self) -> CallLeg {
+        let Self { payment, price, manner, is_record, .. } = self;
+        let (transfers, details) = (self.transfers().collect(), payment.details.clone());
+        CallLeg {
+            transfers,
+            details,
+            price: *price,
+            up_to: manner.pays_part,
+            alone: manner.is_alone,
+            record: *is_record,
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! Requests that change an account: payments, holds, refunds, openings and states.
+//!
+//! `order.rs` builds a request. `sending.rs` takes it through all steps, `transfers.rs` makes the calls and
+//! retries them, and `receipt.rs` has the result.
+
+pub(super) mod cancelling;
+mod forgotten;
+mod hold_ends;
+pub(super) mod hold_state;
+mod holds;
+pub(crate) mod keys;
+mod payer_lists;
+pub(super) mod payments;
+pub(super) mod receipt;
+pub(super) mod refunds;
+mod replacing;
+mod states;
+mod transfers;
+
+pub(super) mod sending;
+
+pub(super) mod leg;
+
+pub(super) mod order;

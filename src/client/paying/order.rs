@@ -1,0 +1,207 @@
+//! The builder of orders: payments, holds, charges, releases and refunds, one at a time or many in a batch or a group;
+//! and openings and changes of accounts.
+
+use std::time::Duration;
+
+use super::leg::OneLeg;
+use crate::ledger::{AccountState, Details, DetailsError, Price, Wait};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
+
+const DEFAULT_DEADLINE: Duration = Duration::from_secs(10);
+
+/// A request that moves or reserves money. [`Client::send`](crate::client::Client::send) makes it.
+///
+/// An order has one *leg*, or many after [`Order::batch`] or [`Order::group`]. All options work together, except for the
+/// few that `docs/payments.md` lists.
+///
+/// ```
+/// # use paxos_banking::client::Order;
+/// # use paxos_banking::types::{AccountId, AccountList, Amount};
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let (cards, shop): (AccountList, AccountId) = ("promo-ann@A,ann@A".parse()?, "shop@B".parse()?);
+/// let sale = Order::pay(cards, shop, Amount::new(50)).up_to().reference("R-1042").at("B".parse()?).alone();
+/// # Ok(()) }
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub struct Order<L = OneLeg> {
+    pub(in crate::client) legs: L,
+    pub(in crate::client) wait: Wait,
+    pub(in crate::client) deadline: Duration,
+}
+
+/// The legs of a batch or a group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ManyLegs {
+    pub(in crate::client) legs: Vec<OneLeg>,
+    pub(in crate::client) together: bool,
+    /// The reference of the whole order.
+    pub(in crate::client) key: Option<String>,
+}
+
+/// The opening of an account, or a change of its state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AccountChange {
+    pub(in crate::client) id: Option<TransferId>,
+    pub(in crate::client) account: AccountId,
+    /// The new state, or `None` for an opening.
+    pub(in crate::client) state: Option<AccountState>,
+    pub(in crate::client) texts: Result<Details, DetailsError>,
+}
+
+impl<L> Order<L> {
+    fn of(legs: L) -> Self {
+        Self { legs, wait: Wait::Local, deadline: DEFAULT_DEADLINE }
+    }
+
+    /// Waits until a majority of the nodes has the order, so that it survives the loss of a disk.
+    pub fn settled(self) -> Self {
+        Self { wait: Wait::Settled, ..self }
+    }
+
+    /// Sets the time after which the site refuses the order for good, unless it has decided. The default is 10 seconds.
+    pub fn within(self, deadline: Duration) -> Self {
+        Self { deadline, ..self }
+    }
+}
+
+impl Order {
+    /// Returns a payment. Several payers pay in their order, each what it has, until the price is paid. Those that are
+    /// frozen or closed are passed over. They count in one unit, and have one home unless they pay [at a site](Self::at).
+    pub fn pay(from: impl Into<AccountList>, to: AccountId, price: Amount) -> Self {
+        Self::of(OneLeg::new(from.into(), to.into(), price))
+    }
+
+    /// Returns a payment of what the payee lacks of `total` at all sites, including held money. That may be 0.
+    pub fn fill_to(from: impl Into<AccountList>, to: AccountId, total: Amount) -> Self {
+        Self::pay(from, to, total).with(|leg| leg.price = Price::FillTo)
+    }
+
+    /// Returns a payment of all that the payers can spend at all sites. That may be 0.
+    ///
+    /// A frozen payer is emptied if the client may also freeze it. Refunds of its payments can then go to `to`.
+    pub fn all(from: impl Into<AccountList>, to: AccountId) -> Self {
+        Self::pay(from, to, Amount::new(u64::MAX)).with(|leg| leg.price = Price::All)
+    }
+
+    /// Returns a refund of the payment `of`, which `payers` have made to `from`. The last payer is refunded first. All
+    /// refunds together cannot exceed the payment.
+    pub fn refund(of: TransferId, from: AccountId, payers: impl Into<AccountList>, amount: Amount) -> Self {
+        Self::of(OneLeg::new(from.into(), payers.into(), amount)).with(|leg| leg.details.refund_of = Some(of))
+    }
+
+    /// Returns a hold, which reserves money for a payee. Without [`Order::until`], it ends with the seventh day, in UTC.
+    pub fn hold(from: impl Into<AccountList>, to: AccountId, amount: Amount) -> Self {
+        Self::pay(from, to, amount).with(|leg| leg.is_hold = true)
+    }
+
+    /// Returns a payment out of a hold, which names the accounts as the hold did. The rest of the hold is free at once.
+    pub fn charge(hold: TransferId, from: impl Into<AccountList>, to: AccountId, amount: Amount) -> Self {
+        Self::pay(from, to, amount).with(|leg| leg.details.from_hold = Some(hold))
+    }
+
+    /// Returns the end of a hold without a payment.
+    pub fn release(hold: TransferId, from: impl Into<AccountList>, to: AccountId) -> Self {
+        Self::charge(hold, from, to, Amount::ZERO)
+    }
+
+    /// Names the order. A payer uses a reference once, so a retry gets the first answer, and pays nothing. Payments,
+    /// holds and releases each have references of their own.
+    pub fn reference(self, text: &str) -> Self {
+        self.with(|leg| leg.add_texts(Details::new(text, "", None)))
+    }
+
+    /// Adds any other text.
+    pub fn note(self, text: &str) -> Self {
+        self.with(|leg| leg.add_texts(Details::new("", text, None)))
+    }
+
+    /// Sets the id, for a retry, or to save it before the first try. By default, each `send` has a new one.
+    pub fn id(self, id: TransferId) -> Self {
+        self.with(|leg| leg.id = Some(id))
+    }
+
+    /// Pays or holds as much of the price as the payers have. A refund passes over closed accounts.
+    pub fn up_to(self) -> Self {
+        self.with(|leg| leg.manner.pays_part = true)
+    }
+
+    /// Pays out of the money at a site. With a reference, and without [`Order::alone`], the payer's home decides all the
+    /// same, and another site only while the home cannot.
+    pub fn at(self, site: NodeId) -> Self {
+        self.with(|leg| leg.site = Some(site))
+    }
+
+    /// Pays into the payee's money at a site, where the payee can spend it at once.
+    pub fn to_at(self, site: NodeId) -> Self {
+        self.with(|leg| leg.payee_site = Some(site))
+    }
+
+    /// Has the site of [`Order::at`] decide, whatever the reference. It waits 1.5 seconds at most for money from other
+    /// sites, and not at all while it is cut off. Send every retry to the same site.
+    pub fn alone(self) -> Self {
+        self.with(|leg| leg.manner.is_alone = true)
+    }
+
+    /// Makes the order a hold with this end, in milliseconds since 1970.
+    pub fn until(self, until_ms: u64) -> Self {
+        self.with(|leg| (leg.is_hold, leg.details) = (true, leg.details.clone().held_until(until_ms)))
+    }
+
+    /// Makes the order a hold that replaces another one of the same accounts, in one step. It can use the money of the old
+    /// hold, which stays if the new one is refused. The end and the note of the old hold are the defaults.
+    pub fn instead_of(self, hold: TransferId) -> Self {
+        self.with(|leg| (leg.is_hold, leg.instead_of) = (true, Some(hold)))
+    }
+
+    fn with(mut self, change: impl FnOnce(&mut OneLeg)) -> Self {
+        change(&mut self.legs);
+        self
+    }
+}
+
+impl Order<ManyLegs> {
+    /// Returns an order whose legs are decided one after the other, each with its own outcome. The whole order has one
+    /// deadline, and one event to wait for.
+    pub fn batch(legs: impl IntoIterator<Item = Order>) -> Self {
+        Self::of(ManyLegs { legs: legs.into_iter().map(|order| order.legs).collect(), together: false, key: None })
+    }
+
+    /// Like [`Order::batch`], but all legs are made or none. They have up to 1,000 payers in all, which pay at one site.
+    /// Each leg can spend the money that the legs before it bring.
+    pub fn group(legs: impl IntoIterator<Item = Order>) -> Self {
+        let batch = Self::batch(legs);
+        Self { legs: ManyLegs { together: true, ..batch.legs }, ..batch }
+    }
+
+    /// Names the whole order. The legs without a reference get `TEXT#0`, `TEXT#1` and so on, by their position. With the
+    /// same reference and other legs, nothing is sent, and each leg is a [conflict](crate::client::ClientError::Conflict).
+    pub fn reference(mut self, text: &str) -> Self {
+        self.legs.key = Some(text.to_owned()).filter(|text| !text.trim().is_empty());
+        self
+    }
+}
+
+impl Order<AccountChange> {
+    /// Returns the opening of an empty account, at the home in its name. Other nodes can use it once it is settled.
+    pub fn open(account: AccountId) -> Self {
+        Self::of(AccountChange { id: None, account, state: None, texts: Ok(Details::default()) })
+    }
+
+    /// Returns an order that freezes, closes or reopens an account, like [`set_state`](crate::client::Client::set_state).
+    pub fn set_state(account: AccountId, state: AccountState) -> Self {
+        Self::of(AccountChange { state: Some(state), ..Self::open(account).legs })
+    }
+
+    /// Names the order. An account uses a reference once, so a retry gets the first answer, and changes nothing.
+    pub fn reference(mut self, text: &str) -> Self {
+        self.legs.texts = Details::new(text, "", None);
+        self
+    }
+
+    /// Sets the id, for a retry, or to save it before the first try. By default, each `send` has a new one.
+    pub fn id(mut self, id: TransferId) -> Self {
+        self.legs.id = Some(id);
+        self
+    }
+}

@@ -1,0 +1,126 @@
+//! Requests about a payment or a hold with several payers, which treat it as one (L15).
+//!
+//! From format level 5, each payer of the list has an entry, so any one of them leads to all. Below that level, only
+//! those that paid have one.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::cancelling::LOOKUP_WITHIN;
+use super::holds::is_approved_hold;
+use super::leg::OneLeg;
+use super::payments::interrupted;
+use crate::client::{Client, ClientError, Findings, Outcome, Payer, Receipt};
+use crate::ledger::{Action, Found, LEVEL_FIFTH, LEVEL_WITH_UNIT, Verdict};
+use crate::types::{AccountId, AccountList, Amount, TransferId};
+
+impl Findings {
+    /// Returns the approved entries that move or hold money of other accounts than these payers.
+    pub(in crate::client) fn approved_for_others(&self, payers: &[Payer]) -> impl Iterator<Item = &Found> {
+        self.found.iter().filter(move |found| {
+            let is_named = |payer: &Payer| payer.account().is_none_or(|account| account.purse() == found.from.purse());
+            matches!(found.verdict, Verdict::Approved(_))
+                && matches!(found.action(), Action::Transfer { .. } | Action::Hold { .. })
+                && !payers.iter().any(is_named)
+        })
+    }
+}
+
+impl Client {
+    /// Cancels a payment with several payers, like [`Client::cancel`]. An approval has the whole amount, and the parts.
+    ///
+    /// From format level 5, [`Client::cancel`] with any one of the payers does the same. Below it, that call fails with
+    /// [`ClientError::Conflict`] if only other accounts have paid under the id.
+    ///
+    /// # Errors
+    /// As [`Client::cancel`].
+    pub async fn cancel_list(
+        &self,
+        id: TransferId,
+        payers: &AccountList,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        self.cancel_whole(id, &payers.iter().map(Payer::from).collect::<Vec<_>>(), deadline).await
+    }
+
+    /// Cancels an id for the payers of one payment, and completes the receipt with the entries of all its payers.
+    pub(super) async fn cancel_whole(
+        &self,
+        id: TransferId,
+        payers: &[Payer],
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let receipt = self.cancel_each(id, payers, deadline).await?;
+        match (&receipt.outcome, receipt.payer) {
+            (Outcome::Approved(_), Some(part)) if receipt.amount.is_none() => {
+                Ok(self.find_approval(id, Payer::Part(part)).await.unwrap_or(receipt))
+            }
+            (Outcome::Refused(_), Some(part)) if payers.len() == 1 && self.leaves_payers_out(part).await => {
+                let all = self.search_id(id, payers[0], LOOKUP_WITHIN).await;
+                let is_doubtful = all.is_ok_and(|all| could_have_named(&all, payers).is_some());
+                if is_doubtful { Err(ClientError::Conflict(id)) } else { Ok(receipt) }
+            }
+            _ => Ok(receipt),
+        }
+    }
+
+    /// Cancels an id for each payer. One approval decides, and a refusal needs those of all payers.
+    pub(crate) async fn cancel_each(
+        &self,
+        id: TransferId,
+        payers: &[Payer],
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let results = join_all(payers.iter().map(|payer| self.cancel_of(id, *payer, deadline))).await;
+        let rank = |result: &Result<Receipt, ClientError>| match result.as_ref().map(|receipt| &receipt.outcome) {
+            Ok(Outcome::Approved(_)) => 0,
+            Ok(Outcome::Unknown(_)) => 1,
+            Err(_) => 2,
+            Ok(Outcome::Refused(_)) => 3,
+        };
+        results.into_iter().min_by_key(rank).unwrap_or_else(|| Ok(interrupted(id)))
+    }
+
+    /// Returns true if an id that is refused for a single payer may belong to a list which others have paid.
+    pub(in crate::client) async fn may_be_paid_by_others(&self, payers: &[Payer], all: &Findings) -> bool {
+        let [payer] = payers else { return false };
+        match (could_have_named(all, payers), payer.account()) {
+            (Some(_), Some(part)) => self.leaves_payers_out(part).await,
+            _ => false,
+        }
+    }
+
+    /// Returns true if the site of `part` makes payments with several payers, and records only those that paid.
+    async fn leaves_payers_out(&self, part: AccountId) -> bool {
+        let status = self.status_of(self.directory.serving_node(part.home()), LOOKUP_WITHIN).await;
+        let levels = status.ok().and_then(|status| status.levels);
+        levels.is_some_and(|levels| (LEVEL_WITH_UNIT..LEVEL_FIFTH).contains(&levels.chain))
+    }
+
+    /// Gives a release that names one payer of a hold all payers of that hold. Returns any other leg unchanged.
+    pub(super) async fn with_payers_of_hold<'a>(&self, leg: &'a OneLeg, within: Duration) -> Cow<'a, OneLeg> {
+        let is_release = leg.amount == Amount::ZERO && leg.price.is_fixed() && leg.from.others().is_empty();
+        let named = leg.from.first();
+        let (Some(hold), Ok(payer)) = (leg.details.from_hold.filter(|_| is_release), Payer::new(named, leg.site))
+        else {
+            return Cow::Borrowed(leg);
+        };
+        let Ok(all) = self.search_id(hold, payer, LOOKUP_WITHIN.min(within / 4)).await else {
+            return Cow::Borrowed(leg);
+        };
+        let own = all.found.iter().filter(|found| payer.includes(found.from));
+        let parts = own.map(|found| all.first_entry_with(found)).find(|first| is_approved_hold(first));
+        let payers = parts.into_iter().flat_map(|first| &first.parts);
+        let payers = payers.map(|part| if named.is_share() { part.from } else { part.from.purse() });
+        AccountList::new(payers).map_or(Cow::Borrowed(leg), |from| Cow::Owned(OneLeg { from, ..leg.clone() }))
+    }
+}
+
+/// Returns an approved entry of another account whose payment could have named these payers, too.
+fn could_have_named<'a>(all: &'a Findings, payers: &'a [Payer]) -> Option<&'a Found> {
+    let own = || all.found.iter().filter(|found| payers.iter().any(|payer| payer.includes(found.from)));
+    // A site that has seen the request of the payer knows its payee.
+    all.approved_for_others(payers).find(|other| own().all(|own| own.was_never_seen() || own.to == other.to))
+}

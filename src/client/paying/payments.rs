@@ -1,0 +1,109 @@
+//! The request for one entry, and the opening of accounts.
+
+use std::time::Duration;
+
+use super::transfers::AccountRequest;
+use crate::client::error::{ClientError, Outcome, Unknown, Why};
+use crate::client::{Client, Receipt};
+use crate::ledger::{Details, Opening, Wait};
+use crate::types::{AccountId, Amount, TransferId};
+
+/// A payment out of one part of an account. Earlier releases send it, and it is the core of each leg.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Payment {
+    /// Id of the payment. Retries use the same id, so the payment is executed at most once.
+    pub id: TransferId,
+    /// The debited account.
+    pub from: AccountId,
+    /// The credited account.
+    pub to: AccountId,
+    /// The amount in the smallest unit.
+    pub amount: Amount,
+    /// Reference, note and other details.
+    pub details: Details,
+}
+
+impl Payment {
+    /// Returns a payment of `amount` without details.
+    pub fn new(id: TransferId, from: AccountId, to: AccountId, amount: Amount) -> Self {
+        Self { id, from, to, amount, details: Details::default() }
+    }
+
+    /// Replaces the details of the payment.
+    ///
+    /// Each debit account can use a reference once. A second payment with the same reference gets the outcome of the
+    /// first, or [`ClientError::Conflict`] if payee or amount differ.
+    #[must_use]
+    pub fn with(self, details: Details) -> Self {
+        Self { details, ..self }
+    }
+
+    /// Returns a refund of `amount`, from the payee of this payment to its payer. All refunds together cannot exceed
+    /// the payment.
+    #[must_use]
+    pub fn refund(&self, id: TransferId, amount: Amount) -> Self {
+        let details = Details { refund_of: Some(self.id), ..Details::default() };
+        Self { id, from: self.to, to: self.from, amount, details }
+    }
+
+    /// Turns the payment into a hold until `until_ms`, in milliseconds since 1970. The money is reserved for the payee,
+    /// and not paid yet.
+    #[must_use]
+    pub fn held_until(self, until_ms: u64) -> Self {
+        Self { details: self.details.held_until(until_ms), ..self }
+    }
+
+    /// Takes the money of the payment from a hold, which ends then.
+    ///
+    /// The payer must be the account that [`Client::holds`] reports, and the payee that of the hold. The amount is at
+    /// most that of the hold, and the rest is free at once. With the amount 0, the hold is released.
+    #[must_use]
+    pub fn out_of(self, hold: TransferId) -> Self {
+        Self { details: self.details.out_of(hold), ..self }
+    }
+
+    /// Returns true if the payment has a reference and names a site, which need not be the one that makes it (S10).
+    pub(crate) fn is_order_at_site(&self) -> bool {
+        self.details.is_invoice() && self.from.is_share()
+    }
+}
+
+impl Client {
+    /// Opens an empty account at the home in its name. That home can use the account at once, unless its name begins
+    /// with a word and a hyphen that are new to the bank. Other nodes can once it is settled. All attempts have the id of
+    /// the request, until the deadline.
+    ///
+    /// # Errors
+    /// [`ClientError`]. After an error, this call has executed nothing.
+    pub async fn open(&self, opening: Opening, deadline: Duration) -> Result<Outcome, ClientError> {
+        Ok(self.open_account(opening, None, deadline).await?.outcome)
+    }
+
+    /// Opens an account like [`Client::open`]. The result includes the cause of a refusal.
+    pub(crate) async fn open_account(
+        &self,
+        opening: Opening,
+        reference: Option<&str>,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let Opening { id, account, wait } = opening;
+        self.send_account_request(AccountRequest { id, account, state: None, reference }, wait, deadline).await
+    }
+
+    /// Sends an opening or a change of state to the site of its account.
+    pub(super) async fn send_account_request(
+        &self,
+        request: AccountRequest<'_>,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let result = self.orders(&[request], wait, (deadline, false)).await.pop();
+        result.unwrap_or_else(|| Ok(interrupted(request.id))).map(Receipt::of_account_order)
+    }
+}
+
+/// Returns the receipt for a request that was not sent.
+pub(in crate::client) fn interrupted(id: TransferId) -> Receipt {
+    Outcome::Unknown(Unknown { id, why: Why::Interrupted }).into()
+}

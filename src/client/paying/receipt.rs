@@ -1,0 +1,154 @@
+//! The result of a payment or of a cancellation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::leg::CheckedLeg;
+use crate::client::error::Outcome;
+use crate::ledger::{AccountState, Cause, PayerBalance, PaymentPart};
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
+
+/// The result of a payment or of a cancellation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Receipt {
+    /// The decision, or why it is unknown.
+    pub outcome: Outcome,
+    /// Explains a refusal beyond its reason. [`Cause::PaidBefore`] marks the approval of an earlier payment with the
+    /// same reference.
+    pub cause: Option<Cause>,
+    /// The id of the approved payment. If the reference was used before, this is the id of the earlier payment. `None`
+    /// if nothing was approved.
+    pub id: Option<TransferId>,
+    /// The debited account: the share of a site if that site paid. `None` if it is the requested account.
+    pub payer: Option<AccountId>,
+    /// The sum that an approved leg has paid or held.
+    pub amount: Option<Amount>,
+    /// The money that the payers of a single payment have left. `None` in a batch or a group, and if the client may not
+    /// read the payers.
+    pub balance: Option<PayerBalance>,
+    /// The sum of the refunds of a payment that was approved before, as far as its site knows them.
+    pub refunded: Option<Amount>,
+    /// Like `amount`, only if the site has chosen it: see [`Order::up_to`](crate::client::Order::up_to).
+    pub paid: Option<Amount>,
+    /// The part of that price which is not paid, or 0.
+    pub rest: Option<Amount>,
+    /// The entries of an approved payment that named several payers, or of a refund to them.
+    pub parts: Vec<PaymentPart>,
+    /// Money that would have counted for a payment whose amounts the home chose, by the site that it could not reach:
+    /// that of the payers, and that of an account to fill. After a retry, the money at the sites that are down now.
+    pub out_of_reach: BTreeMap<NodeId, Amount>,
+    /// Sites that did not respond, and may have approved the payment. Then the outcome is unknown. For an approved
+    /// change of an account's state: the sites that it may not have reached.
+    pub not_heard: BTreeSet<NodeId>,
+    /// The settled money that the sites in `not_heard` have of an account that was frozen. They can pay it until they
+    /// know of the freeze. `None` if the client may not read the account.
+    pub can_still_pay: Option<Amount>,
+    /// The earliest time that a new id needs, in milliseconds since 1970. Only set if the id was expired, and an id
+    /// with the present time would be expired too.
+    pub ids_from_ms: Option<u64>,
+    /// The time by the clock of the site, in milliseconds since 1970. Only set for a hold that is refused with
+    /// [`Cause::TooLate`], if its end is before that time.
+    pub site_clock_ms: Option<u64>,
+    /// The end of an earlier hold with the same reference, in milliseconds since 1970, while that hold is open.
+    pub until_ms: Option<u64>,
+    /// The present state of the account, if a change of state was repeated and the client may read the account.
+    pub state: Option<AccountState>,
+    /// False if the earlier request with the same reference is no payment.
+    pub(crate) is_payment: bool,
+}
+
+impl Receipt {
+    /// Returns a receipt without details of the approved payment.
+    pub(crate) fn new(outcome: Outcome, cause: Option<Cause>) -> Self {
+        let id = match cause {
+            Some(Cause::PaidBefore(id)) => Some(id),
+            _ => None,
+        };
+        let (payer, refunded, paid, rest, not_heard, can_still_pay, ids_from_ms, site_clock_ms) = Default::default();
+        let (amount, balance, parts, out_of_reach) = Default::default();
+        Self {
+            outcome,
+            cause,
+            id,
+            payer,
+            amount,
+            balance,
+            refunded,
+            paid,
+            rest,
+            parts,
+            out_of_reach,
+            not_heard,
+            can_still_pay,
+            ids_from_ms,
+            site_clock_ms,
+            until_ms: None,
+            state: None,
+            is_payment: true,
+        }
+    }
+
+    /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.
+    pub(in crate::client) fn for_request(mut self, id: TransferId) -> Self {
+        if self.is_approved() {
+            self.id.get_or_insert(id);
+        }
+        self
+    }
+
+    /// Marks the receipt as that of an opening or a change of state.
+    pub(super) fn of_account_order(self) -> Self {
+        Self { is_payment: !self.was_paid_before(), ..self }
+    }
+
+    /// Adds the account that decided.
+    pub(in crate::client) fn by(self, payer: AccountId) -> Self {
+        Self { payer: Some(payer), ..self }
+    }
+
+    /// Adds the account that decided, unless the receipt is about a payment of another one.
+    pub(in crate::client) fn or_by(self, payer: AccountId) -> Self {
+        Self { payer: self.payer.or(Some(payer)), ..self }
+    }
+
+    /// Adds the paid sum to an approval, and the rest of a price that may be paid in part.
+    pub(super) fn add_amounts(&mut self, leg: &CheckedLeg) {
+        let asked = leg.payment.amount;
+        self.is_payment = !self.was_paid_before() || leg.payment.details.reference_kind.is_payment();
+        self.amount = self.is_approved().then(|| self.paid.filter(|_| leg.may_pay_less()).unwrap_or(asked));
+        self.paid = self.amount.filter(|_| leg.may_pay_less());
+        self.rest = self.paid.filter(|_| leg.price.is_fixed()).and_then(|paid| asked.checked_sub(paid));
+    }
+
+    /// Returns true if this is the approval of a leg with a list, and lacks entries. A site knows only the first one of
+    /// an earlier refund that it has from its index.
+    pub(super) fn lacks_parts_of(&self, leg: &CheckedLeg) -> bool {
+        let is_short = || sum(self.parts.iter().map(|part| part.amount)) < leg.payment.amount;
+        let is_incomplete = || self.parts.is_empty() || leg.is_refund() && self.was_paid_before() && is_short();
+        !leg.others.is_empty() && self.is_approved() && is_incomplete()
+    }
+
+    /// Returns true if the payment was approved.
+    pub(crate) fn is_approved(&self) -> bool {
+        matches!(self.outcome, Outcome::Approved(_))
+    }
+
+    /// Returns true if nothing was paid now, because an earlier payment had the same reference.
+    pub(super) fn was_paid_before(&self) -> bool {
+        matches!(self.cause, Some(Cause::PaidBefore(_)))
+    }
+
+    /// Returns the name of the cause or reason of a refusal, for programs.
+    pub fn code(&self) -> Option<&str> {
+        match &self.outcome {
+            Outcome::Refused(reason) => Some(self.cause.as_ref().map_or(reason.code(), Cause::code)),
+            Outcome::Approved(_) | Outcome::Unknown(_) => None,
+        }
+    }
+}
+
+impl From<Outcome> for Receipt {
+    fn from(outcome: Outcome) -> Self {
+        Self::new(outcome, None)
+    }
+}

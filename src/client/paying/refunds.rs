@@ -1,0 +1,246 @@
+//! Payments that were made before under the same reference: the sites that made them, and their refunds.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use tokio::time::Instant;
+
+use super::leg::CheckedLeg;
+use crate::client::{Client, ClientError, ListedPayment, Outcome, Payer, Payment, Receipt, Referred};
+use crate::ledger::Cause;
+use crate::types::{AccountId, Amount, Height, TransferId, sum};
+use crate::wire::client::{CallBody, ReplyBody};
+
+/// The time for finding the refunds of one payment. The payment itself is decided.
+const WITHIN: Duration = Duration::from_secs(2);
+
+/// The number of searches in progress at once.
+const SEARCHES_MAX: usize = 16;
+
+impl Referred {
+    /// Returns true if the whole amount is refunded.
+    pub(crate) fn is_refunded(&self) -> bool {
+        self.refunded.is_some_and(|refunded| refunded >= self.amount)
+    }
+
+    /// Returns the amount that the payee has not refunded.
+    pub(crate) fn kept(&self) -> Amount {
+        self.amount.checked_sub(self.refunded.unwrap_or_default()).unwrap_or_default()
+    }
+
+    /// Returns true if another site has made `other`, which has the same reference, for one of the same payers (S11).
+    pub(in crate::client) fn is_paid_again_by(&self, other: &Self) -> bool {
+        other.from.home() != self.from.home() && self.payers().any(|payer| other.payers().any(|one| one == payer))
+    }
+
+    fn payers(&self) -> impl Iterator<Item = AccountId> {
+        self.named.iter().copied().chain([self.from.purse()])
+    }
+}
+
+/// The way in which a payment was requested.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct RequestKind {
+    may_pay_less: bool,
+    /// All payments of a group have the same outcome, so none may become a conflict, or stop being one.
+    is_in_group: bool,
+}
+
+impl RequestKind {
+    /// Returns true if an earlier payment with the reference of `request` pays it.
+    fn is_paid_by(self, request: &Payment, earlier: &Referred) -> bool {
+        let has_amount = earlier.amount == request.amount || self.may_pay_less && earlier.amount < request.amount;
+        has_amount && (earlier.from.purse(), earlier.to) == (request.from.purse(), request.to)
+    }
+}
+
+impl Client {
+    /// Adds the payer and the refunds of earlier payments to their receipts. Another site may have made the payment
+    /// (S10), and an order that was paid and refunded is not paid now.
+    pub(super) async fn describe_earlier(
+        &self,
+        legs: &[CheckedLeg],
+        results: &mut [Result<Receipt, ClientError>],
+        together: bool,
+    ) {
+        let earlier = legs.iter().zip(results).filter(|(leg, result)| match result {
+            Ok(receipt) => receipt.was_paid_before(),
+            Err(ClientError::Conflict(_)) => !together && leg.payment.details.is_invoice(),
+            Err(_) => false,
+        });
+        let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
+        if !descriptions.is_empty() {
+            iter(descriptions).buffer_unordered(SEARCHES_MAX).count().await;
+        }
+    }
+
+    async fn describe(&self, leg: &CheckedLeg, result: &mut Result<Receipt, ClientError>, is_in_group: bool) {
+        let (payment, kind) = (&leg.payment, RequestKind { may_pay_less: leg.may_pay_less(), is_in_group });
+        let corrected = match result {
+            Ok(receipt) if !payment.details.reference_kind.is_payment() => {
+                return self.describe_hold(leg, receipt).await;
+            }
+            _ if !leg.others.is_empty() => self.describe_earlier_parts(leg, result.as_mut().ok(), kind).await.map(Ok),
+            Ok(receipt) => self.describe_paid_before(payment, receipt, kind).await,
+            Err(_) => self.find_despite_conflict(payment, kind).await.map(Ok),
+        };
+        if let Some(corrected) = corrected {
+            *result = corrected;
+        }
+    }
+
+    /// Adds the end of an earlier hold, which a retry may have named differently.
+    async fn describe_hold(&self, leg: &CheckedLeg, receipt: &mut Receipt) {
+        let Payment { from, to, ref details, .. } = leg.payment;
+        let Some(id) = receipt.id.filter(|_| details.until_ms.is_some()) else { return };
+        // The client may read only one of the two accounts.
+        for account in [receipt.parts.first().map_or(from, |part| part.from).purse(), to] {
+            let listed = self.try_once(from.home(), Instant::now() + WITHIN, CallBody::Holds { account }).await;
+            if let Ok(ReplyBody::Holds(holds)) = listed {
+                receipt.until_ms = holds.iter().find(|hold| hold.id == id).map(|hold| hold.until_ms);
+                return;
+            }
+        }
+    }
+
+    /// Adds the refunds of all parts to the receipt of an earlier payment with several payers. Returns another receipt
+    /// if two sites have paid the order, and refunds have left more of the other payment.
+    async fn describe_earlier_parts(
+        &self,
+        leg: &CheckedLeg,
+        receipt: Option<&mut Receipt>,
+        kind: RequestKind,
+    ) -> Option<Receipt> {
+        let (receipt, Payment { to, amount, details, .. }) = (receipt?, &leg.payment);
+        let all = self.referred_at(Some(to.home()), details.reference.as_deref()?, WITHIN).await.ok()?.told;
+        let is_part =
+            |paid: &&Referred| Some(paid.id) == receipt.id && receipt.parts.iter().any(|part| part.from == paid.from);
+        let paid = all.iter().find(is_part)?;
+        let total = |payment: &Referred, of: fn(&Referred) -> Amount| {
+            sum(all.iter().filter(|entry| entry.is_same_payment(payment)).map(of))
+        };
+        let (whole, refunded) =
+            (|entry: &Referred| entry.amount, |entry: &Referred| entry.refunded.unwrap_or_default());
+        receipt.refunded = Some(total(paid, refunded));
+        let fits = |other: &&Referred| {
+            let has_amount = total(other, whole) == *amount || kind.may_pay_less && total(other, whole) < *amount;
+            has_amount && other.to == paid.to && paid.is_paid_again_by(other)
+        };
+        let other = all.iter().filter(fits).max_by_key(|other| total(other, Referred::kept))?;
+        if receipt.refunded == Some(Amount::ZERO) || total(other, Referred::kept) <= total(paid, Referred::kept) {
+            return None;
+        }
+        let mut remaining = self.receipt_of_earlier(other, kind).await?;
+        (remaining.refunded, remaining.paid) = (Some(total(other, refunded)), Some(total(other, whole)));
+        Some(Receipt { balance: receipt.balance, ..remaining })
+    }
+
+    /// Completes the receipt of an earlier payment. Returns another result if two sites have paid the order, and
+    /// refunds have left more of the other payment. A site knows only one of the two, and their amounts may differ.
+    async fn describe_paid_before(
+        &self,
+        payment: &Payment,
+        receipt: &mut Receipt,
+        kind: RequestKind,
+    ) -> Option<Result<Receipt, ClientError>> {
+        let (Some(id), Outcome::Approved(approval)) = (receipt.id, &mut receipt.outcome) else { return None };
+        let (paid, all) = self.find_earlier(payment, id, approval.height.is_some()).await?;
+        receipt.refunded = paid.refunded;
+        if paid.from != payment.from {
+            approval.origin = self.directory.serving_node(paid.from.home());
+            receipt.payer = Some(paid.from);
+        }
+        let others = all.iter().filter(|other| paid.is_paid_again_by(other) && other.to == paid.to);
+        let other =
+            others.max_by_key(|other| (other.kept() > paid.kept(), kind.is_paid_by(payment, other), other.kept()))?;
+        if paid.kept() == paid.amount || other.kept() <= paid.kept() {
+            return None;
+        }
+        if kind.is_paid_by(payment, other) {
+            let remaining = self.receipt_of_earlier(other, kind).await?;
+            return Some(Ok(Receipt { balance: receipt.balance, ..remaining }));
+        }
+        // The result is that of an order with only the remaining payment.
+        (paid.is_refunded() && !kind.is_in_group).then_some(Err(ClientError::Conflict(payment.id)))
+    }
+
+    /// Finds the payment of an order that two sites have paid, if the site that reported a conflict knows the other one.
+    async fn find_despite_conflict(&self, payment: &Payment, kind: RequestKind) -> Option<Receipt> {
+        let reference = payment.details.reference.as_deref()?;
+        let all = self.referred_at(Some(payment.from.home()), reference, WITHIN).await.ok()?.told;
+        let is_one_of_two = |paid: &&Referred| all.iter().any(|other| paid.is_paid_again_by(other));
+        let fitting = all.iter().filter(|paid| kind.is_paid_by(payment, paid) && !paid.is_refunded());
+        self.receipt_of_earlier(fitting.filter(is_one_of_two).max_by_key(|paid| paid.kept())?, kind).await
+    }
+
+    async fn receipt_of_earlier(&self, earlier: &Referred, kind: RequestKind) -> Option<Receipt> {
+        let found = self.find_approval(earlier.id, Payer::Part(earlier.from)).await?;
+        let paid = kind.may_pay_less.then_some(earlier.amount);
+        Some(Receipt { cause: Some(Cause::PaidBefore(earlier.id)), refunded: earlier.refunded, paid, ..found })
+    }
+
+    /// Finds the payment `id`, which has the same account, payee and reference as `payment`. Also returns all payments
+    /// with that reference.
+    async fn find_earlier(
+        &self,
+        payment: &Payment,
+        id: TransferId,
+        is_settled: bool,
+    ) -> Option<(Referred, Vec<Referred>)> {
+        let reference = payment.details.reference.as_deref()?;
+        // The home of the payee decides about refunds, so it knows them first. The site that has answered knows the
+        // payment in any case, and only a settled one can be another site's.
+        for node in [payment.to.home()].into_iter().chain(is_settled.then(|| payment.from.home())) {
+            let found =
+                self.referred_at(Some(node), reference, WITHIN).await.map(|heard| heard.told).unwrap_or_default();
+            let is_same = |paid: &Referred| {
+                paid.id == id && (paid.from == payment.from || is_settled && paid.from.purse() == payment.from.purse())
+            };
+            let paid = found.iter().filter(|paid| is_same(paid)).min_by_key(|paid| paid.from != payment.from).cloned();
+            if let Some(paid) = paid {
+                return Some((paid, found));
+            }
+        }
+        None
+    }
+}
+
+/// A settled payment, with the refunds that a node has reported for its id.
+pub(in crate::client) struct Refundable<'a> {
+    /// The payer's account, the payee and the id. A refund names no more than these.
+    key: (AccountId, AccountId, TransferId),
+    time_ms: u64,
+    amount: Amount,
+    refunded: &'a mut Option<Amount>,
+}
+
+impl<'a> Refundable<'a> {
+    /// Returns `None` for an unsettled payment: its site reports the refunds of that payment alone.
+    pub(in crate::client) fn of_referred(payment: &'a mut Referred) -> Option<Self> {
+        let Referred { id, from, to, amount, height, time_ms, refunded, .. } = payment;
+        let key = (from.purse(), *to, *id);
+        (*height > Height(0)).then_some(Self { key, time_ms: *time_ms, amount: *amount, refunded })
+    }
+
+    pub(in crate::client) fn of_listed(payment: &'a mut ListedPayment) -> Self {
+        let ListedPayment { id, from, to, amount, time_ms, refunded, .. } = payment;
+        Self { key: (*from, *to, *id), time_ms: *time_ms, amount: *amount, refunded }
+    }
+}
+
+/// Divides the refunds of an id among the payments that several sites have made with it. Nodes report the whole sum for
+/// each of them. The latest payment is the duplicate, so it is refunded first.
+pub(in crate::client) fn divide_refunds<'a>(payments: impl Iterator<Item = Refundable<'a>>) {
+    let mut payments: Vec<_> = payments.filter(|payment| payment.refunded.is_some()).collect();
+    payments.sort_by_key(|payment| (payment.key, Reverse(payment.time_ms)));
+    for same_id in payments.chunk_by_mut(|one, other| one.key == other.key).filter(|same_id| same_id.len() > 1) {
+        let mut left = same_id.iter().filter_map(|payment| *payment.refunded).max().unwrap_or_default();
+        for payment in same_id {
+            let part = left.min(payment.amount);
+            *payment.refunded = Some(part);
+            left = left.checked_sub(part).unwrap_or_default();
+        }
+    }
+}

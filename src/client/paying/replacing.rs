@@ -1,0 +1,86 @@
+//! Replaces a hold by another one, to extend, raise or lower it (L10).
+//!
+//! A *site* is a node at which an account can pay. The site that keeps the old hold gets a group of two requests: the
+//! release, and the new hold.
+
+use std::time::Duration;
+
+use super::holds::{LOOKUP_WITHIN, default_end, is_approved_hold};
+use super::leg::CheckedLeg;
+use super::payments::interrupted;
+use super::sending::Delivery;
+use crate::client::{Client, ClientError, Details, Payment, Receipt};
+use crate::ledger::{Cause, Manner, Price, ReferenceKind};
+use crate::types::{AccountId, Amount, Hasher, TransferId};
+use crate::wire::wall_clock_ms;
+
+impl Client {
+    /// Sends the release of `old` and the new hold to the site of the hold's payers.
+    pub(super) async fn replace_hold(
+        &self,
+        old: TransferId,
+        hold: &CheckedLeg,
+        delivery: Delivery,
+    ) -> Result<Receipt, ClientError> {
+        let Payment { id, from, to, ref details, .. } = hold.payment;
+        // A retry under a new id must be recognized by both legs (L7).
+        let reference = details.reference.clone().filter(|_| !details.reference_kind.is_payment());
+        let named = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
+        let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(named).out_of(old);
+        let manner = Manner { pays_part: false, ..hold.manner };
+        let group = [CheckedLeg { payment, price: Price::Fixed, manner, ..hold.clone() }, hold.clone()];
+        let mut receipts = self.deliver_as_named(&group, Delivery { together: true, ..delivery }).await;
+        let mut next = || receipts.pop().unwrap_or_else(|| Ok(interrupted(id)));
+        match next()? {
+            // The release has the real cause.
+            Receipt { cause: Some(Cause::Together), .. } => next(),
+            receipt => Ok(receipt),
+        }
+    }
+
+    /// Completes the details of a hold that replaces `old`. It keeps the old end time and note unless it has its own.
+    pub(in crate::client) async fn details_instead_of(
+        &self,
+        old: TransferId,
+        hold: &CheckedLeg,
+        within: Duration,
+    ) -> Result<Details, ClientError> {
+        let (Payment { to, details, .. }, mut of_old) = (hold.payment.clone(), Details::default());
+        // Only the payers that have money in the old hold know it.
+        for payer in hold.payers() {
+            of_old = self.details_of_hold(old, (payer.purse(), to), within).await?;
+            if of_old.until_ms.is_some() {
+                break;
+            }
+        }
+        // The site refuses a replacement for a hold that does not exist, whatever its end time is.
+        let until_ms = details.until_ms.or(of_old.until_ms).unwrap_or_else(|| default_end(wall_clock_ms()));
+        Ok(Details { note: details.note.or(of_old.note), ..details }.held_until(until_ms))
+    }
+
+    /// Returns the end time and the note of a hold that may have ended, or no details if there is no such hold.
+    async fn details_of_hold(
+        &self,
+        id: TransferId,
+        (from, to): (AccountId, AccountId),
+        within: Duration,
+    ) -> Result<Details, ClientError> {
+        let within = (within / 4).min(LOOKUP_WITHIN);
+        let open = self.open_hold(id, &[from, to], within).await.ok().flatten();
+        if let Some(hold) = open.filter(|hold| hold.from.purse() == from) {
+            return Ok(Details { note: hold.note, ..Details::default() }.held_until(hold.until_ms));
+        }
+        let findings = self.find_from(id, from, within).await?;
+        match (findings.found.into_iter().find(is_approved_hold), findings.not_heard.into_values().next()) {
+            (None, Some(error)) => Err(ClientError::of(error)),
+            (found, _) => Ok(found.and_then(|found| found.details).unwrap_or_default()),
+        }
+    }
+}
+
+/// Returns the id of the release that goes with a new hold. A repeated request has the same one, in any process.
+fn release_id(hold: TransferId) -> TransferId {
+    let hash = Hasher::new("paxbank release 1").bytes(&hold.to_bytes()).finish();
+    let random = hash.as_bytes().first_chunk().map_or(0, |bytes| u128::from_be_bytes(*bytes));
+    TransferId::from_parts(hold.unix_ms(), random)
+}

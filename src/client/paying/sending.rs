@@ -1,0 +1,397 @@
+//! Sends an order. All orders take the same steps:
+//!
+//! 1. This file checks the legs, and completes those of holds.
+//! 2. `routing.rs` chooses the site of each leg that several sites could decide.
+//! 3. `transfers.rs` sends the legs to their sites, and retries.
+//! 4. This file completes the receipts: with the refunds of earlier payments, and with what the sites have forgotten.
+//!
+//! Rare steps are boxed. A future is as large as its largest step, and each order copies it.
+
+use std::borrow::Cow;
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, timeout};
+
+use super::cancelling::has_expired;
+use super::keys::reference_for;
+use super::leg::{CheckedLeg, OneLeg, OrderError};
+use super::order::{AccountChange, ManyLegs, Order};
+use super::payments::interrupted;
+use super::transfers::LegRequest;
+use crate::client::{Client, ClientError, ClockLead, Receipt, moment_after};
+use crate::ledger::extras::TOGETHER_MAX;
+use crate::ledger::{Action, Details, Opening, Wait};
+use crate::types::{NodeId, TransferId};
+
+/// Maximum number of ids for one request. The clocks are known by then.
+const IDS_MAX: usize = 4;
+
+/// Time limit for reading the clocks of the nodes.
+const CLOCKS_WITHIN: Duration = Duration::from_secs(1);
+
+/// The content of an order: [`OneLeg`], [`ManyLegs`] or [`AccountChange`].
+pub trait Legs: Sync + Sized + sealed::Sealed {
+    /// The result of [`Client::send`]: a [`Receipt`] for one leg, and a result for each of many, in their order.
+    type Receipts;
+
+    #[doc(hidden)]
+    fn send(order: &Order<Self>, client: &Client) -> impl Future<Output = Result<Self::Receipts, OrderError>> + Send;
+}
+
+mod sealed {
+    pub trait Sealed {}
+    impl Sealed for crate::client::OneLeg {}
+    impl Sealed for crate::client::ManyLegs {}
+    impl Sealed for crate::client::AccountChange {}
+}
+
+impl Legs for OneLeg {
+    type Receipts = Receipt;
+
+    async fn send(order: &Order, client: &Client) -> Result<Receipt, OrderError> {
+        let delivery = Delivery::new(order.wait, order.deadline);
+        let leg = client.check_leg(&order.legs, delivery.left()).await?;
+        let (mut id, mut ids_left) = (leg.id(), if order.legs.id.is_some() { 1 } else { IDS_MAX });
+        loop {
+            let result = client.send_one(&leg.with_id(id), delivery).await;
+            ids_left -= 1;
+            if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
+                return Ok(client.resolve_request(result?, id, leg.action(), delivery.left()).await?);
+            }
+            (id, _) = client.renew_id(id).await;
+        }
+    }
+}
+
+impl Legs for ManyLegs {
+    type Receipts = Vec<Result<Receipt, ClientError>>;
+
+    async fn send(order: &Order<Self>, client: &Client) -> Result<Self::Receipts, OrderError> {
+        let (Self { legs, together, key }, delivery) = (&order.legs, Delivery::new(order.wait, order.deadline));
+        let (mut legs, mut is_key_valid) = (Cow::from(legs), true);
+        if let Some(key) = key {
+            for (index, leg) in legs.to_mut().iter_mut().enumerate().filter(|(_, leg)| leg.details.reference.is_none())
+            {
+                leg.add_texts(Details::new(&reference_for(key, &index.to_string()), "", None));
+            }
+            is_key_valid = client.claim_key(("batch", key), legs.to_mut(), delivery.left()).await;
+        }
+        let legs = client.check_legs(&legs, *together, delivery.left()).await;
+        let legs: Vec<_> = legs.into_iter().collect::<Result<_, _>>()?;
+        if !is_key_valid {
+            return Ok(legs.iter().map(|leg| Err(ClientError::Conflict(leg.id()))).collect());
+        }
+        if *together {
+            client.check_group(&legs, delivery.left()).await?;
+        }
+        let mut results = client.send_legs(&legs, Delivery { together: *together, ..delivery }).await;
+        for (leg, result) in legs.iter().zip(&mut results) {
+            // Each search may read the whole chain, so none begins after the deadline.
+            if let Ok(receipt) = result
+                && has_expired(receipt)
+                && !delivery.left().is_zero()
+            {
+                *result = client.resolve_request(receipt.clone(), leg.id(), leg.action(), delivery.left()).await;
+            }
+        }
+        Ok(results)
+    }
+}
+
+impl Legs for AccountChange {
+    type Receipts = Receipt;
+
+    async fn send(order: &Order<Self>, client: &Client) -> Result<Receipt, OrderError> {
+        let (Self { id: given, account, state, .. }, wait) = (order.legs.clone(), order.wait);
+        let (texts, delivery) = (order.legs.texts.clone()?, Delivery::new(wait, order.deadline));
+        let (reference, mut id) = (texts.reference.as_deref(), given.unwrap_or_else(|| client.new_id_for(account)));
+        let mut ids_left = if given.is_some() { 1 } else { IDS_MAX };
+        loop {
+            let result = match state {
+                Some(state) => {
+                    client.set_state_of((id, reference), (account, None), state, wait, delivery.left()).await
+                }
+                None => client.open_account(Opening { id, account, wait }, reference, delivery.left()).await,
+            };
+            ids_left -= 1;
+            if ids_left == 0 || !is_time_rejected(&result, delivery.left()) {
+                let action = state.map_or(Action::Open { account }, |state| Action::Set { account, state });
+                return Ok(client.resolve_request(result?, id, action, delivery.left()).await?);
+            }
+            (id, _) = client.renew_id(id).await;
+        }
+    }
+}
+
+/// The terms on which legs are sent.
+#[derive(Clone, Copy)]
+pub(crate) struct Delivery {
+    pub(crate) wait: Wait,
+    pub(crate) until: Instant,
+    /// True if the sites refuse what they have not decided by then. Otherwise they may decide later, and the caller looks
+    /// up expired ids itself.
+    pub(crate) is_enforced: bool,
+    /// True if all legs are made, or none.
+    pub(crate) together: bool,
+    /// True if no site has seen the ids, although this client has not generated them.
+    pub(crate) has_new_ids: bool,
+    /// True if receipts have the balance of the payers.
+    pub(super) tells_balance: bool,
+}
+
+impl Delivery {
+    /// Returns the terms of independent legs whose deadline begins now.
+    pub(crate) fn new(wait: Wait, deadline: Duration) -> Self {
+        let until = moment_after(Instant::now(), deadline);
+        Self { wait, until, is_enforced: true, together: false, has_new_ids: false, tells_balance: false }
+    }
+
+    /// Returns the same terms for a group, or for independent legs.
+    #[cfg(feature = "cli")]
+    pub(crate) fn together(self, together: bool) -> Self {
+        Self { together, ..self }
+    }
+
+    /// Returns the same terms without a deadline for the sites.
+    #[cfg(feature = "cli")]
+    pub(crate) fn without_deadline(self, has_new_ids: bool) -> Self {
+        Self { is_enforced: false, has_new_ids, ..self }
+    }
+
+    pub(crate) fn left(self) -> Duration {
+        self.until.saturating_duration_since(Instant::now())
+    }
+}
+
+impl Client {
+    /// Makes an order by its deadline, or never.
+    ///
+    /// The deciding site refuses the order for good if it has not decided by the deadline, even if it is cut off. The
+    /// client may wait some seconds longer for that answer. It retries by itself, and nothing is executed twice.
+    ///
+    /// The outcome is unknown only if a site stopped responding after the order was sent. Send it again then, with the same
+    /// [reference](Order::reference) or [id](Order::id), or use [`Client::cancel`]. If [`Receipt::payer`] names a site that
+    /// stood in for the payer's home, retry [at that site](Order::at), with that id.
+    ///
+    /// # Errors
+    /// [`OrderError`]. After an error, this call has executed nothing. The legs of a batch or a group each have their own
+    /// [`ClientError`], with the same meaning.
+    pub async fn send<L: Legs>(&self, order: &Order<L>) -> Result<L::Receipts, OrderError> {
+        L::send(order, self).await
+    }
+
+    /// Checks a leg that is an order of its own.
+    pub(crate) async fn check_leg(&self, leg: &OneLeg, within: Duration) -> Result<CheckedLeg, OrderError> {
+        if !needs_bank(leg) {
+            return leg.check(|payer| self.new_id_for(payer));
+        }
+        Box::pin(async {
+            let leg = &*self.with_payers_of_hold(leg, within).await;
+            self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
+        })
+        .await
+    }
+
+    /// Checks the legs of a batch or a group.
+    pub(crate) async fn check_legs(
+        &self,
+        legs: &[OneLeg],
+        together: bool,
+        within: Duration,
+    ) -> Vec<Result<CheckedLeg, OrderError>> {
+        let is_group_alone = together && legs.iter().any(|leg| leg.manner.is_alone);
+        let check = |leg: &OneLeg| match leg {
+            OneLeg { instead_of: Some(_), .. } => {
+                Err(OrderError::Excluded("a hold that replaces another one is a group of its own".to_owned()))
+            }
+            OneLeg { manner, site, from, .. } if is_group_alone && !manner.is_alone => {
+                let (manner, site) = (manner.alone(), site.or(Some(from.first().home())));
+                OneLeg { manner, site, ..leg.clone() }.check(|payer| self.new_id_for(payer))
+            }
+            _ => leg.check(|payer| self.new_id_for(payer)),
+        };
+        let mut checked: Vec<_> = legs.iter().map(check).collect();
+        let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
+        let completions = incomplete.map(|(leg, result)| async move {
+            if let Ok(checked) = result {
+                *result = self.complete_leg(leg, checked.clone(), together, within).await;
+            }
+        });
+        join_all(completions.collect::<Vec<_>>()).await;
+        checked
+    }
+
+    /// Adds what only the bank knows: the default end of a hold, and in a group the site of the hold that a leg ends.
+    /// Checks that one node can decide for all payers.
+    async fn complete_leg(
+        &self,
+        asked: &OneLeg,
+        mut leg: CheckedLeg,
+        is_in_group: bool,
+        within: Duration,
+    ) -> Result<CheckedLeg, OrderError> {
+        let (from, to) = (leg.payment.from, leg.payment.to);
+        if let Some(old) = leg.instead_of {
+            leg.payment.details = self.details_instead_of(old, &leg, within).await?;
+        } else if asked.is_hold && leg.payment.details.until_ms.is_none() {
+            leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await);
+        }
+        let ended_hold = leg.payment.details.from_hold.or(leg.instead_of).filter(|_| asked.site.is_none());
+        match ended_hold {
+            Some(hold) if is_in_group => {
+                let site = self.site_of_hold((hold, asked.id), (from, to), within).await?;
+                Ok(site.and_then(|site| from.at(site).ok()).map_or(leg.clone(), |part| leg.at_site_of(part)))
+            }
+            // The site of the hold is found later.
+            Some(_) => Ok(leg),
+            None => match self.find_two_homes(&leg.payers().collect::<Vec<_>>(), within).await {
+                Some([one, other]) => Err(OrderError::Homes(one, other)),
+                None => Ok(leg),
+            },
+        }
+    }
+
+    /// Checks that one node can make these legs together.
+    pub(crate) async fn check_group(&self, legs: &[CheckedLeg], within: Duration) -> Result<(), OrderError> {
+        if legs.iter().map(|leg| leg.transfers().count()).sum::<usize>() > TOGETHER_MAX {
+            return Err(OrderError::GroupTooLarge);
+        }
+        let payers: Vec<_> = legs.iter().flat_map(CheckedLeg::payers).collect();
+        self.find_two_homes(&payers, within).await.map_or(Ok(()), |[one, other]| Err(OrderError::Homes(one, other)))
+    }
+
+    /// Sends a leg that is an order of its own. The receipt of a payment has the balance of its payers.
+    pub(crate) async fn send_one(&self, leg: &CheckedLeg, delivery: Delivery) -> Result<Receipt, ClientError> {
+        let tells_balance = !leg.payment.details.is_hold(leg.payment.amount) && !leg.is_record;
+        self.send_leg(leg, Delivery { tells_balance, ..delivery }).await
+    }
+
+    pub(in crate::client) async fn send_leg(
+        &self,
+        leg: &CheckedLeg,
+        delivery: Delivery,
+    ) -> Result<Receipt, ClientError> {
+        let result = self.send_legs(std::slice::from_ref(leg), delivery).await.pop();
+        result.unwrap_or_else(|| Ok(interrupted(leg.id())))
+    }
+
+    /// Has each leg decided by its site. The results have the order of `legs`.
+    pub(crate) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<Result<Receipt, ClientError>> {
+        let mut results = match legs {
+            [_, _, ..] if delivery.together => Box::pin(self.route_group(legs, delivery)).await,
+            _ if legs.iter().any(CheckedLeg::has_choice_of_site) => Box::pin(self.route_legs(legs, delivery)).await,
+            _ => self.deliver(legs, delivery).await,
+        };
+        for (leg, result) in legs.iter().zip(&mut results) {
+            if let Ok(receipt) = result
+                && receipt.lacks_parts_of(leg)
+            {
+                *result = Box::pin(self.complete_parts(leg, receipt.clone(), delivery.left())).await;
+            }
+            result.iter_mut().for_each(|receipt| receipt.add_amounts(leg));
+        }
+        results
+    }
+
+    /// Sends each leg to the site of its payers, and adds what the client can find out about earlier payments.
+    pub(crate) async fn deliver(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<Result<Receipt, ClientError>> {
+        if let [hold @ CheckedLeg { instead_of: Some(old), .. }] = legs {
+            return vec![Box::pin(self.replace_hold(*old, hold, delivery)).await];
+        }
+        self.deliver_as_named(legs, delivery).await
+    }
+
+    /// Like [`Client::deliver`], for legs that replace no hold.
+    pub(super) async fn deliver_as_named(
+        &self,
+        legs: &[CheckedLeg],
+        delivery: Delivery,
+    ) -> Vec<Result<Receipt, ClientError>> {
+        let Delivery { wait, together, tells_balance, .. } = delivery;
+        // Requests for a node that has left the bank wait until its heir has taken over the accounts (R18).
+        let has_left = |home: &NodeId| self.directory.serving_node(*home) != *home;
+        let homes = legs.iter().filter(|_| together).map(|leg| leg.payment.from.home());
+        let group_home = homes.max_by_key(has_left);
+        let requests: Vec<_> = legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance }).collect();
+        let mut results = self.orders(&requests, wait, (delivery.left(), delivery.is_enforced)).await;
+        self.describe_earlier(legs, &mut results, together).await;
+        self.describe_passed_ends(legs, &mut results).await;
+        for (leg, result) in legs.iter().zip(&mut results).filter(|_| delivery.is_enforced) {
+            if (leg.may_pay_less() || !leg.is_simple()) && result.as_ref().is_ok_and(has_expired) {
+                *result = Box::pin(self.find_in_chain(leg, leg.id(), delivery.left())).await;
+            }
+        }
+        results
+    }
+
+    /// Generates an id like [`Client::new_id_for`], whose 80 bits after the time are made from random ones by `bits`.
+    #[cfg(feature = "cli")]
+    pub(crate) fn new_id_with(&self, home: NodeId, bits: impl FnOnce(u128) -> u128) -> TransferId {
+        let random = crate::client::locked(&self.entropy).wide();
+        self.directory.clocks.generate_id(Some(home), bits(random))
+    }
+
+    /// Sends a request with `send`, which gets its id and the remaining time, until its home accepts the id.
+    ///
+    /// If the home rejects the time in the id, the client reads the clocks of the nodes, passes them to
+    /// `report_clocks`, and generates a new id. An id that the user has `given` is never replaced.
+    pub(crate) async fn send_with_valid_id<F: Future<Output = Result<Receipt, ClientError>>>(
+        &self,
+        (id, given): (&Cell<TransferId>, bool),
+        order: Action,
+        within: Duration,
+        send: impl Fn(TransferId, Duration) -> F,
+        report_clocks: impl Fn(&BTreeMap<NodeId, ClockLead>),
+    ) -> Result<Receipt, ClientError> {
+        let began = Instant::now();
+        let (mut ids_left, left) = (if given { 1 } else { IDS_MAX }, || within.saturating_sub(began.elapsed()));
+        loop {
+            let result = send(id.get(), left()).await;
+            ids_left -= 1;
+            if ids_left == 0 || !is_time_rejected(&result, left()) {
+                return self.resolve_request(result?, id.get(), order, left()).await;
+            }
+            let (renewed, clocks) = Box::pin(self.renew_id(id.get())).await;
+            report_clocks(&clocks);
+            id.set(renewed);
+        }
+    }
+
+    /// Reads the clocks of the nodes, and returns them with an id that replaces a rejected one.
+    async fn renew_id(&self, id: TransferId) -> (TransferId, BTreeMap<NodeId, ClockLead>) {
+        let report = timeout(CLOCKS_WITHIN, self.status()).await;
+        let clocks = report.map_or_else(|_| BTreeMap::new(), |report| report.unwrap_or_default().clocks);
+        // By the clock of the home that rejected the id. For a payment out of a hold, that may be another site. Only the
+        // time changes, because the other bits may have a meaning to the caller.
+        (self.directory.clocks.generate_id(None, id.into()), clocks)
+    }
+
+    /// Finds the outcome of a request whose site has forgotten its id. Returns any other receipt unchanged.
+    async fn resolve_request(
+        &self,
+        mut receipt: Receipt,
+        id: TransferId,
+        asked: Action,
+        within: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let payer = receipt.payer.unwrap_or(asked.account());
+        if has_expired(&receipt) {
+            receipt = Box::pin(self.resolve_if_expired(receipt, (id, payer), Some(asked), within)).await?;
+        }
+        let amount = matches!(asked, Action::Transfer { .. } | Action::Hold { .. }).then(|| asked.parts().2);
+        Ok(Receipt { amount: receipt.amount.or(amount.filter(|_| receipt.is_approved())), ..receipt })
+    }
+}
+
+/// Returns true if the check of a leg may have to ask the bank.
+fn needs_bank(leg: &OneLeg) -> bool {
+    leg.is_hold || leg.instead_of.is_some() || leg.details.from_hold.is_some() || !leg.from.others().is_empty()
+}
+
+/// Returns true if a home has rejected the time in an id. One that is only not ready is asked until the deadline.
+fn is_time_rejected(result: &Result<Receipt, ClientError>, left: Duration) -> bool {
+    matches!(result, Err(ClientError::NotReady(_))) && !left.is_zero()
+}

@@ -1,0 +1,303 @@
+//! Freezes, closes and reopens accounts.
+//!
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. Each site can
+//! freeze its own part, and the account is frozen while any part is (L9). So one site is enough to freeze an account,
+//! and all are asked to reopen it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+
+use super::transfers::AccountRequest;
+use crate::client::reading::reads::{Missed, MoreAnswers, Retry, is_impossible_share};
+use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
+use crate::client::sites::survey::Need;
+use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, millis, moment_after};
+use crate::ledger::{AccountState, Action, Approval, Cause, Wait};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::wire::client::{Balance, CallBody, ReadLevel, ReplyBody, State};
+
+/// Time limit for a question to one site, after which the client goes on without it.
+const SITE_WITHIN: Duration = Duration::from_secs(2);
+
+/// A change of an account's state.
+#[derive(Clone, Copy)]
+struct StateChange<'a> {
+    id: TransferId,
+    reference: Option<&'a str>,
+    state: AccountState,
+    wait: Wait,
+    until: Instant,
+}
+
+impl StateChange<'_> {
+    fn new(id: TransferId, state: AccountState, wait: Wait, deadline: Duration) -> Self {
+        Self { id, reference: None, state, wait, until: moment_after(Instant::now(), deadline) }
+    }
+
+    fn time_left(self) -> Duration {
+        self.until.saturating_duration_since(Instant::now())
+    }
+
+    /// Returns the time at which a site is skipped. It leaves most of the time to the others.
+    fn skip_at(self) -> Instant {
+        Instant::now() + SITE_WITHIN.min(self.time_left() / 3)
+    }
+}
+
+impl Client {
+    /// Freezes, closes or reopens an account.
+    ///
+    /// A frozen account cannot pay. A closed account is empty, and cannot receive money either. All sites know the new
+    /// state once it is settled.
+    ///
+    /// - The home of the account freezes it. If the home cannot decide now, the first other site that can freezes it.
+    ///   A retry gets the first answer, unless its site is silent and has not settled it.
+    ///   [`Receipt::not_heard`] has the sites that may not know it yet, and [`Receipt::can_still_pay`] their money.
+    /// - All sites are asked to reopen it. If it stays frozen, for example by a site in [`Receipt::not_heard`], the
+    ///   approval has [`Cause::Frozen`]. Clients that may not read the account do not learn that. Before the change
+    ///   is settled, the approval may also have that cause if a site that did not respond has not frozen the account.
+    /// - Only the home closes it.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub async fn set_state(
+        &self,
+        id: TransferId,
+        account: AccountId,
+        state: AccountState,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        self.set_state_of((id, None), (account, None), state, wait, deadline).await
+    }
+
+    /// Like [`Client::set_state`], but asks only one site. `part` is what that site can spend of the account: see
+    /// [`AccountId::at`].
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub async fn set_state_at(
+        &self,
+        id: TransferId,
+        part: AccountId,
+        state: AccountState,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        self.set_part(part, StateChange::new(id, state, wait, deadline)).await
+    }
+
+    /// Changes the state of an account, at the site of `part` if the user has named one.
+    pub(crate) async fn set_state_of(
+        &self,
+        (id, reference): (TransferId, Option<&str>),
+        (account, part): (AccountId, Option<AccountId>),
+        state: AccountState,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let change = StateChange { reference, ..StateChange::new(id, state, wait, deadline) };
+        // A first reopening reports a freeze that remains in its cause.
+        let may_repeat_id = self.sent_id(id).is_some() && !state.is_open();
+        let mut receipt = match (part, state) {
+            (Some(part), _) => {
+                // The home refuses an account that does not exist.
+                let is_other = part != account && self.is_other_account(part, change.skip_at()).await;
+                self.set_part(if is_other { account } else { part }, change).await?
+            }
+            (None, AccountState::Frozen) if !account.is_share() => self.freeze(account, change).await?,
+            (None, AccountState::Open) if !account.is_share() => self.reopen(account, change).await?,
+            (None, _) => self.set_part(account, change).await?,
+        };
+        if let Outcome::Approved(Approval { origin, .. }) = receipt.outcome
+            && (may_repeat_id || receipt.id.is_some_and(|first| first != id))
+        {
+            receipt.state = self.present_state(account.purse(), origin).await;
+        }
+        Ok(receipt)
+    }
+
+    /// Sends a change to one site, and finds out what its approval means for the whole account.
+    async fn set_part(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
+        let receipt = self.send_state(part, change).await?;
+        Ok(self.with_reach(receipt, part, change).await)
+    }
+
+    /// Adds to the approval of a change what it means for the whole account of `part`.
+    async fn with_reach(&self, mut receipt: Receipt, part: AccountId, change: StateChange<'_>) -> Receipt {
+        let Outcome::Approved(approval) = receipt.outcome else { return receipt };
+        match change.state {
+            AccountState::Frozen => {
+                receipt.not_heard = self.unaware_sites(part.purse(), approval, change.wait).await;
+                receipt.can_still_pay = self.money_at(&receipt.not_heard, part.purse(), approval.origin).await;
+            }
+            AccountState::Open => {
+                receipt.cause = self.remaining_freeze(part.purse(), approval.origin).await.or(receipt.cause);
+            }
+            AccountState::Closed => {}
+        }
+        receipt
+    }
+
+    async fn send_state(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
+        let StateChange { id, reference, state, wait, .. } = change;
+        let request = AccountRequest { id, account: part, state: Some(state), reference };
+        let receipt = self.send_account_request(request, wait, change.time_left()).await?;
+        // Another site has reopened its part under the reference. This one may have missed that request, or have frozen
+        // the account since. Its memory of the first id tells which (K1).
+        if let (Some(_), Some(Cause::PaidBefore(id))) = (receipt.payer, &receipt.cause)
+            && state.is_open()
+            && let Ok(own) =
+                self.send_account_request(AccountRequest { id: *id, ..request }, wait, change.time_left()).await
+            && own.is_approved()
+        {
+            return Ok(Receipt { outcome: own.outcome, payer: None, ..receipt });
+        }
+        Ok(Receipt { payer: None, ..receipt })
+    }
+
+    /// Freezes an account at one of its sites.
+    async fn freeze(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
+        let action = Action::Set { account, state: change.state };
+        let (kind, sent_id) = (SiteRequestKind::Freeze, self.sent_id(change.id));
+        let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };
+        let send = |part, _| async move {
+            match self.send_state(part, change).await {
+                // The chain has no room for the account's shares, so only its home can freeze it (N2).
+                Err(error) if is_impossible_share(part, &error) => self.send_state(account, change).await,
+                result => result,
+            }
+        };
+        let receipt = self.decide_at_one_site(request, change.time_left(), send).await?;
+        Ok(self.with_reach(Receipt { payer: None, ..receipt }, account, change).await)
+    }
+
+    /// Asks all sites to reopen their parts. Sites other than the home refuse that unless they have frozen theirs.
+    async fn reopen(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
+        let survey = self.survey_all(change.time_left()).await;
+        let ask = async |part: AccountId| match survey.can_decide(part.home(), Need::Log) {
+            true if part != account && self.is_other_account(part, change.skip_at()).await => None,
+            true => Some((part, Some(self.send_state(part, change).await))),
+            false => Some((part, None)),
+        };
+        let (mut approvals, mut not_heard, mut repeated) = (Vec::new(), BTreeSet::new(), None);
+        let results = join_all(self.parts_of(Payer::Account(account)).into_iter().map(ask)).await;
+        for (part, result) in results.into_iter().flatten() {
+            match result {
+                Some(Ok(Receipt { outcome: Outcome::Approved(approval), cause, .. })) => {
+                    approvals.push((part, approval));
+                    repeated = repeated.or(cause);
+                }
+                Some(result) if part == account => return result,
+                Some(Ok(Receipt { outcome: Outcome::Refused(_), .. })) => {}
+                Some(Err(error)) if is_impossible_share(part, &error) => {}
+                _ => drop(not_heard.insert(self.directory.serving_node(part.home()))),
+            }
+        }
+        // The account is open for all sites only when the last approval is settled.
+        approvals.sort_by_key(|(part, approval)| (approval.height.is_some(), *part != account));
+        let Some((_, approval)) = approvals.first().copied() else {
+            let receipt = self.set_part(account, change).await?;
+            not_heard.retain(|site| receipt.is_approved() && *site != self.directory.serving_node(account.home()));
+            return Ok(Receipt { not_heard, ..receipt });
+        };
+        // No site knows the unsettled approvals of the others, so it would report their freezes.
+        let is_known = approvals.iter().all(|(_, other)| other.origin == approval.origin) || approval.height.is_some();
+        let cause = match is_known {
+            true => self.remaining_freeze(account, approval.origin).await,
+            // A site that did not respond may have frozen the account, too.
+            false => (!not_heard.is_empty()).then_some(Cause::Frozen),
+        };
+        let receipt = Receipt::new(Outcome::Approved(approval), repeated).for_request(change.id).of_account_order();
+        Ok(Receipt { not_heard, cause: cause.or(receipt.cause), ..receipt })
+    }
+
+    /// Returns true if `share` is an ordinary account: it exists, and the account in its name does not (S1). False if
+    /// the client may not read the account.
+    pub(in crate::client) async fn is_other_account(&self, share: AccountId, until: Instant) -> bool {
+        let is_missing = async |account: AccountId| {
+            self.settled_at(share.home(), account, until).await.is_err_and(|error| error.code() == "unknown_account")
+        };
+        is_missing(share.purse()).await && !is_missing(share).await
+    }
+
+    /// Checks that a site serves clients, and has the block at `height`.
+    async fn check_height(&self, site: NodeId, height: Height, until: Instant) -> Result<(), Missed> {
+        match self.try_once(site, until, CallBody::Status).await? {
+            ReplyBody::Status(status) if status.state == State::Ready && status.height >= height => Ok(()),
+            _ => Err((ClientError::Late(Arc::new(NodeError::Silent { node: site })), Retry::Later)),
+        }
+    }
+
+    /// Returns the sites that do not respond, or that lack the block of a freeze for which the client has waited.
+    async fn unaware_sites(&self, account: AccountId, approval: Approval, wait: Wait) -> BTreeSet<NodeId> {
+        let mut sites = self.deciders(Payer::Account(account)).unwrap_or_default();
+        sites.remove(&approval.origin);
+        if wait == Wait::Settled && approval.height.is_none() {
+            return sites;
+        }
+        let (height, until) = (approval.height.unwrap_or_default(), Instant::now() + SITE_WITHIN);
+        let check = |site| self.check_height(site, height, until);
+        self.ask_each(sites.into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await.into_keys().collect()
+    }
+
+    /// Returns the settled money of an account at these sites, as `node` knows it. `None` if there are no sites, or if
+    /// the client may not read the account.
+    async fn money_at(&self, sites: &BTreeSet<NodeId>, account: AccountId, node: NodeId) -> Option<Amount> {
+        let mut sum = (!sites.is_empty()).then_some(Amount::ZERO)?;
+        for part in self.parts_of(Payer::Account(account)) {
+            if sites.contains(&self.directory.serving_node(part.home())) {
+                match self.settled_at(node, part, Instant::now() + SITE_WITHIN).await {
+                    Ok(balance) => sum = sum.checked_add(balance.settled)?,
+                    Err(error) if error.code() == "unknown_account" || is_impossible_share(part, &error) => {}
+                    Err(_) => return None,
+                }
+            }
+        }
+        Some(sum)
+    }
+
+    /// Returns the cause for which an account still cannot pay at `node`, which has just reopened its part.
+    async fn remaining_freeze(&self, account: AccountId, node: NodeId) -> Option<Cause> {
+        let until = Instant::now() + SITE_WITHIN;
+        // The node may not have the block yet in which another site has reopened its part.
+        self.wait_for_seen_blocks(node, until).await;
+        let balance = self.settled_at(node, account, until).await.ok()?;
+        (!balance.state.is_open()).then_some(Cause::Frozen)
+    }
+
+    /// Returns the state of an account as `node` knows it, or another site if that does not respond.
+    async fn present_state(&self, account: AccountId, node: NodeId) -> Option<AccountState> {
+        let (read, seen) = (ReadLevel::Settled, self.seen());
+        let ask = |within| CallBody::Balance { account, read, seen, within_ms: millis(within) };
+        match self.ask(Some(node), true, SITE_WITHIN, ask).await {
+            Ok((_, ReplyBody::Balance(balance))) => Some(balance.state),
+            _ => None,
+        }
+    }
+
+    /// Waits until a node has all blocks that this client has seen.
+    async fn wait_for_seen_blocks(&self, node: NodeId, until: Instant) {
+        let check = |node| self.check_height(node, self.seen(), until);
+        self.ask_each([node].into_iter(), until, check, |_, ()| Ok(MoreAnswers::Needed)).await;
+    }
+
+    /// Reads the settled balance and the state of an account or a share at one node.
+    pub(in crate::client) async fn settled_at(
+        &self,
+        node: NodeId,
+        account: AccountId,
+        until: Instant,
+    ) -> Result<Balance, ClientError> {
+        let ask =
+            CallBody::Balance { account, read: ReadLevel::Settled, seen: self.seen(), within_ms: millis(SITE_WITHIN) };
+        match self.try_once(node, until, ask).await.map_err(|(error, _)| error)? {
+            ReplyBody::Balance(balance) => Ok(balance),
+            _ => Err(self.unexpected_response(node, "a balance")),
+        }
+    }
+}

@@ -1,0 +1,465 @@
+//! Sends requests to their homes: transfers, holds, and openings and changes of accounts.
+//!
+//! Requests are grouped by home. A call contains many of them, and several calls are in progress at the same time. Each
+//! request is retried with the same id until it is decided, or until the deadline.
+//!
+//! An *order* is a request of any of these kinds, and a *call* is one message to a home. The home's *answer* to an
+//! order may be temporary, such as `Busy`. The *outcome* is what the caller gets in the end, in a *receipt*.
+
+mod clock;
+mod orders;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep_until};
+
+use super::receipt::Receipt;
+use crate::client::connections::calls::{BatchResult, HomeAnswer};
+use crate::client::connections::connection::NodeConnection;
+use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
+use crate::client::{Client, millis, moment_after};
+use crate::ledger::{Answer, Approval, Reason, Split, Wait};
+use crate::types::{NodeId, TransferId};
+use crate::wire::client::{FailureCode, KEEPS_DEADLINES};
+pub(in crate::client) use orders::{AccountRequest, Cancelling, ClientOrder, LegRequest, Terms};
+
+/// The state of a request that is not decided yet.
+#[derive(Clone, Copy, Default)]
+struct OpenRequest {
+    /// True if the home may have received the request.
+    sent: bool,
+    /// True if the home has rejected an attempt because it was not ready. It has not processed that attempt.
+    turned_away: bool,
+    /// True if the home may have decided the request, because an answer is missing or was not final.
+    undecided: bool,
+}
+
+/// Message for a home that is not ready.
+const NOT_READY: &str = "it is not ready yet, nothing is decided";
+
+/// Time after the deadline for which a home that enforces the deadline is asked for its decision.
+const PAST_DEADLINE: Duration = Duration::from_secs(5);
+
+/// Time after the deadline in which a home may answer that a request is approved, but not settled.
+const SOON_AFTER: Duration = Duration::from_millis(50);
+
+/// The requests for one home.
+struct RequestQueue<'a, T> {
+    client: &'a Client,
+    home: NodeId,
+    wait: Wait,
+    orders: &'a [T],
+    deadline: Duration,
+    until: Instant,
+    /// True if the home should also enforce the deadline.
+    wants_enforcement: bool,
+    /// True if the home does enforce the deadline. Its answers then arrive a little after it.
+    is_enforced: bool,
+    /// Indexes of the requests to send, in their order.
+    waiting: VecDeque<usize>,
+    /// All requests without a result, waiting or in flight, by their index in `orders`.
+    open: BTreeMap<usize, OpenRequest>,
+    /// The receipts of open requests that are approved, and whose settlement is not known yet.
+    unsettled: BTreeMap<usize, Receipt>,
+    decided: Vec<(usize, Result<Receipt, ClientError>)>,
+    /// Maximum number of requests in the next call. It is halved to isolate a request that makes the home reject a
+    /// whole call, and doubles after any other call.
+    per_call: usize,
+    /// Time of the next attempt. Nothing is sent before.
+    resume: Instant,
+    /// The next pauses, after an attempt has failed.
+    delays: Option<Box<dyn Iterator<Item = Duration> + Send>>,
+    /// Error of the last attempt.
+    last: Option<Arc<NodeError>>,
+    /// True if the home's clock may explain why it has rejected requests.
+    needs_clock_check: bool,
+    /// True if the home has reported that it is ready. Before that, it rejects ids without checking if it knows them.
+    was_ready: bool,
+}
+
+impl Client {
+    /// Sends requests to their homes. With `wants_enforcement`, the homes refuse requests that they have not decided by
+    /// the deadline.
+    pub(in crate::client) async fn orders<T: ClientOrder>(
+        &self,
+        orders: &[T],
+        wait: Wait,
+        (deadline, wants_enforcement): (Duration, bool),
+    ) -> Vec<Result<Receipt, ClientError>> {
+        let began = Instant::now();
+        let (clocks, mut homes): (_, BTreeMap<NodeId, VecDeque<usize>>) = (&self.directory.clocks, BTreeMap::new());
+        for (index, order) in orders.iter().enumerate() {
+            clocks.begin(order.id());
+            homes.entry(order.home()).or_default().push_back(index);
+        }
+        let queues = homes.into_iter().map(|(home, waiting)| {
+            let open = waiting.iter().map(|index| (*index, OpenRequest::default())).collect();
+            let (until, delays) = (moment_after(began, deadline), None);
+            let (decided, last) = (Vec::with_capacity(waiting.len()), None);
+            RequestQueue {
+                client: self,
+                home,
+                wait,
+                orders,
+                deadline,
+                until,
+                wants_enforcement,
+                is_enforced: wants_enforcement && deadline.is_zero(),
+                waiting,
+                open,
+                unsettled: BTreeMap::new(),
+                decided,
+                per_call: usize::MAX,
+                resume: began,
+                delays,
+                last,
+                needs_clock_check: false,
+                was_ready: false,
+            }
+        });
+        let mut queues: Vec<_> = queues.collect();
+        let mut decided = match &mut queues[..] {
+            // The fast path: one home.
+            [queue] => queue.run().await,
+            queues => {
+                let runs: Vec<_> = queues.iter_mut().map(RequestQueue::run).collect();
+                join_all(runs).await.into_iter().flatten().collect()
+            }
+        };
+        orders.iter().for_each(|order| clocks.end(order.id()));
+        assert_eq!(decided.len(), orders.len(), "each request ends with one result");
+        decided.sort_unstable_by_key(|(index, _)| *index);
+        decided
+            .into_iter()
+            .map(|(index, result)| result.map(|receipt| receipt.for_request(orders[index].id())))
+            .collect()
+    }
+}
+
+impl<'a, T: ClientOrder> RequestQueue<'a, T> {
+    fn is_group(&self) -> bool {
+        self.orders.first().is_some_and(T::is_together)
+    }
+
+    /// Returns the time at which the client stops asking.
+    fn end(&self) -> Instant {
+        if self.is_enforced { self.until + PAST_DEADLINE } else { self.until }
+    }
+
+    /// Returns true if the deadline had passed before anything was sent. The home is then asked to refuse the requests,
+    /// so that a retry with the same id gets the same answer.
+    fn is_too_late(&self) -> bool {
+        self.wants_enforcement && self.deadline.is_zero()
+    }
+
+    /// Drops requests that must not be sent after the deadline. Requests that a home may have received stay, because a
+    /// home that enforces the deadline can still report its decision.
+    fn drop_late(&mut self) {
+        let (open, unsettled, is_too_late) = (&self.open, &self.unsettled, self.is_too_late());
+        let is_asked = |open: &OpenRequest| open.sent || is_too_late;
+        self.waiting.retain(|index| open.get(index).is_some_and(is_asked) && !unsettled.contains_key(index));
+    }
+
+    /// Sends the requests until all are decided, or until the deadline.
+    async fn run(&mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
+        let mut in_flight = FuturesUnordered::new();
+        let needs = self.waiting.iter().map(|index| self.orders[*index].required_version()).max();
+        let (needed, too_old) = needs.unwrap_or((T::VERSION, T::TOO_OLD));
+        let needed = if self.is_too_late() { needed.max(KEEPS_DEADLINES) } else { needed };
+        loop {
+            if Instant::now() >= self.until {
+                self.drop_late();
+            }
+            while in_flight.len() < self.client.options.calls_in_flight && self.may_send() {
+                let Some(connection) = self.connection().await else { break };
+                if connection.protocol_version() < needed {
+                    self.give_up(
+                        NodeError::Version { address: connection.address().to_owned(), why: too_old.into() }.into(),
+                    );
+                    break;
+                }
+                let per_call = if self.is_group() { usize::MAX } else { self.client.options.transfers_per_call };
+                let most = self.waiting.len().min(per_call).min(self.per_call);
+                let next = self.waiting.iter().take(most).map(|index| self.orders[*index]);
+                let count = most.min(T::call_len(next, connection.protocol_version()));
+                let chunk: Vec<usize> = self.waiting.drain(..count).collect();
+                self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
+                in_flight.push(self.submit(connection, chunk));
+            }
+            let is_over = Instant::now() >= self.end();
+            if in_flight.is_empty() && (is_over || self.waiting.is_empty()) {
+                break;
+            }
+            let has_room = in_flight.len() < self.client.options.calls_in_flight;
+            let resume = self.resume.min(self.end());
+            tokio::select! {
+                biased;
+                Some((chunk, batch)) = in_flight.next() => {
+                    self.handle_batch(chunk, batch);
+                    if std::mem::take(&mut self.needs_clock_check) {
+                        Box::pin(self.check_home_clock()).await;
+                    }
+                }
+                () = sleep_until(resume), if has_room && !is_over && !self.waiting.is_empty() => {}
+            }
+        }
+        drop(in_flight);
+        self.finish()
+    }
+
+    /// Returns the error for a home that has not accepted a request.
+    fn not_ready(&self, why: &str) -> ClientError {
+        ClientError::NotReady(NodeError::undecided(self.home, FailureCode::NotReady, why))
+    }
+
+    fn may_send(&self) -> bool {
+        let now = Instant::now();
+        !self.waiting.is_empty() && now >= self.resume && now < self.end()
+    }
+
+    /// Returns a connection with the home, or `None` if there is none now.
+    async fn connection(&mut self) -> Option<Arc<NodeConnection>> {
+        match self.client.directory.connection(Some(self.home), self.end()).await {
+            Ok(connection) => Some(connection),
+            Err(missing) => {
+                if missing.is_permanent {
+                    self.give_up(missing.error);
+                } else {
+                    self.last = Some(missing.error);
+                    self.pause();
+                }
+                None
+            }
+        }
+    }
+
+    /// Sends a part of the requests as one call.
+    fn submit(
+        &self,
+        connection: Arc<NodeConnection>,
+        chunk: Vec<usize>,
+    ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
+        let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
+        let soon = self.end().min(Instant::now() + self.client.options.try_within);
+        let (wait, until, is_enforced) = (self.wait, self.until, self.is_enforced);
+        let are_approved = chunk.iter().all(|index| self.unsettled.contains_key(index));
+        let (client, version) = (self.client, connection.protocol_version());
+        async move {
+            let until_ms = if is_enforced { Some(connection.deadline(until).await) } else { None };
+            let ask = |within: Duration| {
+                // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
+                let left = until.saturating_duration_since(Instant::now()) + SOON_AFTER;
+                let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
+                T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms, version, are_approved })
+            };
+            let batch = connection.submit(client, soon, orders.len(), ask).await;
+            (chunk, batch)
+        }
+    }
+
+    /// Processes the result of one call.
+    fn handle_batch(&mut self, chunk: Vec<usize>, batch: BatchResult) {
+        let BatchResult { answers, sent, error } = batch;
+        let final_failure = error.as_ref().filter(|error| match &***error {
+            NodeError::Failed { failure, .. } => !failure.code.may_be_retried(),
+            _ => false,
+        });
+        // Nodes accept or reject a call as a whole. One invalid request must not fail the others, so send them in
+        // smaller calls.
+        let must_split = !self.is_group()
+            && chunk.len() > 1
+            && final_failure.is_some_and(|error| error.code() == FailureCode::BadCall.name());
+        self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
+        let mut to_retry = Vec::new();
+        let mut retry_reason = None;
+        for (index, answer) in chunk.into_iter().zip(answers) {
+            match (answer, final_failure) {
+                (Some(answer), _) => match self.decide(index, answer) {
+                    Ok(()) => continue,
+                    Err(why) => retry_reason = Some(why),
+                },
+                // The node rejected this call, but it may have accepted an earlier one with the same request.
+                (None, Some(_)) if must_split => {}
+                (None, Some(error)) if !self.open[&index].sent => {
+                    self.set_result(index, Err(ClientError::of(error.clone())));
+                    continue;
+                }
+                (None, _) => {
+                    if let Some(open) = self.open.get_mut(&index) {
+                        open.sent |= sent;
+                        open.undecided |= sent;
+                    }
+                }
+            }
+            to_retry.push(index);
+        }
+        self.last = error
+            .or_else(|| retry_reason.map(|(code, why)| NodeError::undecided(self.home, code, why)))
+            .or(self.last.take());
+        if to_retry.is_empty() {
+            self.delays = None;
+        } else {
+            if !must_split {
+                self.pause();
+            }
+            // Keep the original order.
+            to_retry.into_iter().rev().for_each(|index| self.waiting.push_front(index));
+        }
+    }
+
+    /// Processes one answer. Returns an error with the reason if the answer is not a decision.
+    fn decide(&mut self, index: usize, home_answer: HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
+        let HomeAnswer { answer, cause, paid, split } = home_answer;
+        let Split { parts, out_of_reach, balance, refunded, used_by: payer } =
+            split.map(|split| *split).unwrap_or_default();
+        let id = self.orders[index].id();
+        // An heir may not know yet that it has taken over the accounts, and then it decides nothing (R18). If the home
+        // itself names another node, the account is a share, and only the home of the whole account can change its
+        // state.
+        let answer = match answer {
+            Answer::Refused(Reason::NotHome { .. }) if self.client.directory.serving_node(self.home) != self.home => {
+                Answer::NotReady
+            }
+            answer => answer,
+        };
+        let awaits_block = self.wait == Wait::Settled && matches!(answer, Answer::Approved(_));
+        let result = match answer {
+            Answer::Approved(approval) => {
+                self.client.record_height(approval.height.unwrap_or_default());
+                let origin = payer.map_or(approval.origin, |part| self.client.directory.serving_node(part.home()));
+                Ok(Outcome::Approved(Approval { origin, ..approval }))
+            }
+            Answer::NotReady => {
+                // The home has no pending request with this id: neither before it is ready, nor after it has stopped
+                // using its store.
+                if let Some(open) = self.open.get_mut(&index) {
+                    open.turned_away = true;
+                }
+                self.needs_clock_check = true;
+                return Err((FailureCode::NotReady, NOT_READY));
+            }
+            Answer::Refused(reason) => {
+                if let Reason::InsufficientFunds { height, .. }
+                | Reason::UnknownAccount { height, .. }
+                | Reason::AccountExists { height, .. } = &reason
+                {
+                    self.client.record_height(*height);
+                }
+                Ok(Outcome::Refused(reason))
+            }
+            Answer::Conflict => Err(ClientError::Conflict(id)),
+            Answer::Expired => self.decide_expired(index, id),
+            Answer::Busy => {
+                return self.keep_for_retry(index, FailureCode::Busy, "it is overloaded, nothing is decided");
+            }
+            Answer::Pending => {
+                if let Some(open) = self.open.get_mut(&index) {
+                    open.undecided = true;
+                }
+                return self.keep_for_retry(
+                    index,
+                    FailureCode::TimedOut,
+                    "the decision needs a settlement, which has not finished yet",
+                );
+            }
+        };
+        let result = result.map(|outcome| match self.unsettled.remove(&index) {
+            // The first answer has the amounts.
+            Some(first) => Receipt { outcome, ..first },
+            None => Receipt { payer, paid, parts, out_of_reach, balance, refunded, ..Receipt::new(outcome, cause) },
+        });
+        match result {
+            Ok(receipt @ Receipt { outcome: Outcome::Approved(Approval { height: None, .. }), .. }) if awaits_block => {
+                self.open.insert(index, OpenRequest { sent: true, undecided: true, turned_away: false });
+                self.unsettled.insert(index, receipt);
+                return Err((FailureCode::TimedOut, "it is approved, and not settled yet"));
+            }
+            result => self.set_result(index, result),
+        }
+        Ok(())
+    }
+
+    /// Returns the result of an order whose id is older than the memory of its home.
+    fn decide_expired(&mut self, index: usize, id: TransferId) -> Result<Outcome, ClientError> {
+        let open = self.open.get(&index);
+        // This client sent the id for the first time, and no earlier attempt can have been decided.
+        if open.is_some_and(|open| !open.undecided) && self.client.directory.clocks.is_first(id) {
+            self.client.directory.clocks.record_rejection(self.home);
+            self.needs_clock_check = true;
+            let why = format!(
+                "it has already forgotten ids that are newer than {id}, nothing is decided; set the clocks (NTP), and \
+                 generate a new id"
+            );
+            return Err(self.not_ready(&why));
+        }
+        let approved = self.unsettled.get(&index).map(|receipt| receipt.outcome.clone());
+        Ok(approved.unwrap_or(Outcome::Unknown(Unknown { id, why: Why::Expired })))
+    }
+
+    /// Records that the home has received the request, and returns the error with which `decide` asks for a retry.
+    fn keep_for_retry(
+        &mut self,
+        index: usize,
+        code: FailureCode,
+        why: &'static str,
+    ) -> Result<(), (FailureCode, &'static str)> {
+        if let Some(open) = self.open.get_mut(&index) {
+            open.sent = true;
+        }
+        Err((code, why))
+    }
+
+    fn set_result(&mut self, index: usize, result: Result<Receipt, ClientError>) {
+        self.open.remove(&index);
+        self.decided.push((index, result));
+    }
+
+    fn pause(&mut self) {
+        let delay = self
+            .delays
+            .get_or_insert_with(|| self.client.delays())
+            .next()
+            .unwrap_or(self.client.options.retry_delay_max);
+        self.resume = Instant::now() + delay;
+    }
+
+    /// Stops sending because of an error that a retry does not resolve.
+    fn give_up(&mut self, error: Arc<NodeError>) {
+        self.last = Some(error);
+        (self.until, self.is_enforced) = (Instant::now(), false);
+    }
+
+    /// Returns all results, with the best known outcome of the requests that are not decided.
+    fn finish(&mut self) -> Vec<(usize, Result<Receipt, ClientError>)> {
+        let within = self.deadline;
+        let never_ready = self.not_ready(&format!("{NOT_READY}; its status shows why, try again once it is ready"));
+        for (index, OpenRequest { sent, turned_away, .. }) in std::mem::take(&mut self.open) {
+            let result = match (self.unsettled.remove(&index), &self.last) {
+                (Some(receipt), _) => Ok(receipt),
+                // The home accepted nothing before it became unreachable, so the outcome is certain.
+                (None, _) if turned_away && !sent => Err(never_ready.clone()),
+                (None, last) if !sent => {
+                    let silent = || Arc::new(NodeError::Silent { node: self.home });
+                    let error = last.clone().unwrap_or_else(silent);
+                    Err(match ClientError::of(error.clone()) {
+                        // The request was never sent, for example because the home was busy with others.
+                        ClientError::Late(_) | ClientError::Failed(_) => ClientError::NotReady(error),
+                        error => error,
+                    })
+                }
+                (None, last) => Ok(unknown(self.orders[index].id(), within, last.clone()).into()),
+            };
+            self.decided.push((index, result));
+        }
+        std::mem::take(&mut self.decided)
+    }
+}
+
+fn unknown(id: TransferId, within: Duration, last: Option<Arc<NodeError>>) -> Outcome {
+    Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } })
+}

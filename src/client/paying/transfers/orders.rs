@@ -1,0 +1,280 @@
+//! The kinds of requests that a home decides, and their calls.
+
+use std::borrow::Cow;
+
+use crate::client::paying::leg::CheckedLeg;
+use crate::ledger::{AccountState, Details, LEVEL_FIFTH, Manner, ReferenceKind, Wait};
+use crate::types::{AccountId, NodeId, TransferId};
+use crate::wire::client::{
+    BALANCES, CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, DECIDES_ALONE, DESCRIBED_MAX, ORDERS, READS_EXTENDED,
+    TRANSFERS_MAX, Transfer,
+};
+
+/// Settings for all requests of a call.
+#[derive(Clone, Copy)]
+pub(in crate::client) struct Terms {
+    pub(super) wait: Wait,
+    pub(super) within_ms: u64,
+    /// The deadline by the clock of the home, if the home should enforce it.
+    pub(super) until_ms: Option<u64>,
+    /// The version of the protocol that the home speaks.
+    pub(super) version: u32,
+    /// True if the home has approved the requests, and they are repeated to wait for their block.
+    pub(super) are_approved: bool,
+}
+
+/// A request that a home decides.
+pub(in crate::client) trait ClientOrder: Copy {
+    /// Maximum number of requests in one call.
+    const PER_CALL_MAX: usize;
+
+    /// Version of the protocol that introduced the call.
+    const VERSION: u32 = CLIENT_PROTOCOL_VERSION;
+
+    /// Advice for a home that does not support the call.
+    const TOO_OLD: &'static str = "run a later version of paxbank there";
+
+    fn id(&self) -> TransferId;
+
+    /// Returns the home that decides the request.
+    fn home(&self) -> NodeId;
+
+    /// Returns true if an account of the request has an extended name (N2).
+    fn is_extended(&self) -> bool;
+
+    /// Returns the version of the protocol that this request needs, and advice for a home that does not support it.
+    fn required_version(&self) -> (u32, &'static str) {
+        match self.is_extended() {
+            true => (READS_EXTENDED, "it does not support long names and colons; run a later version of paxbank there"),
+            false => self.version_of_call(),
+        }
+    }
+
+    /// Like [`ClientOrder::required_version`], whatever the names are.
+    fn version_of_call(&self) -> (u32, &'static str) {
+        (Self::VERSION, Self::TOO_OLD)
+    }
+
+    /// Returns true if all requests must be in the same call.
+    fn is_together(&self) -> bool {
+        false
+    }
+
+    /// Returns how many of the next requests fit into one call to a home with this version.
+    fn call_len(_orders: impl Iterator<Item = Self>, _version: u32) -> usize {
+        Self::PER_CALL_MAX
+    }
+
+    /// Returns the call for these requests. There must be at least one.
+    fn ask(orders: &[Self], terms: Terms) -> CallBody;
+}
+
+impl ClientOrder for Transfer {
+    const PER_CALL_MAX: usize = TRANSFERS_MAX;
+
+    fn id(&self) -> TransferId {
+        self.0
+    }
+
+    fn home(&self) -> NodeId {
+        self.1.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.1.is_extended() || self.2.is_extended()
+    }
+
+    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms, .. }: Terms) -> CallBody {
+        let transfers = orders.to_vec();
+        match until_ms {
+            Some(until_ms) => CallBody::Pay { wait, within_ms, until_ms, transfers, details: Vec::new() },
+            None => CallBody::Transfers { wait, within_ms, transfers },
+        }
+    }
+}
+
+/// A leg, with the terms of its order.
+#[derive(Clone, Copy)]
+pub(in crate::client) struct LegRequest<'a> {
+    pub(in crate::client) leg: &'a CheckedLeg,
+    /// The home to which the whole order is sent, if it is a group.
+    pub(in crate::client) group_home: Option<NodeId>,
+    pub(in crate::client) tells_balance: bool,
+}
+
+impl ClientOrder for LegRequest<'_> {
+    const PER_CALL_MAX: usize = TRANSFERS_MAX;
+
+    fn version_of_call(&self) -> (u32, &'static str) {
+        let (leg, details) = (self.leg, &*details_for(CLIENT_PROTOCOL_VERSION, self.leg));
+        match leg.manner {
+            _ if leg.payment.details.reference_kind == ReferenceKind::Hold => {
+                (ORDERS, "it does not support references of holds; run a later version of paxbank there")
+            }
+            _ if leg.is_ordinary() => match (self.is_together(), details) {
+                (true, _) => (5, "it cannot make payments together; run a later version of paxbank there"),
+                (_, details) if details.has_terms() => {
+                    (5, "it does not support holds; run a later version of paxbank there")
+                }
+                (_, details) if details.is_empty() => (Self::VERSION, Self::TOO_OLD),
+                _ => (4, "it does not support references, notes and refunds; run a later version of paxbank there"),
+            },
+            manner if self.is_together() || details.has_terms() || manner.pays_part && leg.is_refund() => {
+                (ORDERS, "it does not support these options together; run a later version of paxbank there")
+            }
+            Manner::UP_TO if leg.is_simple() => {
+                (6, "it cannot pay up to a price; run a later version of paxbank there")
+            }
+            Manner { is_alone: true, .. } if leg.is_simple() => {
+                (DECIDES_ALONE, "it cannot decide alone; run a later version of paxbank there")
+            }
+            _ => (BALANCES, "it cannot choose the payers or the price; run a later version of paxbank there"),
+        }
+    }
+
+    fn id(&self) -> TransferId {
+        self.leg.id()
+    }
+
+    fn home(&self) -> NodeId {
+        self.group_home.unwrap_or(self.leg.payment.from.home())
+    }
+
+    fn is_extended(&self) -> bool {
+        self.leg.transfers().any(|transfer| transfer.is_extended())
+    }
+
+    fn is_together(&self) -> bool {
+        self.group_home.is_some()
+    }
+
+    fn call_len(orders: impl Iterator<Item = Self>, version: u32) -> usize {
+        let (mut transfers, mut are_plain) = (0, true);
+        let fits = |Self { leg, .. }: &Self| {
+            transfers += 1 + leg.others.len();
+            are_plain &= leg.is_ordinary() && leg.payment.details.is_empty();
+            transfers <= if are_plain { TRANSFERS_MAX } else { DESCRIBED_MAX }
+                && (version >= ORDERS || leg.is_ordinary())
+        };
+        // An older home takes any other leg in a call of its own.
+        orders.take_while(fits).count().max(1)
+    }
+
+    fn ask(orders: &[Self], terms: Terms) -> CallBody {
+        let Terms { wait, within_ms, version, .. } = terms;
+        let (until_ms, legs) = (terms.until_ms.unwrap_or(u64::MAX), || orders.iter().map(|order| order.leg));
+        // A single leg is not a group. It may be left over from a group whose other legs have been answered.
+        let together = orders[0].is_together() && orders.len() > 1;
+        let balance = orders[0].tells_balance && version >= ORDERS;
+        if balance || !legs().all(CheckedLeg::is_ordinary) {
+            let legs = legs().map(CheckedLeg::for_call).collect();
+            return match version {
+                ORDERS.. => CallBody::Order { wait, within_ms, until_ms, legs, together, balance },
+                _ => call_of_older_home(orders[0].leg, terms),
+            };
+        }
+        let mut transfers = Vec::with_capacity(orders.len());
+        legs().for_each(|leg| transfers.extend(leg.transfers()));
+        let mut details: Vec<_> = (0..).zip(legs().map(|leg| details_for(version, leg).into_owned())).collect();
+        details.retain(|(index, one)| together && *index == 0 || !one.is_empty());
+        match details.first_mut() {
+            Some((_, first)) if together => first.together = u32::try_from(transfers.len()).unwrap_or(u32::MAX),
+            Some(_) => {}
+            None => return Transfer::ask(&transfers, terms),
+        }
+        CallBody::Pay { wait, within_ms, until_ms, transfers, details }
+    }
+}
+
+/// Returns the details of a leg without the keys that a home of this version does not know (K5).
+fn details_for(version: u32, leg: &CheckedLeg) -> Cow<'_, Details> {
+    let mut details = Cow::Borrowed(&leg.payment.details);
+    if version < ORDERS && details.level() > LEVEL_FIFTH {
+        details.to_mut().leave_out_above(LEVEL_FIFTH);
+    }
+    details
+}
+
+/// Returns the call for a leg to a home that lacks [`CallBody::Order`]. Such a home reports amounts only with an answer that
+/// does not wait for a block.
+fn call_of_older_home(leg: &CheckedLeg, Terms { wait, within_ms, until_ms, version, are_approved }: Terms) -> CallBody {
+    let CallLeg { transfers, price, up_to, alone, .. } = leg.for_call();
+    let (details, until_ms) = (details_for(version, leg).into_owned(), until_ms.unwrap_or(u64::MAX));
+    if version < BALANCES {
+        return CallBody::PayUpTo { within_ms, until_ms, transfer: transfers[0], details };
+    }
+    let wait = if are_approved { wait } else { Wait::Local };
+    CallBody::PayBalancing { wait, within_ms, until_ms, transfers, details, price, up_to, alone }
+}
+
+/// The opening of an account, or a change of its state.
+#[derive(Clone, Copy)]
+pub(in crate::client) struct AccountRequest<'a> {
+    pub(in crate::client) id: TransferId,
+    pub(in crate::client) account: AccountId,
+    /// The new state, or `None` for an opening.
+    pub(in crate::client) state: Option<AccountState>,
+    pub(in crate::client) reference: Option<&'a str>,
+}
+
+impl ClientOrder for AccountRequest<'_> {
+    const PER_CALL_MAX: usize = 1;
+
+    fn version_of_call(&self) -> (u32, &'static str) {
+        match self.state {
+            Some(_) => (5, "it does not support frozen accounts; run a later version of paxbank there"),
+            None => (Self::VERSION, Self::TOO_OLD),
+        }
+    }
+
+    fn id(&self) -> TransferId {
+        self.id
+    }
+
+    fn home(&self) -> NodeId {
+        self.account.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.account.is_extended()
+    }
+
+    fn ask(orders: &[Self], Terms { wait, within_ms, version, .. }: Terms) -> CallBody {
+        let Self { id, account, state, reference } = orders[0];
+        // An older home gets the request without its reference (K5).
+        match (reference.filter(|_| version >= ORDERS), state) {
+            (Some(reference), _) => {
+                CallBody::Account { id, account, state, reference: reference.into(), wait, within_ms }
+            }
+            (None, Some(state)) => CallBody::Set { id, account, state, wait, within_ms },
+            (None, None) => CallBody::Open { id, account, wait, within_ms },
+        }
+    }
+}
+
+/// The cancellation of an id for an account.
+#[derive(Clone, Copy)]
+pub(in crate::client) struct Cancelling(pub(in crate::client) TransferId, pub(in crate::client) AccountId);
+
+impl ClientOrder for Cancelling {
+    const PER_CALL_MAX: usize = 1;
+    const VERSION: u32 = 3;
+    const TOO_OLD: &'static str = "it does not support cancelling; run a later version of paxbank there";
+
+    fn id(&self) -> TransferId {
+        self.0
+    }
+
+    fn home(&self) -> NodeId {
+        self.1.home()
+    }
+
+    fn is_extended(&self) -> bool {
+        self.1.is_extended()
+    }
+
+    fn ask(orders: &[Self], _: Terms) -> CallBody {
+        let Self(id, account) = orders[0];
+        CallBody::Cancel { id, account }
+    }
+}

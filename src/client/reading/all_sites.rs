@@ -1,0 +1,184 @@
+//! The balance and the holds of an account at all sites (S12).
+//!
+//! A *site* is a node at which an account can pay. One node gives the whole answer from its chain. The other sites are
+//! asked only for the entries that they have not settled yet.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, timeout};
+
+use super::reads::is_too_old;
+use crate::client::{Client, ClientError, FromNode, Hold, HoldPage, ReadLevel, WholeBalance, millis};
+use crate::types::{AccountId, NodeId, TransferId};
+use crate::wire::client::{CallBody, ReplyBody};
+
+/// Time limit for the other sites. Without their answers, the chain counts.
+const SITES_WITHIN: Duration = Duration::from_secs(1);
+
+/// Maximum number of times that the sites are asked again because their answers are from different chains.
+const REPETITIONS_MAX: usize = 8;
+
+/// The latest balance that each node has reported.
+struct SiteBalances {
+    /// The node whose unsettled entries are never left out: the home, if it has answered.
+    first: FromNode<WholeBalance>,
+    others: BTreeMap<NodeId, WholeBalance>,
+    home: NodeId,
+}
+
+impl SiteBalances {
+    fn add(&mut self, answers: Vec<(NodeId, ReplyBody)>) {
+        for (node, answer) in answers {
+            let ReplyBody::WholeBalance { mut balance, .. } = answer else { continue };
+            if node == self.home || node == self.first.node {
+                balance.not_heard.clone_from(&self.first.not_heard);
+                let previous = std::mem::replace(&mut self.first, FromNode { node, told: balance });
+                self.others.extend((previous.node != node).then_some((previous.node, previous.told)));
+            } else {
+                self.others.insert(node, balance);
+            }
+        }
+    }
+
+    fn combine(&self) -> WholeBalance {
+        self.first.with_answers(&self.others.values().cloned().collect::<Vec<_>>())
+    }
+
+    /// Returns the number of parts that their sites have reported, and that `combined` has only from its chain.
+    fn count_left_out(&self, combined: &WholeBalance) -> usize {
+        let reported = self.others.values().flat_map(WholeBalance::current_parts);
+        reported.filter(|own| combined.current_parts().all(|part| part.account != own.account)).count()
+    }
+
+    fn nodes(&self) -> BTreeSet<NodeId> {
+        self.others.keys().copied().chain([self.first.node]).collect()
+    }
+}
+
+impl Client {
+    /// Reads the balance of an account at all sites, with one total. Any node answers, also while the home is down.
+    ///
+    /// A part whose site does not answer within a second is as the chain has it, and has no
+    /// [`spendable`](crate::client::PartBalance::spendable). No answer is older than a state that this client has seen.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the account does not exist.
+    pub async fn whole_balance(
+        &self,
+        account: AccountId,
+        read: ReadLevel,
+        deadline: Duration,
+    ) -> Result<FromNode<WholeBalance>, ClientError> {
+        let ask = |read, within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
+        // A fresh read waits for a settlement, which may take longer.
+        let head_start = if read == ReadLevel::Fresh { deadline } else { SITES_WITHIN };
+        let (node, first, peers_up) =
+            match self.ask_first_or_own_site(account.home(), head_start, deadline, |within| ask(read, within)).await {
+                Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
+                Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
+                Err(error) if is_too_old(&error) => return self.balance_at_older_nodes(account, read, deadline).await,
+                Err(error) => return Err(error),
+            };
+        self.record_height(first.height);
+        let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_shares(node, &peers_up));
+        let sites = sites.filter(|site| peers_up.contains(site)).collect();
+        let (ask, home) = (|within| ask(ReadLevel::Local, within), self.directory.serving_node(account.home()));
+        let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
+        answers.add(self.ask_sites(sites, deadline, &ask).await);
+        let mut balance = answers.combine();
+        // A block may have changed the account between two answers.
+        let until = Instant::now() + deadline.min(SITES_WITHIN);
+        for _ in 0..REPETITIONS_MAX {
+            let left = until.saturating_duration_since(Instant::now());
+            if answers.count_left_out(&balance) == 0 || left.is_zero() {
+                break;
+            }
+            answers.add(self.ask_sites(answers.nodes(), left, &ask).await);
+            let again = answers.combine();
+            if answers.count_left_out(&again) <= answers.count_left_out(&balance) {
+                balance = again;
+            }
+        }
+        self.record_height(balance.height);
+        Ok(FromNode { node: answers.first.node, told: balance })
+    }
+
+    /// Returns the sites to ask for shares that no block has yet (A3): the client's own site, whose last sale must
+    /// count, and all its given nodes if `node` misses a peer, without which no block may be made.
+    fn sites_with_new_shares(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+        let is_missed =
+            |site: &NodeId| *site != node && self.directory.serving_node(*site) == *site && !peers_up.contains(site);
+        match self.directory.homes().keys().any(is_missed) {
+            true => self.given_nodes(),
+            false => self.directory.first_given_node().into_iter().collect(),
+        }
+    }
+
+    /// Lists up to `count` open holds on an account and for it, wherever they were made. `after` is
+    /// [`HoldPage::next`] of the previous page, or `None` for the first one.
+    ///
+    /// # Errors
+    /// As [`Client::whole_balance`].
+    pub async fn hold_page(
+        &self,
+        account: AccountId,
+        after: Option<(AccountId, TransferId)>,
+        count: usize,
+        deadline: Duration,
+    ) -> Result<FromNode<HoldPage>, ClientError> {
+        self.hold_page_from(account.home(), account, after, count, deadline).await
+    }
+
+    /// Like [`Client::hold_page`], and asks the node `first` before any other.
+    pub(crate) async fn hold_page_from(
+        &self,
+        first: NodeId,
+        account: AccountId,
+        after: Option<(AccountId, TransferId)>,
+        count: usize,
+        deadline: Duration,
+    ) -> Result<FromNode<HoldPage>, ClientError> {
+        let count = count.max(1);
+        let ask = |_| CallBody::HoldPage { account, after, count: count as u64, seen: self.seen() };
+        let (node, first, peers_up) = match self.ask_first_or_own_site(first, SITES_WITHIN, deadline, ask).await {
+            Ok((node, ReplyBody::HoldPage { page, peers_up })) => (node, page, peers_up),
+            Ok((node, _)) => return Err(self.unexpected_response(node, "holds")),
+            Err(error) if is_too_old(&error) => {
+                return self.holds_at_older_nodes(account, after, count, deadline).await;
+            }
+            Err(error) => return Err(error),
+        };
+        self.record_height(first.height);
+        let (height, mut not_heard) = (first.height, first.not_heard.clone());
+        let mut pages = BTreeMap::from([(node, first)]);
+        for (site, answer) in self.ask_sites(peers_up, deadline, ask).await {
+            if let ReplyBody::HoldPage { page, .. } = answer {
+                not_heard.remove(&site);
+                pages.insert(site, page);
+            }
+        }
+        // Holds beyond the end of any page may have gaps between them.
+        let end = pages.values().filter_map(|page| page.next).min();
+        let source = |hold: &Hold| {
+            Some(self.directory.serving_node(hold.from.home())).filter(|site| pages.contains_key(site)).unwrap_or(node)
+        };
+        let holds = pages.iter().flat_map(|(site, page)| page.holds.iter().filter(|hold| source(hold) == *site));
+        let holds = holds.filter(|hold| end.is_none_or(|end| hold.key() <= end)).cloned().collect();
+        let page = HoldPage::new(height, holds, count);
+        Ok(FromNode { node, told: HoldPage { next: page.next.or(end), not_heard, ..page } })
+    }
+
+    /// Asks these sites at the same time, and returns the answers that come soon.
+    async fn ask_sites(
+        &self,
+        sites: BTreeSet<NodeId>,
+        deadline: Duration,
+        ask: impl Fn(Duration) -> CallBody,
+    ) -> Vec<(NodeId, ReplyBody)> {
+        let within = deadline.min(SITES_WITHIN);
+        let answers = sites.into_iter().map(|site| timeout(within, self.ask(Some(site), false, within, &ask)));
+        join_all(answers).await.into_iter().flatten().flatten().collect()
+    }
+}

@@ -1,0 +1,299 @@
+//! Finds the outcomes of an id by combining the answers of all nodes.
+//!
+//! A *site* is a node at which an account can pay. A *part* is the money of the account at one site.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::reads::{MoreAnswers, REMAINING_NODES_WITHIN};
+use crate::client::error::{ClientError, NodeError};
+use crate::client::{Client, Outcome, Payer, Receipt, moment_after};
+use crate::ledger::{Action, Found, Trace, Verdict};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
+use crate::wire::client::{CallBody, Referred, ReplyBody};
+
+/// All uses of an id, from the answers of all nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Traced {
+    /// Traces of the id, one for each debit account that used it, in account order.
+    pub traces: Vec<Trace>,
+    /// The nodes that answered.
+    pub heard: BTreeSet<NodeId>,
+    /// Nodes that did not answer, and the reasons.
+    pub not_heard: BTreeMap<NodeId, Arc<NodeError>>,
+}
+
+/// All uses of an id with the causes of refusals, or all payments with a reference, from the answers of all nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Findings<T = Found> {
+    /// Results, one for each account that used the id, in account order. For a reference, its payments, the newest
+    /// first.
+    pub found: Vec<T>,
+    /// The nodes that answered.
+    pub heard: BTreeSet<NodeId>,
+    /// Nodes that did not answer, and the reasons.
+    pub not_heard: BTreeMap<NodeId, Arc<NodeError>>,
+}
+
+impl<T> Findings<T> {
+    pub(in crate::client) fn new(
+        found: Vec<T>,
+        heard: BTreeSet<NodeId>,
+        not_heard: BTreeMap<NodeId, ClientError>,
+    ) -> Self {
+        let why = |(node, error): (NodeId, ClientError)| {
+            (node, error.node_error().unwrap_or_else(|| Arc::new(NodeError::Silent { node })))
+        };
+        Self { found, heard, not_heard: not_heard.into_iter().map(why).collect() }
+    }
+}
+
+impl Findings {
+    /// Returns the outcome of the id for this account.
+    pub fn of(&self, account: AccountId) -> Option<&Found> {
+        self.found.iter().find(|found| found.from == account)
+    }
+
+    /// Returns the receipt of the approved payment, with the whole amount and the refunds of all its payers. `None` if
+    /// no node that answered has approved the id.
+    pub fn receipt(&self) -> Option<Receipt> {
+        self.approval_of(Payer::Any)
+    }
+
+    /// Like [`Findings::receipt`], for a payment that names this payer.
+    pub(in crate::client) fn approval_of(&self, payer: Payer) -> Option<Receipt> {
+        self.found.iter().filter(|found| payer.includes(found.from)).find_map(|found| self.receipt_with(found))
+    }
+
+    /// Returns the receipt of the payment to which an entry belongs, if that is approved.
+    pub(in crate::client) fn receipt_with(&self, entry: &Found) -> Option<Receipt> {
+        let first = self.first_entry_with(entry);
+        let Verdict::Approved(approval) = first.verdict else { return None };
+        let whole = if entry.parts.is_empty() { entry.amount } else { sum(entry.parts.iter().map(|part| part.amount)) };
+        let refunded = sum(self.entries_with(entry).filter_map(|found| found.refunded));
+        Some(Receipt {
+            amount: matches!(first.action(), Action::Transfer { .. } | Action::Hold { .. }).then_some(whole),
+            refunded: (refunded > Amount::ZERO).then_some(refunded),
+            parts: entry.parts.clone(),
+            ..Receipt::from(Outcome::Approved(approval)).for_request(entry.id).by(entry.from)
+        })
+    }
+
+    /// Returns all entries of the payment to which an entry belongs (L15).
+    pub(in crate::client) fn entries_with<'a>(&'a self, entry: &'a Found) -> impl Iterator<Item = &'a Found> {
+        self.found.iter().filter(move |found| *found == entry || !entry.parts.is_empty() && found.parts == entry.parts)
+    }
+
+    /// Returns the first entry of the payment to which an entry belongs.
+    pub(in crate::client) fn first_entry_with<'a>(&'a self, entry: &'a Found) -> &'a Found {
+        let is_first = |found: &&Found| found.parts.first().is_some_and(|first| first.from == found.from);
+        self.entries_with(entry).find(is_first).unwrap_or(entry)
+    }
+
+    /// Removes the entries that only name a payer, which are no payments.
+    fn without_named_payers(mut self) -> Self {
+        self.found.retain(|found| !found.only_names_payer());
+        self
+    }
+}
+
+impl Findings<Referred> {
+    /// Returns the first payment of an order that `payment` has paid again. That happens if two sites took the same
+    /// reference for one account while they were cut off from each other. The later payment should be refunded,
+    /// unless the earlier one has been. Each entry of a payment with several payers is a duplicate, whichever of them
+    /// the other site has debited.
+    pub fn duplicate_of(&self, payment: &Referred) -> Option<&Referred> {
+        let order = |payment: &Referred| (payment.time_ms, payment.from.home());
+        let earlier =
+            self.found.iter().filter(|other| order(other) < order(payment) && other.is_paid_again_by(payment));
+        earlier.filter(|other| !other.is_refunded()).min_by_key(|other| order(other))
+    }
+}
+
+impl Client {
+    /// Finds all uses of an id by asking all nodes.
+    ///
+    /// A settled approval takes precedence over an unsettled one, and a decision over none. Once the outcome is final,
+    /// the client waits only briefly for the remaining nodes.
+    ///
+    /// # Errors
+    /// [`ClientError`] if no node could be reached.
+    pub async fn trace(&self, id: TransferId, deadline: Duration) -> Result<Traced, ClientError> {
+        let Findings { found, heard, not_heard } = self.find(id, deadline).await?;
+        Ok(Traced { traces: found.into_iter().map(|found| found.trace).collect(), heard, not_heard })
+    }
+
+    /// Finds all uses of an id, with the causes of refusals. Anybody can use an id for an account of their own:
+    /// [`Client::find_from`] finds the payments of one account.
+    ///
+    /// # Errors
+    /// As [`Client::trace`].
+    pub async fn find(&self, id: TransferId, deadline: Duration) -> Result<Findings, ClientError> {
+        self.find_of(id, &[Payer::Any], deadline).await
+    }
+
+    /// Finds the payments out of `account` with this id, at every site, or its opening. A payment with several payers
+    /// has an entry for each one that paid: [`Findings::receipt`] adds them up.
+    ///
+    /// An approval is final. A refusal is final only if [`Findings::not_heard`] is empty, because each site decides for
+    /// itself. [`Client::find_at`] needs only one site.
+    ///
+    /// # Errors
+    /// As [`Client::trace`].
+    pub async fn find_from(
+        &self,
+        id: TransferId,
+        account: AccountId,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
+        self.find_of(id, &[account.into()], deadline).await
+    }
+
+    /// Like [`Client::find_from`], for a payment with several payers. From format level 5, any one of them finds it,
+    /// too.
+    ///
+    /// # Errors
+    /// As [`Client::trace`].
+    pub async fn find_from_list(
+        &self,
+        id: TransferId,
+        payers: &AccountList,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
+        self.find_of(id, &payers.iter().map(Payer::from).collect::<Vec<_>>(), deadline).await
+    }
+
+    /// Finds the payment with this id at one site. `part` is what that site can spend of the account: see
+    /// [`AccountId::at`]. The answer of that site is final. A payment with a reference is also found if another site
+    /// that responds has made it instead.
+    ///
+    /// # Errors
+    /// As [`Client::trace`].
+    pub async fn find_at(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Findings, ClientError> {
+        self.find_of(id, &[Payer::Part(part)], deadline).await
+    }
+
+    async fn find_of(&self, id: TransferId, payers: &[Payer], deadline: Duration) -> Result<Findings, ClientError> {
+        Ok(self.narrow(&self.search_id(id, payers[0], deadline).await?, payers).without_named_payers())
+    }
+
+    /// Returns the payments that name one of these payers, with all their entries. `not_heard` has only nodes that
+    /// could have approved one.
+    pub(in crate::client) fn narrow(&self, all: &Findings, payers: &[Payer]) -> Findings {
+        let is_named = |found: &Found| payers.iter().any(|payer| payer.includes(found.from));
+        let is_approved = |found: &Found| matches!(found.verdict, Verdict::Approved(_));
+        let has_approved = all.found.iter().any(|found| is_named(found) && is_approved(found));
+        let is_wanted = |found: &Found| match has_approved {
+            // The refusal for one payer of a list does not count if others have paid.
+            true => is_named(found) && (is_approved(found) || payers.len() == 1),
+            false => is_named(found) || payers.iter().any(|payer| payer.is_replaced_in(found)),
+        };
+        let mut findings = all.clone();
+        findings.found.retain(|found| all.entries_with(found).any(is_wanted));
+        let deciders: Option<Vec<_>> = payers.iter().map(|payer| self.deciders(*payer)).collect();
+        findings
+            .not_heard
+            .retain(|node, _| deciders.as_ref().is_none_or(|all| all.iter().any(|one| one.contains(node))));
+        findings
+    }
+
+    /// Asks all nodes for all uses of an id. Stops soon after the outcome for this payer is certain.
+    pub(crate) async fn search_id(
+        &self,
+        id: TransferId,
+        payer: Payer,
+        deadline: Duration,
+    ) -> Result<Findings, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let nodes = self.nodes(deadline).await?;
+        let mut found: BTreeMap<AccountId, Found> = BTreeMap::new();
+        let mut heard = BTreeSet::new();
+        let deciders = self.deciders(payer).unwrap_or_default();
+        // Use the whole deadline for one attempt, because a retry would begin the search of a long chain again.
+        let ask = move |node| self.try_for(node, until, until, CallBody::Trace { id });
+        let take = |node, response| {
+            let ReplyBody::Traces { height, traces } = response else {
+                return Err(self.unexpected_response(node, "traces"));
+            };
+            self.record_height(height);
+            heard.insert(node);
+            let mut is_certain = deciders.len() == 1 && deciders.contains(&node);
+            for trace in traces {
+                // A refusal is not certain: another site, or another account, may have paid with this id.
+                if let Verdict::Approved(approval) = trace.verdict
+                    && payer.includes(trace.from)
+                {
+                    is_certain |= approval.height.is_some() || self.directory.serving_node(trace.from.home()) == node;
+                }
+                // Nodes of earlier releases report no parts, and the index of a later block knows more refunds.
+                let weight = |found: &Found| (weight(found), found.parts.len(), found.refunded);
+                if found.get(&trace.from).is_none_or(|other| weight(other) < weight(&trace)) {
+                    found.insert(trace.from, trace);
+                }
+            }
+            Ok(if is_certain { MoreAnswers::Optional } else { MoreAnswers::Needed })
+        };
+        let not_heard = self.ask_each(nodes.into_keys(), until, ask, take).await;
+        self.ask_undecided_again(id, &mut found).await;
+        Ok(Findings::new(found.into_values().collect(), heard, not_heard))
+    }
+
+    /// Asks homes again that had not decided yet. They may have decided while the client waited for other nodes.
+    async fn ask_undecided_again(&self, id: TransferId, found: &mut BTreeMap<AccountId, Found>) {
+        for undecided in found.values_mut().filter(|found| found.verdict == Verdict::Pending) {
+            let (home, soon) = (undecided.from.home(), Instant::now() + REMAINING_NODES_WITHIN);
+            if let Ok(connection) = self.directory.connection(Some(home), soon).await
+                && let Some(ReplyBody::Traces { traces, .. }) =
+                    connection.ask_best_effort(CallBody::Trace { id }, REMAINING_NODES_WITHIN).await
+                && let Some(now) = traces.into_iter().find(|now| now.from == undecided.from)
+            {
+                *undecided = now;
+            }
+        }
+    }
+}
+
+/// Returns the rank of a trace. The higher of two traces of a transfer has more information.
+fn weight(trace: &Trace) -> u8 {
+    match &trace.verdict {
+        Verdict::Approved(approval) if approval.height.is_some() => 3,
+        Verdict::Approved(_) => 2,
+        Verdict::Refused(_) => 1,
+        Verdict::Pending => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::Details;
+    use crate::types::Height;
+
+    fn payment(from: &str, time_ms: u64, refunded: u64) -> Referred {
+        Referred {
+            id: u128::from(time_ms).into(),
+            from: from.parse().unwrap(),
+            to: "shop@B".parse().unwrap(),
+            amount: Amount::new(5),
+            height: Height(1),
+            time_ms,
+            details: Details::default(),
+            refunded: Some(Amount::new(refunded)),
+            named: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_payment_is_no_duplicate_of_one_that_is_fully_refunded() {
+        for (refunded, is_duplicate) in [(0, true), (4, true), (5, false)] {
+            let (first, second) = (payment("card@A", 1, refunded), payment("card..A@B", 2, 0));
+            let findings = Findings::new(vec![second.clone(), first.clone()], BTreeSet::new(), BTreeMap::new());
+            assert_eq!(findings.duplicate_of(&second), is_duplicate.then_some(&first), "refunded {refunded}");
+            assert_eq!(findings.duplicate_of(&first), None);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! The heights of the chains of all nodes. A client needs them to continue a list that another client began, because it
+//! has not seen the earlier pages.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::reads::MoreAnswers;
+use crate::client::Client;
+use crate::types::{Height, NodeId};
+use crate::wire::client::{CallBody, ReplyBody, State, Status};
+
+/// Time limit for the nodes to report their heights.
+const HEIGHTS_WITHIN: Duration = Duration::from_secs(1);
+
+/// The statuses of the nodes that responded.
+#[derive(Default)]
+pub(crate) struct Heights(BTreeMap<NodeId, Status>);
+
+impl Heights {
+    fn highest(&self) -> Option<&Status> {
+        self.0.values().max_by_key(|status| status.height)
+    }
+
+    /// Returns the node with the longest chain. Among equals, prefers one that is ready, votes, and has the most links.
+    pub(super) fn longest(&self) -> Option<NodeId> {
+        let rank = |status: &&Status| {
+            (status.height, status.state == State::Ready, !status.is_site(status.node), status.peers_up.len())
+        };
+        let is_serving = |status: &&Status| matches!(status.state, State::Ready | State::Zombie);
+        self.0.values().filter(is_serving).max_by_key(rank).map(|status| status.node)
+    }
+
+    /// Returns true if the nodes that have responded have links to no others. These may be behind dead lines.
+    fn is_closed(&self) -> bool {
+        self.0.values().flat_map(|status| &status.peers_up).all(|peer| self.0.contains_key(peer))
+    }
+
+    /// Returns true if a majority has responded. A node with a new store does not count: it has forgotten its votes.
+    pub(super) fn is_of_majority(&self) -> bool {
+        let voters = self.0.iter().filter(|(_, status)| status.state != State::Baby).map(|(node, _)| node);
+        self.highest().is_some_and(|status| status.are_a_majority(voters))
+    }
+
+    /// Returns true if no node can have this block, not even one that did not respond.
+    fn excludes(&self, block: Height) -> bool {
+        let Some(Status { height, homes, heirs, .. }) = self.highest() else { return false };
+        let is_of_all = homes.keys().all(|node| self.0.contains_key(node) || heirs.contains_key(node));
+        // A majority votes for each block, and each voter has the block before it.
+        block > *height && is_of_all || block > height.next() && self.is_of_majority()
+    }
+}
+
+impl Client {
+    /// Asks the voters and the given nodes for their heights, in a third of `deadline` at most.
+    /// No later answer is from a shorter chain.
+    pub(crate) async fn learn_heights(&self, deadline: Duration) -> Heights {
+        let (until, mut heights) = (Instant::now() + HEIGHTS_WITHIN.min(deadline / 3), Heights::default());
+        let nodes = self.nodes(deadline / 3).await.map(|_| self.directory.central_nodes()).unwrap_or_default();
+        let ask = |node| self.try_once(node, until, CallBody::Status);
+        let take = |node, response| {
+            let ReplyBody::Status(status) = response else { return Err(self.unexpected_response(node, "its status")) };
+            self.record_height(status.height);
+            heights.0.insert(status.node, status);
+            Ok(if heights.is_of_majority() || heights.is_closed() {
+                MoreAnswers::Optional
+            } else {
+                MoreAnswers::Needed
+            })
+        };
+        self.ask_each(nodes.into_iter(), until, ask, take).await;
+        heights
+    }
+
+    /// Returns true if the bank certainly has no block of this height. A position from before a restore, or from
+    /// another bank, may name one.
+    pub(crate) async fn lacks_block(&self, height: Height, deadline: Duration) -> bool {
+        height > self.seen() && self.learn_heights(deadline).await.excludes(height)
+    }
+}

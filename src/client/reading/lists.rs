@@ -1,0 +1,208 @@
+//! Lists of accounts and of payments. Any node with an index answers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::client::paying::refunds::{Refundable, divide_refunds};
+use crate::client::{Client, ClientError, FromNode, NodeError, moment_after};
+use crate::types::text::SearchText;
+use crate::types::{AccountId, Height, NodeId};
+use crate::wire::client::{
+    AccountsPage, AccountsQuery, CallBody, Failure, FailureCode, LIST_PAGE_MAX, ListedAccount, PaymentCursor,
+    PaymentsPage, PaymentsQuery, ReplyBody,
+};
+use crate::wire::lists::page_len;
+
+/// Maximum number of pages that are searched for one page of accounts with conditions.
+const SEARCHED_PAGES_MAX: usize = 20;
+
+impl Client {
+    /// Returns a page of the settled accounts that this client may read, with their states and balances.
+    ///
+    /// For the next page, set `after` of the query to `next` of this one, and `seen` to its `height`. No account is
+    /// skipped or repeated, whichever node answers. An account that is opened meanwhile is listed if it comes after the
+    /// page.
+    ///
+    /// With `after` and without `seen`, the client first asks all nodes for their heights, and the page comes from the
+    /// longest chain that it can reach.
+    ///
+    /// With `contains` or `state`, the client reads a limited number of accounts for one page, so it may be short, or
+    /// empty, and still have `next`.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if no node has an index, if all run 0.3.0 or older, or if the query
+    /// names a block that the bank does not have.
+    pub async fn list_accounts(
+        &self,
+        query: &AccountsQuery,
+        deadline: Duration,
+    ) -> Result<FromNode<AccountsPage>, ClientError> {
+        if query.contains.is_none() && query.state.is_none() {
+            return self.accounts_page(query, deadline).await;
+        }
+        let count = page_len(query.count);
+        let (mut search, mut found) = (AccountsQuery { count: LIST_PAGE_MAX as u64, ..query.clone() }, Vec::new());
+        let mut pages_left = SEARCHED_PAGES_MAX;
+        loop {
+            let FromNode { node, told: mut page } = self.accounts_page(&search, deadline).await?;
+            retain_wanted(&mut page.accounts, query);
+            found.append(&mut page.accounts);
+            pages_left -= 1;
+            if found.len() > count {
+                found.truncate(count);
+                page.next = found.last().map(|listed| listed.account);
+            }
+            if found.len() == count || page.next.is_none() || pages_left == 0 {
+                return Ok(FromNode { node, told: AccountsPage { accounts: found, ..page } });
+            }
+            (search.after, search.seen) = (page.next, page.height);
+        }
+    }
+
+    /// Returns a page of accounts as a node has sent it.
+    async fn accounts_page(
+        &self,
+        query: &AccountsQuery,
+        deadline: Duration,
+    ) -> Result<FromNode<AccountsPage>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let may_be_behind =
+            query.after.is_some() && query.seen == Height(0) && !self.learn_heights(deadline).await.is_of_majority();
+        let ask = || CallBody::Accounts(AccountsQuery { seen: self.seen().max(query.seen), ..query.clone() });
+        match self.ask_for_list(ask, query.seen, until).await? {
+            FromNode { node, told: ReplyBody::Accounts(page) } if page.next.is_none() || page.next > query.after => {
+                if let Some(after) = query.after.filter(|_| may_be_behind) {
+                    self.check_knows(node, after, until).await?;
+                }
+                self.record_height(page.height);
+                Ok(FromNode { node, told: page })
+            }
+            FromNode { node, .. } => Err(self.unexpected_response(node, "the next accounts")),
+        }
+    }
+
+    /// Fails if a node lacks the last account of the previous page. That page came from a longer chain then.
+    async fn check_knows(&self, node: NodeId, account: AccountId, until: Instant) -> Result<(), ClientError> {
+        if !self.settled_at(node, account, until).await.is_err_and(|error| error.code() == "unknown_account") {
+            return Ok(());
+        }
+        let message = format!(
+            "it has no account {account}, and may lack blocks, because no majority responds; ask again, or another node"
+        );
+        Err(ClientError::of(NodeError::undecided(node, FailureCode::NotReady, &message)))
+    }
+
+    /// Returns a page of the payments that this client may read, the newest first.
+    ///
+    /// They are settled. With `unsettled`, the list begins with the unsettled payments of the node at the client's first
+    /// address, and has the chain of that node, even if the client has seen a longer one.
+    ///
+    /// For the next page, set `before` of the query to `next` of this one. Only the last page has no `next`; others may
+    /// be short, or empty. Together the pages have each payment of the first page's height once, whichever node
+    /// answers.
+    ///
+    /// The amounts of the query are in the unit of the account that it names, and otherwise in the bank's own. If they
+    /// set a limit, payments in other units are omitted.
+    ///
+    /// ```no_run
+    /// # use paxos_banking::client::{Client, PaymentsQuery};
+    /// # async fn list(bank: Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// let mut query = PaymentsQuery::default();
+    /// query.payee = Some("shop@B".parse()?);
+    /// loop {
+    ///     let page = bank.list_payments(&query, std::time::Duration::from_secs(10)).await?.told;
+    ///     page.payments.iter().for_each(|payment| println!("{} paid {}", payment.from, payment.amount));
+    ///     let Some(next) = page.next else { return Ok(()) };
+    ///     query.before = Some(next);
+    /// }
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// As [`Client::list_accounts`].
+    pub async fn list_payments(
+        &self,
+        query: &PaymentsQuery,
+        deadline: Duration,
+    ) -> Result<FromNode<PaymentsPage>, ClientError> {
+        let seen = if query.unsettled { query.seen } else { self.seen().max(query.seen) };
+        let ask = || CallBody::Payments(Box::new(PaymentsQuery { seen, ..query.clone() }));
+        let needed = query.before.map_or(query.seen, |before| before.0.max(query.seen));
+        let until = moment_after(Instant::now(), deadline);
+        let answer = if query.reads_log() {
+            self.check_has_block(needed, until).await?;
+            let site = match query.before.and_then(|before| before.2) {
+                Some(site) => site,
+                None => self.own_site(deadline).await?,
+            };
+            let (node, told) = self.ask(Some(site), false, deadline, |_| ask()).await?;
+            FromNode { node, told }
+        } else {
+            self.ask_for_list(ask, needed, until).await?
+        };
+        match answer {
+            FromNode { node, told: ReplyBody::Payments(mut page) } if makes_progress(query.before, page.next) => {
+                self.record_height(page.height);
+                divide_refunds(page.payments.iter_mut().map(Refundable::of_listed));
+                // Nodes compare only the numbers.
+                if is_for_own_unit(query) {
+                    let units = self.directory.units.table();
+                    page.payments.retain(|payment| units.further_of(payment.from).is_none());
+                }
+                Ok(FromNode { node, told: page })
+            }
+            FromNode { node, .. } => Err(self.unexpected_response(node, "the next payments")),
+        }
+    }
+
+    /// Asks each node in turn, and begins with one whose address this client was given. The answer needs the block
+    /// `needed`.
+    async fn ask_for_list(
+        &self,
+        ask: impl Fn() -> CallBody,
+        needed: Height,
+        until: Instant,
+    ) -> Result<FromNode<ReplyBody>, ClientError> {
+        self.check_has_block(needed, until).await?;
+        let first = self.given_nodes().first().copied();
+        self.ask_around_dead_lines(first, ask, until.saturating_duration_since(Instant::now())).await
+    }
+
+    /// Connects with the bank. Fails if it certainly has no block of this height.
+    async fn check_has_block(&self, needed: Height, until: Instant) -> Result<(), ClientError> {
+        let left = || until.saturating_duration_since(Instant::now());
+        let nodes = self.nodes(left()).await?;
+        if let Some(node) = self.given_nodes().first().copied().or(nodes.into_keys().next())
+            && self.lacks_block(needed, left()).await
+        {
+            let message = format!("there is no block {needed}, which the position names; begin the list without it");
+            let failure = Failure { code: FailureCode::BadCall, message };
+            return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
+        }
+        Ok(())
+    }
+}
+
+/// Applies the conditions of a query that nodes do not know.
+fn retain_wanted(accounts: &mut Vec<ListedAccount>, query: &AccountsQuery) {
+    let part = query.contains.as_deref().map(SearchText::new);
+    accounts.retain(|ListedAccount { account, state, .. }| {
+        query.state.is_none_or(|wanted| wanted == *state)
+            && part.as_ref().is_none_or(|part| part.is_in(&format!("{}@{}", account.name(), account.home())))
+    });
+}
+
+/// Returns true if the next page begins further down the list than this one. Unsettled payments come first.
+fn makes_progress(before: Option<PaymentCursor>, next: Option<PaymentCursor>) -> bool {
+    let place = |cursor: PaymentCursor| (cursor.2.is_some(), cursor);
+    before.is_none() || next.map(place) < before.map(place)
+}
+
+/// Returns true if a query limits the amount, and names no account that would determine its unit.
+fn is_for_own_unit(query: &PaymentsQuery) -> bool {
+    let all = PaymentsQuery::default();
+    let limits_amount = (query.min_amount, query.max_amount) != (all.min_amount, all.max_amount);
+    limits_amount && query.account.or(query.payer).or(query.payee).is_none()
+}

@@ -1,0 +1,183 @@
+//! Reports: the credits and debits of all accounts in a period. A node sums them up from its index. If it
+//! cannot, the client reads its whole chain.
+
+mod tally;
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use self::tally::PeriodTally;
+use crate::client::{Client, ClientError, FromNode, Gaps, LastHeard, PeriodSums, moment_after};
+use crate::types::{Height, NodeId, Seq, Unit, UnitTable};
+use crate::wire::client::{CallBody, ReplyBody, ReportCall};
+
+/// A request for a report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReportQuery {
+    /// The period, in milliseconds since 1970.
+    pub period_ms: Range<u64>,
+    /// Sums up all accounts of each home in one line.
+    pub by_site: bool,
+    /// Asks the node at the client's first address, and adds the unsettled entries of that node.
+    pub unsettled: bool,
+    /// Only the accounts of this home.
+    pub site: Option<NodeId>,
+    /// Only the lines whose name contains this text. Case does not matter.
+    pub contains: Option<Box<str>>,
+    /// Only the lines with credits, debits or advances.
+    pub moved: bool,
+}
+
+impl ReportQuery {
+    /// Returns a query for the settled entries of a period, with a line for each account.
+    pub fn new(period_ms: Range<u64>) -> Self {
+        Self { period_ms, by_site: false, unsettled: false, site: None, contains: None, moved: false }
+    }
+}
+
+/// The sums of a period.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PeriodReport {
+    /// The request.
+    pub query: ReportQuery,
+    /// Height of the chain that the report covers.
+    pub height: Height,
+    /// The units of the bank.
+    pub units: UnitTable,
+    /// The lines that have a balance or a payment, ordered by unit and then by name.
+    pub lines: Vec<ReportLine>,
+    /// True if the bank has ever made an advance.
+    pub has_advances: bool,
+    /// The reasons why entries may be missing.
+    pub gaps: Option<Gaps>,
+    /// The sites to which the node has no link, each with the last contact that it remembers.
+    pub sites_off: BTreeMap<NodeId, Option<LastHeard>>,
+}
+
+/// The sums of an account at all its sites, or of all accounts of a home.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReportLine {
+    /// `NAME@NODE`, the name of a site, or `(new money)` for the line out of which new money is paid.
+    pub name: String,
+    /// The unit of the sums.
+    pub unit: Unit,
+    /// The sums.
+    pub sums: PeriodSums,
+}
+
+impl PeriodReport {
+    /// Returns the sums of all lines of a unit, as a line with the name `all`.
+    pub fn total(&self, unit: Unit) -> ReportLine {
+        let mut sums = PeriodSums::default();
+        self.lines.iter().filter(|line| line.unit == unit).for_each(|line| sums.add(&line.sums));
+        ReportLine { name: "all".to_owned(), unit, sums }
+    }
+}
+
+impl Client {
+    /// Sums up a period for the accounts that this client may read. Each page may take `page_within`.
+    ///
+    /// If the node has no index or runs 0.5.0 or older, the client reads its whole chain, and needs the right to read
+    /// all accounts.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn report(
+        &self,
+        query: &ReportQuery,
+        page_within: Duration,
+    ) -> Result<FromNode<PeriodReport>, ClientError> {
+        let node = self.node_for_report(query, page_within).await?;
+        // The status comes first, so that the sums have all entries of the sites that it calls closed.
+        let status = self.status_of(node, page_within).await?;
+        let tally = match self.tally_pages(node, query, page_within).await {
+            Ok(tally) => tally,
+            // Without the right to read the chain, the first error says more.
+            Err(error) => self
+                .tally_chain(node, query, page_within)
+                .await
+                .map_err(|other| if other.code() == "bad_call" { error } else { other })?,
+        };
+        let gaps = Gaps::since(&status, query.period_ms.start);
+        let not_heard = Gaps::of(&status).unwrap_or_default().not_heard;
+        let sites_off = not_heard.into_iter().map(|site| (site, status.last_heard(site))).collect();
+        let units = self.directory.units.table();
+        let lines = units.iter().flat_map(|unit| tally.lines(query, &units, unit)).collect();
+        let (query, height, has_advances) = (query.clone(), tally.height, tally.has_advances);
+        Ok(FromNode { node, told: PeriodReport { query, height, units, lines, has_advances, gaps, sites_off } })
+    }
+
+    async fn tally_pages(
+        &self,
+        node: NodeId,
+        query: &ReportQuery,
+        page_within: Duration,
+    ) -> Result<PeriodTally, ClientError> {
+        let Range { start: from_ms, end: to_ms } = query.period_ms;
+        let mut call = ReportCall { from_ms, to_ms, site: query.site, unsettled: query.unsettled, after: None };
+        let mut tally = PeriodTally::default();
+        loop {
+            let until = moment_after(Instant::now(), page_within);
+            let page =
+                match self.try_for(node, until, until, CallBody::Report(call)).await.map_err(|(error, _)| error)? {
+                    ReplyBody::Report(page) if page.lines.iter().all(|(_, sums)| sums.is_plausible()) => page,
+                    _ => return Err(self.unexpected_response(node, "a report")),
+                };
+            self.record_height(page.height);
+            tally.add_page(&page);
+            match page.next {
+                None => return Ok(tally),
+                next if next == call.after => return Err(self.unexpected_response(node, "the next lines")),
+                next => call.after = next,
+            }
+        }
+    }
+
+    async fn tally_chain(
+        &self,
+        node: NodeId,
+        query: &ReportQuery,
+        page_within: Duration,
+    ) -> Result<PeriodTally, ClientError> {
+        let mut tally = PeriodTally::new(&self.genesis(Some(node), page_within).await?.told, query.period_ms.clone());
+        // The log is read first. An entry that leaves it in the meantime is in the chain.
+        let (mut log, mut log_pages) = (Vec::new(), self.log(node, page_within));
+        while query.unsettled
+            && let Some(page) = log_pages.next_with_extras().await?
+        {
+            log.push(page);
+        }
+        let mut pages = self.chain(Some(node), Height(1), None, page_within);
+        let mut settled = Seq(0);
+        while let Some(blocks) = pages.next().await? {
+            for block in blocks {
+                let own = block.runs().iter().filter(|run| run.origin == node).flat_map(|run| run.entries());
+                settled = own.last().map_or(settled, |entry| entry.seq);
+                tally.add_block(&block);
+            }
+        }
+        for (entries, extras) in &log {
+            for (entry, time_ms) in entries.iter().zip(extras.times_ms()).filter(|(entry, _)| entry.seq > settled) {
+                tally.add_unsettled(entry, time_ms, extras.details(entry.seq));
+            }
+        }
+        Ok(tally)
+    }
+
+    /// Prefers the node with the longest chain, because others may lack the last blocks of a period that just ended.
+    async fn node_for_report(&self, query: &ReportQuery, within: Duration) -> Result<NodeId, ClientError> {
+        if !query.unsettled {
+            self.nodes(within).await?;
+            if let Some(longest) = self.learn_heights(within).await.longest() {
+                return Ok(longest);
+            }
+        }
+        self.own_site(within).await
+    }
+}

@@ -1,0 +1,372 @@
+//! Statements and past balances.
+//!
+//! A node can return them if it has an index, and all blocks that this client has seen.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+
+use super::reads::{MoreAnswers, Retry, too_old};
+use crate::client::error::{ClientError, NodeError};
+use crate::client::paying::refunds::{Refundable, divide_refunds};
+use crate::client::sites::own_site::SiteStatement;
+use crate::client::{Client, Findings, FromNode, moment_after};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+use crate::wire::client::{
+    CallBody, FailureCode, KNOWS_ALL_SITES, REFERRED_MAX, REFERS_TO_LOGS, Referred, ReplyBody, StatementEntry,
+    StatementPage, StatementQuery,
+};
+
+/// The balance of an account at an earlier time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PastBalance {
+    /// The account.
+    pub account: AccountId,
+    /// The sum of all settled entries with an earlier time.
+    pub settled: Amount,
+    /// Amount by which the debits among these entries exceed the credits, or 0. Credits with a later time have covered
+    /// the difference.
+    pub uncovered: Amount,
+    /// Height of the chain from which the balance was computed. A home that was disconnected can still add entries with
+    /// an earlier time.
+    pub height: Height,
+}
+
+/// The settled entries of an account, the newest first, page by page.
+pub struct StatementPages {
+    client: Client,
+    /// The query for the next page; `None` after the last one.
+    query: Option<StatementQuery>,
+    height: Option<Height>,
+    /// The node that is asked first: the home of the account, and later the node that has answered.
+    node: NodeId,
+    page_within: Duration,
+}
+
+/// The settled entries of an account at all sites, the newest first. Transfers between the sites are left out.
+pub struct WholeStatement {
+    /// The node that answered first, the height of the statement, and the sums at the end of the period.
+    pub head: FromNode<StatementPage>,
+    /// Credits minus debits of the unsettled entries before the end of the period. Only [`Client::site_statement`] has
+    /// any.
+    pub unsettled_change: i128,
+    pages: StatementPages,
+    entries: VecDeque<StatementEntry>,
+}
+
+impl Client {
+    /// Returns a statement like [`Client::statement`], for all sites together. Any node with an index answers. For a
+    /// share, the statement has the entries of its site only.
+    ///
+    /// # Errors
+    /// As [`Client::balance_at`]. Also if the account has shares, and the nodes run release 0.3.0.
+    pub async fn whole_statement(
+        &self,
+        account: AccountId,
+        period: Range<u64>,
+        page_within: Duration,
+    ) -> Result<WholeStatement, ClientError> {
+        let query = self.whole_query(account, page_within).await?;
+        let query = Some(StatementQuery { from_ms: period.start, to_ms: period.end, ..query });
+        let mut pages = StatementPages { client: self.clone(), query, height: None, node: account.home(), page_within };
+        let mut head = pages.next().await?.ok_or_else(|| self.unexpected_response(account.home(), "a statement"))?;
+        let entries = std::mem::take(&mut head.told.entries).into();
+        Ok(WholeStatement { head, unsettled_change: 0, pages, entries })
+    }
+
+    /// Returns a statement like [`Client::whole_statement`] from the node at the client's first address. It begins with
+    /// the entries that this node has approved, and that its chain lacks.
+    ///
+    /// # Errors
+    /// As [`Client::whole_statement`]. Also if that node runs release 0.4.0 or an older one.
+    pub async fn site_statement(
+        &self,
+        account: AccountId,
+        period: Range<u64>,
+        page_within: Duration,
+    ) -> Result<WholeStatement, ClientError> {
+        let query =
+            StatementQuery { from_ms: period.start, to_ms: period.end, is_whole: true, ..StatementQuery::new(account) };
+        let SiteStatement { settled: mut head, unsettled, change } =
+            self.begin_site_statement(&query, page_within).await?;
+        let query = head.next.map(|next| StatementQuery { before: Some(next), ..query });
+        let pages =
+            StatementPages { client: self.clone(), query, height: Some(head.height), node: head.node, page_within };
+        let entries = unsettled.into_iter().chain(std::mem::take(&mut head.told.entries)).collect();
+        Ok(WholeStatement { head, unsettled_change: change, pages, entries })
+    }
+
+    /// Returns a past balance like [`Client::balance_at`], for all sites together.
+    ///
+    /// # Errors
+    /// As [`Client::whole_statement`].
+    pub async fn whole_balance_at(
+        &self,
+        account: AccountId,
+        unix_ms: u64,
+        deadline: Duration,
+    ) -> Result<FromNode<PastBalance>, ClientError> {
+        self.past_balance(self.whole_query(account, deadline).await?, unix_ms, deadline).await
+    }
+
+    /// Returns the query for all entries of an account at all sites. Older nodes can answer it if there are no shares.
+    pub(crate) async fn whole_query(
+        &self,
+        account: AccountId,
+        within: Duration,
+    ) -> Result<StatementQuery, ClientError> {
+        let connection = self.directory.connection(None, moment_after(Instant::now(), within)).await;
+        let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
+        let is_whole = connection.protocol_version() >= KNOWS_ALL_SITES
+            || !self.shares_at(connection.node(), account, within).await?.is_empty();
+        Ok(StatementQuery { is_whole, ..StatementQuery::new(account) })
+    }
+
+    /// Returns the settled entries of an account at its home whose time is in `period`, in milliseconds since 1970.
+    /// `0..u64::MAX` selects all entries.
+    ///
+    /// Each page may take `page_within`. All pages have the height of the first one, even if more entries are settled
+    /// meanwhile.
+    pub fn statement(&self, account: AccountId, period: Range<u64>, page_within: Duration) -> StatementPages {
+        let query = StatementQuery { from_ms: period.start, to_ms: period.end, ..StatementQuery::new(account) };
+        StatementPages { client: self.clone(), query: Some(query), height: None, node: account.home(), page_within }
+    }
+
+    /// Returns the balance of an account from all settled entries before `unix_ms`, in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the account does not exist, or if no node has an index.
+    pub async fn balance_at(
+        &self,
+        account: AccountId,
+        unix_ms: u64,
+        deadline: Duration,
+    ) -> Result<FromNode<PastBalance>, ClientError> {
+        self.past_balance(StatementQuery::new(account), unix_ms, deadline).await
+    }
+
+    async fn past_balance(
+        &self,
+        query: StatementQuery,
+        unix_ms: u64,
+        deadline: Duration,
+    ) -> Result<FromNode<PastBalance>, ClientError> {
+        let (account, query) = (query.account, StatementQuery { to_ms: unix_ms, count: 0, ..query });
+        let FromNode { node, told: page } = self.statement_page(&query, deadline).await?;
+        let Some(settled) = page.settled else { return Err(self.unexpected_response(node, "a balance")) };
+        let (uncovered, height) = (page.uncovered.unwrap_or_default(), page.height);
+        Ok(FromNode { node, told: PastBalance { account, settled, uncovered, height } })
+    }
+
+    /// Returns the settled payments with a reference, as one node knows them. [`Client::find_referred`] also finds
+    /// unsettled ones.
+    ///
+    /// # Errors
+    /// As [`Client::balance_at`].
+    pub async fn referred(&self, reference: &str, deadline: Duration) -> Result<FromNode<Vec<Referred>>, ClientError> {
+        let mut heard = self.referred_at(None, reference, deadline).await?;
+        heard.told.retain(|payment| payment.height > Height(0));
+        Ok(heard)
+    }
+
+    /// Finds the payments of all accounts with a reference, the newest first, at most 1,000.
+    ///
+    /// Asks all nodes, because only the node that approved an unsettled payment knows it. Payments of nodes that did
+    /// not answer may be missing.
+    ///
+    /// # Errors
+    /// As [`Client::balance_at`].
+    pub async fn find_referred(&self, reference: &str, deadline: Duration) -> Result<Findings<Referred>, ClientError> {
+        let until = moment_after(Instant::now(), deadline);
+        let nodes = self.nodes(deadline).await?;
+        let mut found: BTreeMap<(AccountId, TransferId, AccountId), Referred> = BTreeMap::new();
+        let mut heard = BTreeSet::new();
+        let ask = move |node| async move {
+            let response = self.try_once(node, until, CallBody::Refer { reference: reference.into() }).await;
+            response.map_err(|(error, retry)| match error.node_error() {
+                Some(error) if is_without_index(&error) => (ClientError::Failed(error), Retry::Never),
+                _ => (error, retry),
+            })
+        };
+        let take = |node, response| {
+            let ReplyBody::Referred(mut payments) = response else {
+                return Err(self.unexpected_response(node, "payments with a reference"));
+            };
+            Referred::join_payers(&mut payments);
+            for payment in payments {
+                // A settled payment has more information than an unsettled one, and the index of a later block knows
+                // more refunds.
+                let known = found.entry((payment.from, payment.id, payment.to)).or_insert_with(|| payment.clone());
+                if (known.height, known.refunded) < (payment.height, payment.refunded) {
+                    *known = payment;
+                }
+            }
+            heard.insert(node);
+            Ok(MoreAnswers::Needed)
+        };
+        let not_heard = self.ask_each(nodes.into_keys(), until, ask, take).await;
+        // Nodes without an index accept no references, so none of their payments are missing.
+        let lacks_index = |error: &ClientError| error.node_error().is_some_and(|error| is_without_index(&error));
+        let (without_index, mut not_heard): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            not_heard.into_iter().partition(|(_, error)| lacks_index(error));
+        if heard.is_empty() {
+            let error = not_heard.into_values().chain(without_index.into_values()).next();
+            return Err(error.unwrap_or_else(|| ClientError::Late(Arc::new(NodeError::Nobody { failed: Vec::new() }))));
+        }
+        for node in &heard {
+            if self
+                .directory
+                .connection(Some(*node), until)
+                .await
+                .is_ok_and(|at| at.protocol_version() < REFERS_TO_LOGS)
+            {
+                not_heard.insert(*node, too_old(*node));
+            }
+        }
+        let mut found: Vec<_> = found.into_values().collect();
+        divide_refunds(found.iter_mut().filter_map(Refundable::of_referred));
+        found.sort_by_key(|payment| Reverse(payment.time_ms));
+        found.truncate(REFERRED_MAX);
+        Ok(Findings::new(found, heard, not_heard))
+    }
+
+    /// Returns the payments with a reference, as one node knows them. Asks `node` first.
+    pub(crate) async fn referred_at(
+        &self,
+        node: Option<NodeId>,
+        reference: &str,
+        deadline: Duration,
+    ) -> Result<FromNode<Vec<Referred>>, ClientError> {
+        let ask = || CallBody::Refer { reference: reference.into() };
+        let FromNode { node, told: response } = self.ask_any(node, ask, deadline).await?;
+        let ReplyBody::Referred(mut payments) = response else {
+            return Err(self.unexpected_response(node, "payments with a reference"));
+        };
+        Referred::join_payers(&mut payments);
+        divide_refunds(payments.iter_mut().filter_map(Refundable::of_referred));
+        Ok(FromNode { node, told: payments })
+    }
+
+    /// Returns one page of a statement.
+    pub(crate) async fn statement_page(
+        &self,
+        query: &StatementQuery,
+        within: Duration,
+    ) -> Result<FromNode<StatementPage>, ClientError> {
+        self.statement_page_from(query.account.home(), query, within).await
+    }
+
+    /// Returns one page of a statement, and asks the node `first` before any other.
+    async fn statement_page_from(
+        &self,
+        first: NodeId,
+        query: &StatementQuery,
+        within: Duration,
+    ) -> Result<FromNode<StatementPage>, ClientError> {
+        let ask = || CallBody::Statement(StatementQuery { seen: self.seen(), ..query.clone() });
+        let FromNode { node, told: response } = self.ask_around_dead_lines(Some(first), ask, within).await?;
+        let ReplyBody::Statement(page) = response else { return Err(self.unexpected_response(node, "a statement")) };
+        self.record_height(page.height);
+        Ok(FromNode { node, told: page })
+    }
+
+    /// Asks each node in turn until one answers, and starts with `home`. Stops when the only remaining nodes have no
+    /// index or too old a program.
+    pub(in crate::client) async fn ask_any(
+        &self,
+        home: Option<NodeId>,
+        ask: impl Fn() -> CallBody,
+        within: Duration,
+    ) -> Result<FromNode<ReplyBody>, ClientError> {
+        let until = moment_after(Instant::now(), within);
+        let nodes = self.nodes(within).await?;
+        let others = self.directory.direct_nodes().into_iter().filter(|node| Some(*node) != home);
+        let order: Vec<_> = home.filter(|home| nodes.contains_key(home)).into_iter().chain(others).collect();
+        let mut delays = self.delays();
+        loop {
+            let (mut permanent_error, mut temporary_error) = (None, None);
+            for node in &order {
+                // Leave half of the remaining time to the other nodes.
+                let soon = until.min(Instant::now() + until.saturating_duration_since(Instant::now()) / 2);
+                let error = match self.try_once(*node, soon, ask()).await {
+                    Ok(response) => return Ok(FromNode { node: *node, told: response }),
+                    Err((error, _)) => error,
+                };
+                match error.node_error() {
+                    Some(error) if is_without_index(&error) => permanent_error = Some(ClientError::Failed(error)),
+                    // Another node may know an account that this one has not heard of yet.
+                    _ if matches!(error, ClientError::Failed(_)) && Some(*node) == home => return Err(error),
+                    _ if matches!(error, ClientError::Failed(_)) => permanent_error = Some(error),
+                    _ => temporary_error = Some(error),
+                }
+            }
+            let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
+            match (temporary_error, permanent_error) {
+                (Some(error), _) if resume >= until => return Err(error),
+                (Some(_), _) => sleep_until(resume).await,
+                (None, Some(error)) => return Err(error),
+                // The bank has no nodes.
+                (None, None) => return Err(ClientError::Late(Arc::new(NodeError::Nobody { failed: Vec::new() }))),
+            }
+        }
+    }
+}
+
+/// Returns true if a node has no index, or too old a program for the question.
+fn is_without_index(error: &NodeError) -> bool {
+    matches!(error, NodeError::Failed { failure, .. } if matches!(failure.code, FailureCode::Store | FailureCode::Version))
+}
+
+impl WholeStatement {
+    /// Returns the next entry, or `None` after the last one.
+    ///
+    /// # Errors
+    /// As [`Client::balance_at`]. The call can be repeated for the same entry.
+    pub async fn next(&mut self) -> Result<Option<StatementEntry>, ClientError> {
+        if self.entries.is_empty()
+            && let Some(page) = self.pages.next().await?
+        {
+            self.entries = page.told.entries.into();
+        }
+        Ok(self.entries.pop_front())
+    }
+}
+
+impl StatementPages {
+    /// Returns the height of the statement, or `None` before the first page.
+    pub fn height(&self) -> Option<Height> {
+        self.height
+    }
+
+    /// Returns the next page, or `None` after the last one.
+    ///
+    /// The first page always exists, even without entries, because it has the balance at the end of the period.
+    ///
+    /// # Errors
+    /// As [`Client::balance_at`]. The call can be repeated for the same page.
+    pub async fn next(&mut self) -> Result<Option<FromNode<StatementPage>>, ClientError> {
+        while let Some(query) = &self.query {
+            let heard = self.client.statement_page_from(self.node, query, self.page_within).await?;
+            let page = &heard.told;
+            let before = query.before.unwrap_or(u64::MAX);
+            let numbers = || [before].into_iter().chain(page.entries.iter().map(|entry| entry.number));
+            let is_in_order = numbers().zip(numbers().skip(1)).all(|(newer, older)| newer > older);
+            if !is_in_order || page.next.is_some_and(|next| next >= before) {
+                return Err(self.client.unexpected_response(heard.node, "entries in order"));
+            }
+            let is_first = query.before.is_none();
+            self.height.get_or_insert(page.height);
+            self.node = heard.node;
+            self.query = page.next.map(|next| StatementQuery { before: Some(next), ..query.clone() });
+            if is_first || !page.entries.is_empty() {
+                return Ok(Some(heard));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,32 @@
+//! Turnover, from the sums that each node with an index keeps.
+
+use std::time::Duration;
+
+use crate::client::{Client, ClientError, FromNode};
+use crate::wire::client::{CallBody, ReplyBody, TurnoverPage, TurnoverQuery};
+
+impl Client {
+    /// Returns the sums of received payments and of refunds, for consecutive periods. The node at the client's first
+    /// address answers if it can.
+    ///
+    /// # Errors
+    /// [`ClientError`]; [`ClientError::Failed`] if the query has a [mistake](TurnoverQuery::mistake), or if the nodes
+    /// have no index or run 0.5.0 or older.
+    pub async fn turnover(
+        &self,
+        query: &TurnoverQuery,
+        deadline: Duration,
+    ) -> Result<FromNode<TurnoverPage>, ClientError> {
+        let (site, ask) = (Some(self.own_site(deadline).await?), || CallBody::Turnover(query.clone()));
+        let FromNode { node, told } = match query.unsettled {
+            true => self.ask(site, false, deadline, |_| ask()).await.map(|(node, told)| FromNode { node, told })?,
+            false => self.ask_around_dead_lines(site, ask, deadline).await?,
+        };
+        match told {
+            ReplyBody::Turnover(told) if told.lines.iter().all(|line| line.period < query.edges_ms.len()) => {
+                Ok(FromNode { node, told })
+            }
+            _ => Err(self.unexpected_response(node, "turnover")),
+        }
+    }
+}

@@ -1,0 +1,206 @@
+//! Sends legs that more than one site could decide: those with a reference that name a site, holds, and the ends of holds.
+//! `deciding.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use tokio::time::Instant;
+
+use super::deciding::{Route, SiteRequest, SiteRequestKind};
+use super::survey::Survey;
+use crate::client::paying::leg::CheckedLeg;
+use crate::client::paying::payments::interrupted;
+use crate::client::paying::sending::Delivery;
+use crate::client::{Client, ClientError, Outcome, Payment, Receipt};
+use crate::ledger::Reason;
+use crate::types::AccountId;
+use crate::wire::client::{Known, Transfer};
+
+/// Number of legs of a batch for which the sites are asked further questions at once.
+const INQUIRIES_MAX: usize = 16;
+
+impl CheckedLeg {
+    /// Returns the kind of the leg, if more than one site could decide it.
+    fn site_request_kind(&self) -> Option<SiteRequestKind> {
+        let Payment { from, details, .. } = &self.payment;
+        match (self.instead_of, details.from_hold) {
+            _ if self.manner.is_alone || self.is_pinned => None,
+            (Some(hold), _) => Some(SiteRequestKind::EndOfHold(hold)),
+            (None, Some(hold)) => (!from.is_share()).then_some(SiteRequestKind::EndOfHold(hold)),
+            _ if details.until_ms.is_some() => Some(SiteRequestKind::Hold),
+            _ => self.is_order_at_site().then_some(SiteRequestKind::Order),
+        }
+    }
+
+    pub(in crate::client) fn has_choice_of_site(&self) -> bool {
+        self.site_request_kind().is_some()
+    }
+}
+
+impl Client {
+    /// Makes independent legs. The sites are surveyed once for all of them.
+    pub(in crate::client) async fn route_legs(
+        &self,
+        legs: &[CheckedLeg],
+        delivery: Delivery,
+    ) -> Vec<Result<Receipt, ClientError>> {
+        let patience = self.patience(delivery.left());
+        let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind(), delivery);
+        let by_payer: Vec<_> = legs.iter().map(requests_of).collect();
+        if by_payer.iter().all(Vec::is_empty) {
+            return self.deliver(legs, delivery).await;
+        }
+        let survey = &self.survey_for(&by_payer.concat(), patience).await;
+        let requests: &Vec<_> = &by_payer.iter().map(|requests| self.best_known(requests, survey)).collect();
+        // Thousands of legs may need further questions. Those that come late do without.
+        let patience_until = |end: Instant| patience.min(end.saturating_duration_since(Instant::now()));
+        let routed_by = Instant::now() + patience.max(delivery.left() / 2);
+        let route = |index: usize| async move {
+            match requests[index] {
+                Some(request) => self.route(request, survey, patience_until(routed_by)).await,
+                None => Route::To(legs[index].payment.from),
+            }
+        };
+        let routes: Vec<_> = iter(0..legs.len()).map(route).buffered(INQUIRIES_MAX).collect().await;
+        let mut routed = Vec::new();
+        for ((leg, request), route) in legs.iter().zip(requests).zip(&routes) {
+            if let Route::To(part) = route {
+                routed.push(if request.is_some() { leg.at_site_of(*part) } else { leg.clone() });
+            }
+        }
+        let mut results = self.deliver(&routed, delivery).await.into_iter();
+        let concluded_by = Instant::now() + patience;
+        let conclude = move |(index, route): (usize, Route)| {
+            let leg = &legs[index];
+            let (part, result) = match route {
+                Route::To(part) => (Some(part), results.next().unwrap_or_else(|| Ok(interrupted(leg.id())))),
+                Route::Ended(result) => (None, *result),
+            };
+            async move {
+                let Some(request) = requests[index] else { return result };
+                let mut result = result;
+                if let Some(part) = part {
+                    result = self.or_as_named(leg, (part, result), delivery).await;
+                    result = self.conclude(request, survey, (part, result), patience_until(concluded_by)).await;
+                }
+                // A hold names its site at each try.
+                let is_news = |payer: &AccountId| request.kind != SiteRequestKind::Hold || *payer != leg.payment.from;
+                result.map(|receipt| Receipt { payer: receipt.payer.filter(is_news), ..receipt })
+            }
+        };
+        iter(routes.into_iter().enumerate()).map(conclude).buffered(INQUIRIES_MAX).collect().await
+    }
+
+    /// Makes a group. A site knows all its ids or none, so the first leg stands for all.
+    pub(in crate::client) async fn route_group(
+        &self,
+        legs: &[CheckedLeg],
+        delivery: Delivery,
+    ) -> Vec<Result<Receipt, ClientError>> {
+        let requests = self.site_requests(&legs[0], is_group_at_site(legs).then_some(SiteRequestKind::Order), delivery);
+        if requests.is_empty() {
+            return self.deliver(legs, delivery).await;
+        }
+        let patience = self.patience(delivery.left());
+        let survey = self.survey_for(&requests, patience).await;
+        let request = self.best_known(&requests, &survey).unwrap_or(requests[0]);
+        let first = match self.route(request, &survey, patience).await {
+            Route::To(part) => {
+                let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
+                let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
+                let results: Vec<_> = results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect();
+                let first = self.conclude(request, &survey, (part, results[0].clone()), patience).await;
+                if first == results[0] {
+                    return results;
+                }
+                first
+            }
+            Route::Ended(result) => *result,
+        };
+        let mut results = Vec::new();
+        for leg in legs {
+            results.push(self.like_first(leg, &first, delivery.left()).await);
+        }
+        results
+    }
+
+    /// Returns the result of a leg of a group, given that of the first leg, which did not come from the group's site.
+    async fn like_first(
+        &self,
+        leg: &CheckedLeg,
+        first: &Result<Receipt, ClientError>,
+        within: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let mut receipt = first.clone()?;
+        match (&mut receipt.outcome, receipt.payer) {
+            (Outcome::Approved(_), Some(part)) => {
+                let leg = leg.at_site_of(part);
+                return Ok(self.find_in_chain(&leg, leg.id(), within).await?.by(leg.payment.from));
+            }
+            (Outcome::Unknown(unknown), _) => unknown.id = leg.id(),
+            _ => {}
+        }
+        Ok(receipt)
+    }
+
+    /// Returns a request for each payer of a leg, because a site may have the id under any of them. Returns none if the
+    /// leg goes to the site that it names.
+    fn site_requests(&self, leg: &CheckedLeg, kind: Option<SiteRequestKind>, delivery: Delivery) -> Vec<SiteRequest> {
+        let Some(kind) = kind else { return Vec::new() };
+        let sent_id = self.sent_id(leg.id()).filter(|_| !delivery.has_new_ids);
+        if kind == SiteRequestKind::Hold && sent_id.is_none() {
+            return Vec::new();
+        }
+        let (action, may_pay_less) = (leg.action(), leg.may_pay_less() || !leg.others.is_empty());
+        leg.payers().map(|named| SiteRequest { kind, sent_id, named, action, may_pay_less }).collect()
+    }
+
+    /// Returns the request of the payer about which the sites know most, or else of the first one.
+    fn best_known(&self, requests: &[SiteRequest], survey: &Survey) -> Option<SiteRequest> {
+        let has_hold = |request: &SiteRequest| match request.kind {
+            SiteRequestKind::EndOfHold(hold) => {
+                !self.parts_with(survey, (hold, request.account()), Some(Known::Approved)).is_empty()
+            }
+            _ => false,
+        };
+        if let [only] = requests {
+            return Some(*only);
+        }
+        let known = |request: &SiteRequest| self.site_with_id(*request, survey).map(|(known, _)| known);
+        requests.iter().copied().rev().max_by_key(|request| (known(request), has_hold(request)))
+    }
+
+    /// Adds the payer to the result of a leg. If the account in the name of its share does not exist, sends the leg as it
+    /// is: that name is then an ordinary account of its node (S1).
+    async fn or_as_named(
+        &self,
+        leg: &CheckedLeg,
+        (part, result): (AccountId, Result<Receipt, ClientError>),
+        delivery: Delivery,
+    ) -> Result<Receipt, ClientError> {
+        let (named, routed) = (leg.payment.from, leg.at_site_of(part).payment.from);
+        let receipt = result?.or_by(routed);
+        if let Outcome::Refused(Reason::UnknownAccount { account, .. }) = receipt.outcome
+            && (account, true) == (named.purse(), leg.is_order_at_site() && leg.is_ordinary())
+            && routed != named
+        {
+            let as_named = self.deliver(std::slice::from_ref(leg), delivery).await.pop();
+            return as_named.filter(|result| !matches!(result, Err(ClientError::NoNode(_)))).unwrap_or(Ok(receipt));
+        }
+        Ok(receipt)
+    }
+}
+
+/// Returns true if a group has a reference and names a site, and the home of its payers could make it as well. A group
+/// that pays into a part at that site may spend the money there.
+fn is_group_at_site(legs: &[CheckedLeg]) -> bool {
+    let home = legs[0].payment.from.purse().home();
+    let can_move = |leg: &CheckedLeg| {
+        let is_payment = !leg.is_refund() && !leg.payment.details.has_terms() && !leg.manner.is_alone;
+        is_payment && leg.transfers().all(|Transfer(_, from, ..)| from.is_share() && from.purse().home() == home)
+    };
+    let is_spent =
+        |payee: AccountId| payee.is_share() && legs.iter().flat_map(CheckedLeg::payers).any(|one| one == payee);
+    legs.iter().any(CheckedLeg::is_order_at_site) && legs.iter().all(|leg| can_move(leg) && !is_spent(leg.payment.to))
+}

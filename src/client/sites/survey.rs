@@ -1,0 +1,354 @@
+//! Asks the sites whether they can decide requests now, and what they remember of some ids.
+//!
+//! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site.
+//! [`Survey::can_decide`] is the only test of a site's availability: every request that chooses a site uses it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::client::connections::connection::NodeConnection;
+use crate::client::{Client, ClientError, NodeError};
+use crate::ledger::voters::NODES_MAX;
+use crate::types::{AccountId, NodeId, TransferId};
+use crate::wire::client::{
+    CallBody, Condition, FailureCode, Known, READS_EXTENDED, RECALLED_MAX, RECALLS, ReplyBody, STANDS_IN, State,
+};
+
+/// Time for which the preferred sites are asked alone.
+const HEAD_START: Duration = Duration::from_millis(250);
+
+/// Time for a site to which no other one has a link. It may be cut off from them, and still answer clients.
+const UNLINKED_WITHIN: Duration = Duration::from_millis(500);
+
+/// Time for answers that are not needed, or not expected. A call that is given up may cost its connection.
+const LINGER: Duration = Duration::from_millis(20);
+
+/// Shortest time limit for a site.
+const PATIENCE_MIN: Duration = Duration::from_millis(250);
+
+/// Maximum number of ids for which a node without `recall` is asked. Each one may cost it a search of its chain.
+const TRACED_MAX: usize = 16;
+
+/// The ability that a request needs of its site.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::client) enum Need {
+    /// The site writes to its log.
+    Log,
+    /// The site also gets money from other sites.
+    Money,
+}
+
+/// The questions of a survey.
+pub(in crate::client) struct Questions {
+    /// The sites that decide if they can. A survey waits for them while they are starting.
+    pub(super) preferred: BTreeSet<NodeId>,
+    /// Ids with their accounts. Each site is asked about its own part.
+    pub(in crate::client) ids: Vec<(TransferId, AccountId)>,
+    /// Time limit for connecting with a site, and again for its answer.
+    pub(in crate::client) patience: Duration,
+    /// The sites that the requests name, if all of them are payments. The survey then skips other sites without a vote
+    /// that are switched off (V8).
+    pub(in crate::client) named: Option<BTreeSet<NodeId>>,
+}
+
+impl Questions {
+    /// Creates questions without ids.
+    pub(in crate::client) fn new(preferred: BTreeSet<NodeId>, patience: Duration) -> Self {
+        Self { preferred, ids: Vec::new(), patience, named: None }
+    }
+
+    /// Returns true if the survey neither asks this site nor waits for it.
+    fn skip(&self, site: NodeId, survey: &Survey) -> bool {
+        let has_no_vote = |report: &SiteReport| !report.voters.is_empty() && !report.voters.contains(&site);
+        self.named.as_ref().is_some_and(|named| !named.contains(&site) && !self.preferred.contains(&site))
+            && survey.reports.values().any(has_no_vote)
+            && survey.is_unlinked(site)
+    }
+}
+
+/// The answer of one site.
+struct SiteReport {
+    condition: Condition,
+    version: u32,
+    peers_up: BTreeSet<NodeId>,
+    /// Empty unless a block has named the voters.
+    voters: BTreeSet<NodeId>,
+    /// Empty if the site cannot tell.
+    by_id: BTreeMap<(TransferId, AccountId), Known>,
+}
+
+/// The answers of the sites. The heir of a site that has left the bank answers under both names.
+#[derive(Default)]
+pub(in crate::client) struct Survey {
+    reports: BTreeMap<NodeId, SiteReport>,
+    errors: BTreeMap<NodeId, ClientError>,
+}
+
+impl Survey {
+    /// Returns true if a site can decide a new request now: it responds, has caught up, and can write.
+    pub(in crate::client) fn can_decide(&self, site: NodeId, need: Need) -> bool {
+        match self.reports.get(&site).map(|report| report.condition) {
+            Some(Condition::Ready) => true,
+            Some(Condition::Drained) => need == Need::Log,
+            Some(Condition::Starting | Condition::CannotWrite | Condition::Stopped) | None => false,
+        }
+    }
+
+    /// Returns true if the site of a share can decide now, and its program can do that in place of the account's home.
+    pub(super) fn can_stand_in(&self, share: AccountId, need: Need) -> bool {
+        let version = if share.is_extended() { READS_EXTENDED } else { STANDS_IN };
+        self.can_decide(share.home(), need) && self.reports[&share.home()].version >= version
+    }
+
+    /// Returns the sites that can decide now, by name. Only these answer all reads: the others wait for their stores.
+    pub(super) fn able_sites(&self) -> impl Iterator<Item = NodeId> {
+        self.reports.keys().copied().filter(|site| self.can_decide(*site, Need::Log))
+    }
+
+    /// Returns true if a retry would not reach the site either: the bank lacks it, or it rejects this client.
+    pub(super) fn is_out_of_reach(&self, site: NodeId) -> bool {
+        use ClientError::{Failed, UnknownNode, WrongPlace};
+        matches!(self.errors.get(&site), Some(UnknownNode(_) | WrongPlace(_) | Failed(_)))
+    }
+
+    /// Returns true if the nodes to which a site has no link are a majority of the voters, and can make blocks. Unless
+    /// the voters are named, they are all `nodes`.
+    pub(super) fn is_outvoted(&self, site: NodeId, nodes: usize) -> bool {
+        self.reports.get(&site).is_none_or(|SiteReport { peers_up, voters, .. }| match voters.len() {
+            0 => (peers_up.len() + 1) * 2 < nodes,
+            all => voters.iter().filter(|voter| **voter == site || peers_up.contains(voter)).count() * 2 < all,
+        })
+    }
+
+    /// Returns true if a site says that it has stopped.
+    pub(super) fn has_stopped(&self, site: NodeId) -> bool {
+        self.reports.get(&site).is_some_and(|report| report.condition == Condition::Stopped)
+    }
+
+    /// Returns the memory of an id at the site of `part`, or `None` if that site is silent about it.
+    pub(in crate::client) fn known(&self, id: TransferId, part: AccountId) -> Option<Known> {
+        self.reports.get(&part.home())?.by_id.get(&(id, part)).copied()
+    }
+
+    /// Returns the reason why a site is silent.
+    pub(in crate::client) fn error(&self, node: NodeId) -> ClientError {
+        self.errors.get(&node).cloned().unwrap_or_else(|| match self.reports.contains_key(&node) {
+            true => ClientError::NotReady(NodeError::undecided(
+                node,
+                FailureCode::NotReady,
+                "it serves no clients now; its status shows why",
+            )),
+            false => ClientError::NoNode(Arc::new(NodeError::Silent { node })),
+        })
+    }
+
+    fn record(&mut self, site: NodeId, answer: Result<SiteReport, ClientError>) {
+        match answer {
+            Ok(report) => drop(self.reports.insert(site, report)),
+            Err(error) => drop(self.errors.insert(site, error)),
+        }
+    }
+
+    /// Returns true if some sites have answered, and none of them has a link with `node`.
+    fn is_unlinked(&self, node: NodeId) -> bool {
+        let is_linked = |(site, report): (&NodeId, &SiteReport)| *site == node || report.peers_up.contains(&node);
+        self.able_sites().next().is_some() && !self.reports.iter().any(is_linked)
+    }
+}
+
+impl Client {
+    /// Returns the time limit for one step of choosing a site. It leaves most of the time to the request.
+    pub(in crate::client) fn patience(&self, deadline: Duration) -> Duration {
+        match deadline.is_zero() {
+            // A request that is too late must still find the site that has its id.
+            true => self.options.connect_within,
+            false => (deadline / 3).max(PATIENCE_MIN).min(self.options.connect_within),
+        }
+    }
+
+    /// Asks all sites whether they can decide.
+    pub(in crate::client) async fn survey_all(&self, deadline: Duration) -> Survey {
+        let questions = Questions::new(BTreeSet::new(), self.patience(deadline));
+        self.survey(&questions, |_| false).await
+    }
+
+    /// Asks only these sites whether they can decide.
+    pub(in crate::client) async fn survey_of(&self, sites: impl Iterator<Item = NodeId>) -> Survey {
+        let (questions, mut survey) =
+            (&Questions::new(BTreeSet::new(), self.options.connect_within), Survey::default());
+        let answers = join_all(sites.map(|site| async move { (site, self.ask_site(site, questions).await) })).await;
+        answers.into_iter().for_each(|(site, answer)| survey.record(site, answer));
+        survey
+    }
+
+    /// Returns a node that can decide now, for a request that any node takes. Prefers a voter, or else a node
+    /// that is connected.
+    pub(in crate::client) async fn able_node(&self, deadline: Duration) -> Option<NodeId> {
+        let patience = self.patience(deadline);
+        let connection = self.directory.connection(None, Instant::now() + patience).await.ok()?;
+        let voters = self.directory.voters();
+        let votes = |site: &NodeId| voters.is_empty() || voters.contains(site);
+        let preferred = if votes(&connection.node()) { [connection.node()].into() } else { voters.clone() };
+        let questions = Questions::new(preferred, patience);
+        let survey = self.survey(&questions, |survey| survey.able_sites().any(|site| votes(&site))).await;
+        survey.able_sites().min_by_key(|site| !votes(site)).map(|site| self.directory.serving_node(site))
+    }
+
+    /// Asks the sites until `is_enough`, or until all have answered or count as silent.
+    ///
+    /// Without ids, the preferred sites are asked first. So a healthy bank gets one call. In a large bank they are
+    /// always first, because their answers show which sites are off.
+    pub(in crate::client) async fn survey(&self, questions: &Questions, is_enough: impl Fn(&Survey) -> bool) -> Survey {
+        let Questions { preferred, ids, patience, .. } = questions;
+        let (began, mut survey) = (Instant::now(), Survey::default());
+        // The first connection tells the client which sites there are.
+        if self.directory.homes().is_empty() {
+            drop(self.directory.connection(None, began + *patience).await);
+        }
+        let ask = |site| async move { (site, self.ask_site(site, questions).await) };
+        let mut asking: FuturesUnordered<_> = preferred.iter().copied().map(ask).collect();
+        let (mut asked, mut awaited) = (preferred.clone(), preferred.clone());
+        let was_silent = |site: &NodeId| self.directory.was_silent(*site);
+        let are_first = ids.is_empty() || self.directory.homes().len() > NODES_MAX;
+        let mut head_start = (are_first && !preferred.iter().any(was_silent)).then(|| began + HEAD_START);
+        let last = Instant::now() + *patience * 2;
+        let mut end = last;
+        while !is_enough(&survey) {
+            let is_skipped = |site: &NodeId| questions.skip(self.directory.serving_node(*site), &survey);
+            head_start = head_start.filter(|_| !awaited.is_empty());
+            if head_start.is_none() {
+                for site in self.sites(&survey).into_iter().filter(|site| !is_skipped(site) && asked.insert(*site)) {
+                    awaited.insert(site);
+                    asking.push(ask(site));
+                }
+            }
+            if awaited.iter().all(is_skipped) {
+                return survey;
+            }
+            let are_unlinked = awaited.iter().all(|site| survey.is_unlinked(self.directory.serving_node(*site)));
+            let grace = if awaited.iter().all(was_silent) { LINGER } else { UNLINKED_WITHIN + began.elapsed() };
+            end = if are_unlinked { end.min(Instant::now() + grace) } else { last };
+            match timeout_at(head_start.unwrap_or(end), asking.next()).await {
+                Ok(Some((site, answer))) => {
+                    awaited.remove(&site);
+                    survey.record(site, answer);
+                }
+                Err(_) if head_start.take().is_some() => {}
+                Ok(None) | Err(_) => {
+                    awaited.into_iter().for_each(|site| self.directory.record_silence(site));
+                    return survey;
+                }
+            }
+        }
+        let end = Instant::now() + LINGER;
+        while let Ok(Some((site, answer))) = timeout_at(end, asking.next()).await {
+            survey.record(site, answer);
+        }
+        survey
+    }
+
+    /// Returns all sites, with those that have left the bank, and those that only the answers name so far.
+    fn sites(&self, survey: &Survey) -> BTreeSet<NodeId> {
+        let linked = survey.reports.values().flat_map(|report| report.peers_up.iter().copied());
+        self.directory.homes().into_keys().chain(self.heirs().into_keys()).chain(linked).collect()
+    }
+
+    /// Asks one site. Asks once more if the connection breaks, because nodes close connections when a site is added.
+    async fn ask_site(&self, site: NodeId, questions: &Questions) -> Result<SiteReport, ClientError> {
+        let answer = self.ask_site_once(site, questions).await;
+        match answer.as_ref().err().and_then(ClientError::node_error).as_deref() {
+            Some(NodeError::Broken { .. }) => Box::pin(self.ask_site_once(site, questions)).await,
+            _ => answer,
+        }
+    }
+
+    /// Asks one site over one connection. Asks again while it is busy, or while a preferred site is starting.
+    async fn ask_site_once(&self, site: NodeId, questions: &Questions) -> Result<SiteReport, ClientError> {
+        let Questions { preferred, ids, patience, .. } = questions;
+        let connection = self.directory.connection(Some(site), Instant::now() + *patience).await;
+        let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
+        let ids: Vec<_> = ids.iter().filter_map(|(id, account)| Some((*id, account.at(site).ok()?))).collect();
+        let (until, mut delays) = (Instant::now() + *patience, self.delays());
+        loop {
+            let answer = match connection.protocol_version() >= RECALLS {
+                true => self.recall(&connection, &ids, until).await,
+                false => self.recall_at_older_node(&connection, &ids, until).await,
+            };
+            let is_temporary = match &answer {
+                Ok(report) => report.condition == Condition::Starting && preferred.contains(&site),
+                Err(error) => error.code() == FailureCode::Busy.name(),
+            };
+            let delay = delays.next().unwrap_or(self.options.retry_delay_max);
+            if !is_temporary || Instant::now() + delay >= until {
+                return answer;
+            }
+            sleep(delay).await;
+        }
+    }
+
+    async fn recall(
+        &self,
+        connection: &NodeConnection,
+        ids: &[(TransferId, AccountId)],
+        until: Instant,
+    ) -> Result<SiteReport, ClientError> {
+        let (mut rest, mut by_id) = (ids, BTreeMap::new());
+        loop {
+            let (ids, later) = rest.split_at(rest.len().min(RECALLED_MAX));
+            let reply = connection.ask(until, |_| CallBody::Recall { ids: ids.to_vec() }).await;
+            let ReplyBody::Recalled { condition, peers_up, voters, known } = reply.map_err(ClientError::of)? else {
+                return Err(self.unexpected_response(connection.node(), "its memory of some ids"));
+            };
+            by_id.extend(ids.iter().copied().zip(known));
+            if later.is_empty() {
+                return Ok(SiteReport { condition, version: connection.protocol_version(), peers_up, voters, by_id });
+            }
+            rest = later;
+        }
+    }
+
+    /// Gets the same facts from the status and the traces of a node that runs 0.4.0 or an earlier release.
+    async fn recall_at_older_node(
+        &self,
+        connection: &NodeConnection,
+        ids: &[(TransferId, AccountId)],
+        until: Instant,
+    ) -> Result<SiteReport, ClientError> {
+        let ReplyBody::Status(status) = connection.ask(until, |_| CallBody::Status).await.map_err(ClientError::of)?
+        else {
+            return Err(self.unexpected_response(connection.node(), "its status"));
+        };
+        let condition = match (status.state, status.reason.as_deref().unwrap_or_default()) {
+            (State::Stopped, _) => Condition::Stopped,
+            (State::Baby | State::Zombie, _) => Condition::Starting,
+            (State::Ready, reason) if reason.starts_with("this node cannot write") => Condition::CannotWrite,
+            (State::Ready, reason) if reason.starts_with("drained") => Condition::Drained,
+            (State::Ready, _) => Condition::Ready,
+        };
+        let mut by_id = BTreeMap::new();
+        for &(id, part) in ids.iter().filter(|_| matches!(condition, Condition::Ready | Condition::Drained)) {
+            let mut known = Known::New;
+            if ids.len() <= TRACED_MAX {
+                let reply = connection.ask(until, |_| CallBody::Trace { id }).await.map_err(ClientError::of)?;
+                let ReplyBody::Traces { traces, .. } = reply else {
+                    return Err(self.unexpected_response(connection.node(), "traces"));
+                };
+                known = traces.iter().find(|found| found.from == part).map_or(known, Known::of);
+            }
+            by_id.insert((id, part), known);
+        }
+        Ok(SiteReport {
+            condition,
+            version: connection.protocol_version(),
+            peers_up: status.peers_up,
+            voters: BTreeSet::new(),
+            by_id,
+        })
+    }
+}
