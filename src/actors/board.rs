@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actix::{Actor, Context, Handler, Message as ActixMessage, MessageResult, Recipient};
+use actix::{Actor, Context, Handler, Message as ActixMessage, Recipient};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
@@ -19,21 +19,19 @@ use stores::Stores;
 
 use super::index::IndexHealth;
 use super::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
-use crate::actors::advice::{halt_text, join_reasons};
+use crate::actors::advice::halt_text;
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{Change, LEVEL_FIRST, LEVEL_NEWEST, Totals, Voters};
+use crate::ledger::{Change, Totals};
 use crate::paxos::liaison::SiteState;
-use crate::paxos::message::level_read_by;
-use crate::types::shell::{option, paxbank};
 use crate::types::text::brief;
 use crate::types::{Hash, Height, NodeId};
 use crate::wire::access::Access;
-use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
-use crate::wire::connect::is_dial_out;
+use crate::wire::client::{PeerStatuses, State, Status};
 
 mod absences;
 mod room;
 mod shops;
+mod status;
 mod stores;
 
 /// Asks for the node's status as the Board knows it, without log and ballot.
@@ -117,10 +115,8 @@ impl Handler<BankSummary> for Board {
     }
 }
 
-/// The longest problem that is shown for a peer, and the largest number of peers that are shown with theirs.
+/// The longest problem that is shown for a peer.
 const TROUBLE_MAX: usize = 240;
-const NAMED_MAX: usize = 4;
-
 /// The mailbox has room for the events of many rounds.
 const MAILBOX: usize = 4_096;
 
@@ -264,116 +260,11 @@ impl Board {
         Self { access, is_reachable, ..self }
     }
 
-    /// Returns the part of the status about access, which also carries `peers_at` and the warning of a filling disk.
-    /// Returns `None` if there is nothing to report.
-    fn access(&self) -> Option<AccessStatus> {
-        let mut status = AccessStatus::default();
-        match &self.access {
-            Some(access) => status = access.now().status(),
-            None => status.open = self.is_reachable,
-        }
-        status.peers_at = self.peers_at.clone().filter(|_| !self.is_founder || self.voters.contains(&self.status.node));
-        status.may_begin_anew = self.founds_alone && !self.no_new_bank;
-        let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
-        status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
-        Some(status).filter(|status| *status != AccessStatus::default())
-    }
-
     /// Sends each applied block to the role that writes the index. If that is too slow, it misses some, and reads them
     /// from the store. The status reports if the index is not usable.
     #[must_use]
     pub(crate) fn indexed_by(self, indexes: Option<Recipient<Applied>>, index_health: Option<IndexHealth>) -> Self {
         Self { indexes, index_health, ..self }
-    }
-
-    /// Returns the status of each other node: for how long it has had no link, and with which store it has connected.
-    fn peers(&self) -> PeerStatuses {
-        // Nodes that want to join the bank are included.
-        let peers: BTreeSet<_> = self.status.homes.keys().chain(self.stores.newcomers()).collect();
-        let peers = peers.into_iter().filter(|peer| **peer != self.status.node);
-        let of = |peer: &NodeId| {
-            let mut seen = PeerStatus::default();
-            let downtime = self.down_since.get(peer).map(Instant::elapsed);
-            seen.away_ms = downtime.map(|downtime| u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX));
-            seen.through = self.way_to(*peer);
-            seen.last_heard = downtime.and_then(|_| self.absences.as_ref()?.last_heard(*peer, self.status.height));
-            self.stores.describe(peer, self.status.peers_up.contains(peer), &mut seen);
-            (*peer, seen)
-        };
-        let seen = peers.map(of);
-        seen.filter(|(peer, seen)| seen.newcomer.is_some() || self.status.homes.contains_key(peer)).collect()
-    }
-
-    fn has_majority(&self) -> bool {
-        let present = self.status.peers_up.iter().chain([&self.status.node]);
-        match self.voters.is_empty() {
-            true => self.status.are_a_majority(present),
-            false => Voters::named(&self.voters).are_enough(present),
-        }
-    }
-
-    /// Returns the reason why a node that has not stopped does less than its state promises.
-    fn trouble(&self) -> Option<String> {
-        let Status { state, peers_up, .. } = &self.status;
-        if let Some(heir) = self.status.heirs.get(&self.status.node) {
-            return Some(format!("this node has left the bank, and {heir} serves its customers: stop it"));
-        }
-        let has_vote = self.voters.is_empty() || self.voters.contains(&self.status.node);
-        match state {
-            State::Baby if self.no_new_bank && self.is_founder => Some(format!(
-                "its store is new, and it begins no bank: if the bank exists, run {}; for its first start, leave out \
-                 --no-new-bank",
-                paxbank("members replace").arg(self.status.node)
-            )),
-            State::Baby => {
-                let rule = "its store is new: it starts once it has met all other nodes";
-                Some(format!("{rule}{}", self.missing("; missing: ", &self.confirmed_by)))
-            }
-            State::Zombie | State::Ready if !self.has_majority() => {
-                let rule = if *state == State::Zombie {
-                    "no majority can be reached to learn which blocks it missed: nothing is decided until then"
-                } else {
-                    "no majority can be reached: nothing is settled, and only what the balance covers is approved"
-                };
-                Some(format!("{rule}{}", self.missing("; not reached: ", peers_up)))
-            }
-            State::Ready if self.begins_alone && self.status.homes.len() > 1 && self.voters.is_empty() => {
-                let Status { node, homes, .. } = &self.status;
-                let others = homes
-                    .keys()
-                    .filter(|other| *other != node)
-                    .map(|other| format!(" {}", option("peer", format!("{other}=HOST:PORT"))));
-                Some(format!(
-                    "its settings name no other node: if it lost its store, it would begin the bank again, and its customers' money would be \
-                     spent twice; add to them: {}{}",
-                    option("founders", node),
-                    others.collect::<String>()
-                ))
-            }
-            State::Ready if has_vote && self.peers_at.as_deref().is_some_and(is_dial_out) => {
-                Some("it has a vote, and no node can dial it: leave out --dial-out, or name other voters".to_owned())
-            }
-            // The warning comes before the disk is full.
-            _ => self.room.critical_space_warning(),
-        }
-    }
-
-    /// Lists the peers that are not among `present`, each with the reason, after a heading. Empty if none is missing.
-    fn missing(&self, heading: &str, present: &BTreeSet<NodeId>) -> String {
-        let Status { node, homes, peers_up, .. } = &self.status;
-        let is_needed = |peer: &&NodeId| *peer != node && (self.voters.is_empty() || self.voters.contains(*peer));
-        let missing: Vec<&NodeId> = homes.keys().filter(is_needed).filter(|peer| !present.contains(*peer)).collect();
-        let describe = |peer: &&NodeId| match self.troubles.get(*peer) {
-            Some(trouble) => format!("{peer} ({trouble})"),
-            None if peers_up.contains(*peer) => format!("{peer} (connected, but has not confirmed this store yet)"),
-            None if !self.dials.contains(*peer) => format!("{peer} (it has to connect to this node, and has not)"),
-            None => peer.to_string(),
-        };
-        let mut names: Vec<String> = missing.iter().take(NAMED_MAX).map(describe).collect();
-        if missing.len() > NAMED_MAX {
-            names.push(format!("{} more", missing.len() - NAMED_MAX));
-        }
-        if names.is_empty() { String::new() } else { format!("{heading}{}", names.join(", ")) }
     }
 
     fn record(&mut self, event: Happened) {
@@ -472,33 +363,6 @@ impl Handler<StoreShown> for Board {
     }
 }
 
-impl Handler<ReadStatus> for Board {
-    type Result = MessageResult<ReadStatus>;
-
-    fn handle(&mut self, _: ReadStatus, _: &mut Context<Self>) -> Self::Result {
-        let longest = self.heights.values().max().copied().unwrap_or_default();
-        let behind = longest.0.saturating_sub(self.status.height.0);
-        let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
-        let troubles = || join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
-        let reason = self.status.reason.clone().or_else(troubles);
-        let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
-        // The level of the chain is known to the store, and not to the Board.
-        let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());
-        levels.voters.clone_from(&self.voters);
-        if let Some(totals) = &self.money {
-            levels.set_totals(totals);
-        }
-        MessageResult(Status {
-            behind,
-            reason,
-            levels: Some(levels),
-            peers: self.peers(),
-            access: self.access(),
-            ..self.status.clone()
-        })
-    }
-}
-
 impl Handler<WhenHalted> for Board {
     type Result = ();
 
@@ -535,114 +399,4 @@ impl Handler<Serve> for Board {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::node::testing::{chain, genesis, node};
-    use crate::types::Incarnation;
-
-    fn board() -> actix::Addr<Board> {
-        Board::new(node("A"), genesis().nodes(), "memory".to_owned(), Some("here:1".to_owned())).start()
-    }
-
-    fn send_event(board: &actix::Addr<Board>, what: Happened) {
-        board.do_send(NodeEvent { node: node("A"), what });
-    }
-
-    #[actix_rt::test]
-    async fn a_node_is_a_baby_a_zombie_ready_and_stopped_for_good() {
-        let board = board();
-        let started = Happened::Started { admitted: false, height: Height(0), tip: genesis().id() };
-        let halted = Happened::Halted(HaltReason::Store("gone".to_owned()));
-        let steps = [
-            (started, State::Baby),
-            (Happened::Admitted, State::Zombie),
-            (Happened::Ready, State::Ready),
-            (halted, State::Stopped),
-            (Happened::Ready, State::Stopped),
-        ];
-        for (what, state) in steps {
-            send_event(&board, what);
-            assert_eq!(board.send(ReadStatus).await.unwrap().state, state);
-        }
-        let (reply_to, halted) = oneshot::channel();
-        board.do_send(WhenHalted(reply_to));
-        assert_eq!(halted.await, Ok(HaltReason::Store("gone".to_owned())), "told to those who come later as well");
-        assert_eq!(board.send(ReadStatus).await.unwrap().reason.unwrap(), "the store failed: gone");
-    }
-
-    #[actix_rt::test]
-    async fn peers_their_addresses_and_the_longest_chain_are_remembered() {
-        let board = board();
-        let (peer, knows) = (node("B"), Some(Incarnation(1)));
-        send_event(&board, Happened::Link(LinkChanged { peer, up: true, votes: true }));
-        let client_address = Some("there:2".to_owned());
-        send_event(
-            &board,
-            Happened::Heard(HelloHeard {
-                peer,
-                knows,
-                height: Height(3),
-                client_address: client_address.clone(),
-                newest: 4,
-                members: Height(0),
-            }),
-        );
-        let block = chain(1).remove(0);
-        send_event(&board, Happened::Applied(block.clone()));
-        let status = board.send(ReadStatus).await.unwrap();
-        assert_eq!((status.height, status.tip, status.behind), (Height(1), block.hash(), 2));
-        assert_eq!(status.peers_up, [peer].into());
-        let homes = [(node("A"), Some("here:1".to_owned())), (peer, client_address), (node("C"), None)];
-        assert_eq!(status.homes, homes.into());
-        send_event(&board, Happened::Link(LinkChanged { peer, up: false, votes: false }));
-        assert_eq!(board.send(ReadStatus).await.unwrap().peers_up.len(), 0);
-    }
-
-    #[actix_rt::test]
-    async fn a_refused_store_of_a_peer_is_shown_until_it_is_admitted() {
-        let board = board();
-        let (peer, old, new) = (node("B"), Incarnation(1), Incarnation(2));
-        let sent = async || board.send(ReadStatus).await.unwrap().peers[&peer];
-        board.do_send(StoreShown { peer, incarnation: old, let_in: true, secured: false });
-        send_event(&board, Happened::Link(LinkChanged { peer, up: true, votes: true }));
-        assert_eq!((sent().await.store, sent().await.newcomer, sent().await.away_ms), (Some(old), None, None));
-        send_event(&board, Happened::Link(LinkChanged { peer, up: false, votes: false }));
-        board.do_send(StoreShown { peer, incarnation: new, let_in: false, secured: false });
-        let down = sent().await;
-        assert_eq!((down.store, down.newcomer, down.away_ms.is_some()), (Some(old), Some(new), true));
-        board.do_send(StoreShown { peer, incarnation: new, let_in: true, secured: false });
-        assert_eq!((sent().await.store, sent().await.newcomer), (Some(new), None));
-    }
-
-    #[actix_rt::test]
-    async fn the_status_names_missing_peers_and_the_reasons() {
-        let board = board();
-        let trouble = |peer: &str, what: Option<&str>| PeerTrouble { peer: node(peer), what: what.map(str::to_owned) };
-        send_event(&board, Happened::Started { admitted: false, height: Height(0), tip: genesis().id() });
-        let reason = async || board.send(ReadStatus).await.unwrap().reason.unwrap_or_default();
-        assert!(reason().await.ends_with("; missing: B, C"), "{}", reason().await);
-        board.do_send(trouble("B", Some("refused: another bank")));
-        board.do_send(trouble("C", Some(&"x".repeat(10_000))));
-        let text = reason().await;
-        assert!(text.contains("missing: B (refused: another bank), C (xxx") && text.len() < 500, "{text}");
-        board.do_send(trouble("C", None));
-        let (knows, client_address) = (Some(Incarnation(1)), None);
-        let heard = |peer, knows| HelloHeard {
-            peer,
-            knows,
-            height: Height(0),
-            client_address: client_address.clone(),
-            newest: 4,
-            members: Height(0),
-        };
-        send_event(&board, Happened::Heard(heard(node("C"), None)));
-        assert!(reason().await.ends_with("(refused: another bank), C"), "C was heard, and did not know this node");
-        send_event(&board, Happened::Heard(heard(node("C"), knows)));
-        assert!(reason().await.ends_with("; missing: B (refused: another bank)"), "{}", reason().await);
-        send_event(&board, Happened::Admitted);
-        let text = reason().await;
-        assert!(text.contains("no majority") && text.contains("not reached: B (refused: another bank), C"), "{text}");
-        send_event(&board, Happened::Link(LinkChanged { peer: node("C"), up: true, votes: true }));
-        assert_eq!(reason().await, "", "with a majority there is nothing to tell");
-    }
-}
+mod tests;

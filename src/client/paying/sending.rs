@@ -139,7 +139,7 @@ pub(crate) struct Delivery {
     /// True if no site has seen the ids, although this client has not generated them.
     pub(crate) has_new_ids: bool,
     /// True if receipts have the balance of the payers.
-    pub(super) tells_balance: bool,
+    pub(in crate::client) tells_balance: bool,
 }
 
 impl Delivery {

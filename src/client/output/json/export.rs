@@ -1,18 +1,17 @@
 //! Lines of an exported chain as JSON, and their conversion from and to blocks.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod change;
+mod entry;
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::fields::ActionFields;
+use crate::types::{Incarnation, AccountId, Amount, FurtherUnit, Hash, Height, NodeId, Unit, UnitTable};
 use crate::ledger::level::{LEVELS, versions_of};
-use crate::ledger::{
-    AccountState, Addition, Block, BlockError, Change, DebtMark, Details, Election, Entry, Extras, Genesis,
-    LEVEL_NEWEST, Operation, OrderKey, ReferenceKind, Removal, Replacement, Restoration, Run, Supply,
-};
-use crate::types::{
-    AccountId, Amount, FurtherUnit, Hash, Height, Incarnation, NodeId, Seq, TransferId, Unit, UnitTable,
-};
+use crate::ledger::{Block, BlockError, Extras, Genesis, LEVEL_NEWEST, Run};
+use change::{AddLine, RemoveLine, ReplaceLine, RestoreLine, SupplyLine, VotersLine};
+use entry::EntryLine;
 
 /// The newest format of an export. [`LEVELS`] lists all.
 pub(crate) const NEWEST: u32 = versions_of(LEVEL_NEWEST).growing_export;
@@ -69,107 +68,6 @@ pub(crate) struct BlockLine {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     supply: Option<SupplyLine>,
     entries: Vec<EntryLine>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RestoreLine {
-    earlier: Hash,
-    fork: Height,
-    nodes: BTreeSet<NodeId>,
-    voters: BTreeSet<NodeId>,
-    horizon: TransferId,
-    /// Written like the id of a store, because many programs round long numbers.
-    random: StoreId,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct SupplyLine {
-    id: TransferId,
-    to: AccountId,
-    before: Amount,
-    after: Amount,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ReplaceLine {
-    node: NodeId,
-    store: StoreId,
-    horizon: TransferId,
-    known: BTreeMap<NodeId, StoreId>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct AddLine {
-    node: NodeId,
-    store: StoreId,
-    known: BTreeMap<NodeId, StoreId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    address: Option<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct VotersLine {
-    nodes: BTreeSet<NodeId>,
-    known: BTreeMap<NodeId, StoreId>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RemoveLine {
-    node: NodeId,
-    heir: NodeId,
-    horizon: TransferId,
-    known: BTreeMap<NodeId, StoreId>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct EntryLine {
-    origin: NodeId,
-    seq: Seq,
-    id: TransferId,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    from: Option<AccountId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    to: Option<AccountId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    amount: Option<Amount>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    open: Option<AccountId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    time_ms: Option<u64>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    reference: Option<Box<str>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    note: Option<Box<str>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    refund_of: Option<TransferId>,
-    /// Amount of a hold, which replaces `amount`. 0 if the entry ends a hold.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    hold: Option<Amount>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    until_ms: Option<u64>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    from_hold: Option<TransferId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    together: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    debt: Option<DebtMark>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    replaces: Option<Box<AccountId>>,
-    #[serde(default, skip_serializing_if = "ReferenceKind::is_payment")]
-    reference_kind: ReferenceKind,
-    /// Written like the ids of stores, because many programs round long numbers.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    order_key: Option<[StoreId; 2]>,
-    /// An account and its new state.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    set: Option<(AccountId, AccountState)>,
 }
 
 /// Returns the first line of a file with the chain up to `height`. `level` is the format level of the chain at that
@@ -244,169 +142,7 @@ impl GenesisLine {
     }
 }
 
-impl EntryLine {
-    fn of(entry: &Entry, time_ms: Option<u64>, details: Option<&Details>) -> Self {
-        let Entry { origin, seq, operation: Operation { id, action } } = *entry;
-        let ActionFields { from, to, amount, open, hold, set } = (&action).into();
-        let Details {
-            reference,
-            note,
-            refund_of,
-            until_ms,
-            from_hold,
-            together,
-            debt,
-            replaces,
-            reference_kind,
-            order_key,
-        } = details.cloned().unwrap_or_default();
-        let together = (together > 0).then_some(together);
-        Self {
-            origin,
-            seq,
-            id,
-            from,
-            to,
-            amount,
-            open,
-            time_ms,
-            reference,
-            note,
-            refund_of,
-            hold,
-            until_ms,
-            from_hold,
-            together,
-            debt,
-            replaces,
-            reference_kind,
-            order_key: order_key.map(|OrderKey(key, legs)| [key, legs].map(|hash| StoreId(Incarnation(hash)))),
-            set,
-        }
-    }
-
-    fn details(&self) -> Result<Details, String> {
-        let [reference, note] = [&self.reference, &self.note].map(|text| text.as_deref().unwrap_or_default());
-        let details = Details::as_stored(reference, note, self.refund_of).map_err(|error| error.to_string())?;
-        let together = self.together.unwrap_or_default();
-        if self.debt.is_some() && self.replaces.is_some() {
-            return Err("an entry has `debt` or `replaces`, and not both".to_owned());
-        }
-        let (debt, replaces) = (self.debt, self.replaces.clone());
-        if reference.is_empty() && !self.reference_kind.is_payment() {
-            return Err("an entry has `reference_kind` without a `reference`".to_owned());
-        }
-        let order_key = self.order_key.map(|[StoreId(key), StoreId(legs)]| OrderKey(key.0, legs.0));
-        let details = Details { order_key, ..details.naming(self.reference_kind) };
-        Ok(Details { until_ms: self.until_ms, from_hold: self.from_hold, together, debt, replaces, ..details })
-    }
-
-    fn operation(&self) -> Result<Operation, String> {
-        let Self { origin, seq, id, from, to, amount, open, hold, set, .. } = *self;
-        let fields = ActionFields { from, to, amount, open, hold, set };
-        // No hash would cover a further field.
-        let action = fields.action().filter(|action| ActionFields::from(action) == fields);
-        action.map(|action| Operation { id, action }).ok_or_else(|| {
-            format!(
-                "entry {origin}:{seq} is none of these: a transfer (from, to, amount), a hold (from, to, hold), an \
-                 opening (open), a state (set)"
-            )
-        })
-    }
-}
-
-/// The id of a store, in hexadecimal digits.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-#[serde(into = "String", try_from = "String")]
-struct StoreId(Incarnation);
-
-impl From<StoreId> for String {
-    fn from(store: StoreId) -> Self {
-        store.0.to_string()
-    }
-}
-
-impl TryFrom<String> for StoreId {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Self, String> {
-        u64::from_str_radix(&text, 16)
-            .map(|bits| Self(Incarnation(bits)))
-            .map_err(|_| format!("{text:?} is not the id of a store"))
-    }
-}
-
-fn store_ids(stores: &BTreeMap<NodeId, Incarnation>) -> BTreeMap<NodeId, StoreId> {
-    stores.iter().map(|(node, store)| (*node, StoreId(*store))).collect()
-}
-
-fn stores(ids: &BTreeMap<NodeId, StoreId>) -> BTreeMap<NodeId, Incarnation> {
-    ids.iter().map(|(node, id)| (*node, id.0)).collect()
-}
-
 impl BlockLine {
-    fn set_change(&mut self, change: &Change) {
-        match *change {
-            Change::Level(level) => self.level = Some(level),
-            Change::Replace(Replacement { node, incarnation, horizon, ref known }) => {
-                self.replace =
-                    Some(ReplaceLine { node, store: StoreId(incarnation), horizon, known: store_ids(known) });
-            }
-            Change::Add(Addition { node, incarnation, ref known, ref address }) => {
-                let (known, address) = (store_ids(known), address.clone());
-                self.add = Some(AddLine { node, store: StoreId(incarnation), known, address });
-            }
-            Change::Voters(Election { ref voters, ref known }) => {
-                self.voters = Some(VotersLine { nodes: voters.clone(), known: store_ids(known) });
-            }
-            Change::Remove(Removal { node, heir, horizon, ref known }) => {
-                self.remove = Some(RemoveLine { node, heir, horizon, known: store_ids(known) });
-            }
-            Change::Restore(ref restoration) => {
-                let Restoration { earlier, fork, nodes, voters, horizon, random } = restoration.clone();
-                let random = StoreId(Incarnation(random));
-                self.restore = Some(RestoreLine { earlier, fork, nodes, voters, horizon, random });
-            }
-            Change::Unit(unit) => self.unit = Some(unit),
-            Change::FurtherUnit(further) => self.further_unit = Some(further),
-            Change::Supply(Supply { id, to, before, after }) => {
-                self.supply = Some(SupplyLine { id, to, before, after })
-            }
-        }
-    }
-
-    fn change(&self) -> Result<Option<Change>, String> {
-        let replace = |line: &ReplaceLine| Replacement::new(line.node, line.store.0, line.horizon, stores(&line.known));
-        let add = |line: &AddLine| Addition::new(line.node, line.store.0, stores(&line.known)).at(line.address.clone());
-        let voters = |line: &VotersLine| Election::new(line.nodes.clone(), stores(&line.known));
-        let remove = |line: &RemoveLine| Removal::new(line.node, line.heir, line.horizon, stores(&line.known));
-        let supply = |line: &SupplyLine| Supply::new(line.id, line.to, [line.before, line.after]);
-        let restore = |line: &RestoreLine| {
-            let RestoreLine { earlier, fork, horizon, random: StoreId(Incarnation(random)), .. } = *line;
-            Restoration { earlier, fork, nodes: line.nodes.clone(), voters: line.voters.clone(), horizon, random }
-        };
-        let changes = [
-            self.restore.as_ref().map(restore).map(Change::Restore),
-            self.level.map(Change::Level),
-            self.replace.as_ref().map(replace).map(Change::Replace),
-            self.add.as_ref().map(add).map(Change::Add),
-            self.remove.as_ref().map(remove).map(Change::Remove),
-            self.voters.as_ref().map(voters).map(Change::Voters),
-            self.unit.map(Change::Unit),
-            self.further_unit.map(Change::FurtherUnit),
-            self.supply.as_ref().map(supply).map(Change::Supply),
-        ];
-        let mut changes = changes.into_iter().flatten();
-        let Some(change) = changes.next() else { return Ok(None) };
-        if changes.next().is_some() {
-            return Err(format!("block {} changes two things at once", self.height));
-        }
-        match self.entries.is_empty() {
-            true => Ok(Some(change)),
-            false => Err(format!("block {} changes the bank itself, and has entries", self.height)),
-        }
-    }
-
     /// Converts the line to a block. Fails if the computed hash differs from the hash in the line.
     pub(crate) fn block(self) -> Result<Block, String> {
         if let Some(change) = self.change()? {
@@ -447,3 +183,25 @@ impl BlockLine {
         Ok(block)
     }
 }
+
+/// The id of a store, in hexadecimal digits.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+struct StoreId(Incarnation);
+
+impl From<StoreId> for String {
+    fn from(store: StoreId) -> Self {
+        store.0.to_string()
+    }
+}
+
+impl TryFrom<String> for StoreId {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        u64::from_str_radix(&text, 16)
+            .map(|bits| Self(Incarnation(bits)))
+            .map_err(|_| format!("{text:?} is not the id of a store"))
+    }
+}
+

@@ -30,13 +30,14 @@ mod report;
 #[cfg(feature = "http")]
 mod schema;
 mod split;
+mod statement;
 mod unit;
 
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Serialize, Serializer};
 
-pub(crate) use account::{BalanceJson, HoldJson, PaymentsJson, StatementEntryJson};
+pub(crate) use account::{BalanceJson, HoldJson};
 pub(crate) use chain::{BlockJson, EntryJson};
 #[cfg(feature = "cli")]
 pub(crate) use debts::{DebtJson, FloatJson};
@@ -49,6 +50,7 @@ pub(crate) use reason::ReasonJson;
 #[cfg(feature = "cli")]
 pub(crate) use report::ReportLineJson;
 pub(crate) use split::PartJson;
+pub(crate) use statement::{PaymentsJson, StatementEntryJson};
 pub(crate) use unit::{FurtherUnitJson, UnitJson};
 
 use crate::types::Amount;

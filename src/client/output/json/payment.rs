@@ -1,13 +1,15 @@
 //! The outcome of a payment, a hold, or the opening of an account.
 
+mod request;
+
 use serde::Serialize;
 
-use super::fields::{ActionFields, DetailsJson, TermsJson};
+use super::fields::{DetailsJson, TermsJson};
 use super::parties::PartiesJson;
 use super::split::SplitJson;
 use super::{Digits, ReachJson, ReasonJson};
 use crate::client::{Outcome, Receipt};
-use crate::ledger::{Action, Approval, Cause, Details, Found, Verdict, Wait};
+use crate::ledger::{Action, Approval, Cause, Found, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, nodes_text};
 
 /// The outcome of a request.
@@ -251,81 +253,6 @@ impl OutcomeJson {
             outcome.reason = outcome.reason.map(ReasonJson::of_recorded_hold);
         }
         outcome.described_by(found)
-    }
-
-    /// Adds the accounts and the amount of a payment.
-    pub(crate) fn moving(self, from: AccountId, to: AccountId, amount: Amount) -> Self {
-        let (terms, amount_text) = (self.terms.in_unit_of(from), Some(Digits(amount)));
-        Self { to: Some(to), amount: Some(amount), amount_text, terms, ..self }.paid_by(Some(from))
-    }
-
-    /// Adds the content of the request.
-    pub(crate) fn asked(mut self, action: &Action, details: Option<&Details>) -> Self {
-        self.add_request((action, details), None);
-        self
-    }
-
-    /// Adds the content of the request. `payer` is the part that has decided, if that is another one than requested.
-    pub(crate) fn add_request(&mut self, (action, details): (&Action, Option<&Details>), payer: Option<AccountId>) {
-        let ActionFields { from, to, amount, open, .. } = action.into();
-        self.terms = TermsJson::of(action, details).holding(self.amount).corrected_by(&self.terms);
-        (self.from, self.to, self.open, self.amount) = (payer.or(from), to, open, self.amount.or(amount));
-        (self.parties, self.amount_text) = (PartiesJson::new(self.from, to), self.amount.map(Digits));
-    }
-
-    /// Like [`Self::add_request`].
-    #[cfg(feature = "cli")]
-    pub(crate) fn answering(mut self, request: (&Action, Option<&Details>), payer: Option<AccountId>) -> Self {
-        self.add_request(request, payer);
-        self
-    }
-
-    /// Replaces the payer, and names the accounts and sites of shares.
-    pub(crate) fn paid_by(self, from: Option<AccountId>) -> Self {
-        Self { from, parties: PartiesJson::new(from, self.to), ..self }
-    }
-
-    /// Removes the facts of a request that do not describe its whole leg: the first account of a list, and an
-    /// amount that is no price.
-    #[cfg(feature = "cli")]
-    pub(crate) fn of_leg(mut self, order: &crate::client::CheckedLeg) -> Self {
-        if !order.others.is_empty() {
-            *if order.is_refund() { &mut self.to } else { &mut self.from } = None;
-            let from = self.from;
-            self = self.paid_by(from);
-        }
-        if !order.price.is_fixed() && !self.is_chosen {
-            (self.amount, self.amount_text) = (None, None);
-        }
-        self
-    }
-
-    /// Adds the content of the request that used the id, and the refunds since.
-    pub(crate) fn described_by(mut self, found: &Found) -> Self {
-        match found.action() {
-            action if found.was_never_seen() => self = self.paid_by(Some(action.account())),
-            action => self = self.asked(&action, found.details.as_ref()),
-        }
-        Self { time_ms: found.time_ms, details: DetailsJson::of(found.details.as_ref()), ..self }
-            .refunded(found.refunded)
-    }
-
-    /// Returns the content of the request. `None` if it is unknown because the id was cancelled before it was used.
-    pub(crate) fn action(&self) -> Option<Action> {
-        let (Self { from, to, amount, open, .. }, terms) = (self, self.terms.action_fields());
-        // The approval of a hold has an amount, too.
-        ActionFields { from: *from, to: *to, amount: amount.filter(|_| terms.hold.is_none()), open: *open, ..terms }
-            .action()
-    }
-
-    /// Returns the details of the request.
-    pub(crate) fn details(&self) -> Details {
-        self.details.with(&self.terms)
-    }
-
-    /// Returns true if this is the outcome of one request, and not a summary of several.
-    pub(crate) fn is_of_one(&self) -> bool {
-        self.from.is_some() || self.open.is_some() || self.terms.action_fields().set.is_some()
     }
 }
 

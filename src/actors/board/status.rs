@@ -1,0 +1,153 @@
+//! Builds the node's status from the facts that the Board has, with advice for the operator.
+
+use std::collections::BTreeSet;
+
+use actix::{Context, Handler, MessageResult};
+use tokio::time::Instant;
+
+use super::{Board, ReadStatus};
+use crate::actors::advice::join_reasons;
+use crate::actors::index::IndexHealth;
+use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Voters};
+use crate::paxos::message::level_read_by;
+use crate::types::NodeId;
+use crate::types::shell::{option, paxbank};
+use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
+use crate::wire::connect::is_dial_out;
+
+/// The largest number of missing peers that the status names.
+const NAMED_MAX: usize = 4;
+
+impl Handler<ReadStatus> for Board {
+    type Result = MessageResult<ReadStatus>;
+
+    fn handle(&mut self, _: ReadStatus, _: &mut Context<Self>) -> Self::Result {
+        let longest = self.heights.values().max().copied().unwrap_or_default();
+        let behind = longest.0.saturating_sub(self.status.height.0);
+        let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
+        let troubles = || join_reasons([self.trouble(), index.and_then(IndexHealth::trouble)]);
+        let reason = self.status.reason.clone().or_else(troubles);
+        let read = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
+        // The level of the chain is known to the store, and not to the Board.
+        let mut levels = Levels::new(LEVEL_FIRST, read.chain([(self.status.node, LEVEL_NEWEST)]).collect());
+        levels.voters.clone_from(&self.voters);
+        if let Some(totals) = &self.money {
+            levels.set_totals(totals);
+        }
+        MessageResult(Status {
+            behind,
+            reason,
+            levels: Some(levels),
+            peers: self.peers(),
+            access: self.access(),
+            ..self.status.clone()
+        })
+    }
+}
+
+impl Board {
+    /// Returns the part of the status about access, which also carries `peers_at` and the warning of a filling disk.
+    /// Returns `None` if there is nothing to report.
+    fn access(&self) -> Option<AccessStatus> {
+        let mut status = AccessStatus::default();
+        match &self.access {
+            Some(access) => status = access.now().status(),
+            None => status.open = self.is_reachable,
+        }
+        status.peers_at = self.peers_at.clone().filter(|_| !self.is_founder || self.voters.contains(&self.status.node));
+        status.may_begin_anew = self.founds_alone && !self.no_new_bank;
+        let troubles = status.trouble.into_iter().chain(self.room.low_space_warning());
+        status.trouble = troubles.reduce(|one, other| format!("{one}; {other}"));
+        Some(status).filter(|status| *status != AccessStatus::default())
+    }
+
+    /// Returns the status of each other node: for how long it has had no link, and with which store it has connected.
+    fn peers(&self) -> PeerStatuses {
+        // Nodes that want to join the bank are included.
+        let peers: BTreeSet<_> = self.status.homes.keys().chain(self.stores.newcomers()).collect();
+        let peers = peers.into_iter().filter(|peer| **peer != self.status.node);
+        let of = |peer: &NodeId| {
+            let mut seen = PeerStatus::default();
+            let downtime = self.down_since.get(peer).map(Instant::elapsed);
+            seen.away_ms = downtime.map(|downtime| u64::try_from(downtime.as_millis()).unwrap_or(u64::MAX));
+            seen.through = self.way_to(*peer);
+            seen.last_heard = downtime.and_then(|_| self.absences.as_ref()?.last_heard(*peer, self.status.height));
+            self.stores.describe(peer, self.status.peers_up.contains(peer), &mut seen);
+            (*peer, seen)
+        };
+        let seen = peers.map(of);
+        seen.filter(|(peer, seen)| seen.newcomer.is_some() || self.status.homes.contains_key(peer)).collect()
+    }
+
+    fn has_majority(&self) -> bool {
+        let present = self.status.peers_up.iter().chain([&self.status.node]);
+        match self.voters.is_empty() {
+            true => self.status.are_a_majority(present),
+            false => Voters::named(&self.voters).are_enough(present),
+        }
+    }
+
+    /// Returns the reason why a node that has not stopped does less than its state promises.
+    fn trouble(&self) -> Option<String> {
+        let Status { state, peers_up, .. } = &self.status;
+        if let Some(heir) = self.status.heirs.get(&self.status.node) {
+            return Some(format!("this node has left the bank, and {heir} serves its customers: stop it"));
+        }
+        let has_vote = self.voters.is_empty() || self.voters.contains(&self.status.node);
+        match state {
+            State::Baby if self.no_new_bank && self.is_founder => Some(format!(
+                "its store is new, and it begins no bank: if the bank exists, run {}; for its first start, leave out \
+                 --no-new-bank",
+                paxbank("members replace").arg(self.status.node)
+            )),
+            State::Baby => {
+                let rule = "its store is new: it starts once it has met all other nodes";
+                Some(format!("{rule}{}", self.missing("; missing: ", &self.confirmed_by)))
+            }
+            State::Zombie | State::Ready if !self.has_majority() => {
+                let rule = if *state == State::Zombie {
+                    "no majority can be reached to learn which blocks it missed: nothing is decided until then"
+                } else {
+                    "no majority can be reached: nothing is settled, and only what the balance covers is approved"
+                };
+                Some(format!("{rule}{}", self.missing("; not reached: ", peers_up)))
+            }
+            State::Ready if self.begins_alone && self.status.homes.len() > 1 && self.voters.is_empty() => {
+                let Status { node, homes, .. } = &self.status;
+                let others = homes
+                    .keys()
+                    .filter(|other| *other != node)
+                    .map(|other| format!(" {}", option("peer", format!("{other}=HOST:PORT"))));
+                Some(format!(
+                    "its settings name no other node: if it lost its store, it would begin the bank again, and its customers' money would be \
+                     spent twice; add to them: {}{}",
+                    option("founders", node),
+                    others.collect::<String>()
+                ))
+            }
+            State::Ready if has_vote && self.peers_at.as_deref().is_some_and(is_dial_out) => {
+                Some("it has a vote, and no node can dial it: leave out --dial-out, or name other voters".to_owned())
+            }
+            // The warning comes before the disk is full.
+            _ => self.room.critical_space_warning(),
+        }
+    }
+
+    /// Lists the peers that are not among `present`, each with the reason, after a heading. Empty if none is missing.
+    fn missing(&self, heading: &str, present: &BTreeSet<NodeId>) -> String {
+        let Status { node, homes, peers_up, .. } = &self.status;
+        let is_needed = |peer: &&NodeId| *peer != node && (self.voters.is_empty() || self.voters.contains(*peer));
+        let missing: Vec<&NodeId> = homes.keys().filter(is_needed).filter(|peer| !present.contains(*peer)).collect();
+        let describe = |peer: &&NodeId| match self.troubles.get(*peer) {
+            Some(trouble) => format!("{peer} ({trouble})"),
+            None if peers_up.contains(*peer) => format!("{peer} (connected, but has not confirmed this store yet)"),
+            None if !self.dials.contains(*peer) => format!("{peer} (it has to connect to this node, and has not)"),
+            None => peer.to_string(),
+        };
+        let mut names: Vec<String> = missing.iter().take(NAMED_MAX).map(describe).collect();
+        if missing.len() > NAMED_MAX {
+            names.push(format!("{} more", missing.len() - NAMED_MAX));
+        }
+        if names.is_empty() { String::new() } else { format!("{heading}{}", names.join(", ")) }
+    }
+}

@@ -1,0 +1,190 @@
+//! Entries of statements, and the payments with a reference.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::fields::DetailsJson;
+use super::parties::{PartiesJson, split_share};
+use super::{Digits, UnitJson, time};
+use crate::client::{self, Findings, Referred};
+use crate::ledger::DebtMark;
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
+
+/// An entry in the statement of an account.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = StatementEntry))]
+pub(crate) struct StatementEntryJson {
+    /// Number of the entry on this account. All nodes use the same numbers.
+    pub(crate) number: u64,
+    /// Height of the block that contains the entry; 0 for the opening balance of the account.
+    pub(crate) height: Height,
+    /// Time of approval, to the second, in UTC.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) time: Option<String>,
+    /// Time of approval, in milliseconds since 1970.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) time_ms: Option<u64>,
+    /// Id of the payment.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) id: Option<TransferId>,
+    /// The other account of the payment.
+    #[cfg_attr(feature = "http", schema(required))]
+    pub(crate) other: Option<AccountId>,
+    /// If `other` is a part, such as `alice..A@B`: its account, `alice@A`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_account: Option<AccountId>,
+    /// If `other` is a part: its site, `B`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_at: Option<NodeId>,
+    /// In a statement of all sites: the site that paid or got the amount, unless that is the account's home.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) at: Option<NodeId>,
+    /// The amount that came in.
+    pub(crate) credit: Amount,
+    /// `credit` as a text.
+    pub(crate) credit_text: Digits,
+    /// The amount that went out.
+    pub(crate) debit: Amount,
+    /// `debit` as a text.
+    pub(crate) debit_text: Digits,
+    /// The balance after this entry, in the order of the chain.
+    pub(crate) balance: Amount,
+    /// `balance` as a text.
+    pub(crate) balance_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
+    /// The purpose, such as the number of an invoice.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reference: Option<Box<str>>,
+    /// A note of the payer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) note: Option<Box<str>>,
+    /// The payment that this entry refunds, wholly or in part.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) refund_of: Option<TransferId>,
+    /// Present if the entry is no payment, but an advance of a site or its repayment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    debt: Option<DebtMark>,
+    /// Present if the entry is approved and final, and the chain of the statement does not have it yet. `number` and
+    /// `height` are 0 then.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unsettled: bool,
+}
+
+impl StatementEntryJson {
+    pub(crate) fn new(account: AccountId, entry: &client::StatementEntry) -> Self {
+        let DetailsJson { reference, note, refund_of } = DetailsJson::of(entry.details.as_ref());
+        let (other_account, other_at) = split_share(entry.other);
+        Self {
+            number: entry.number,
+            height: entry.height,
+            time: entry.time_ms.map(time),
+            time_ms: entry.time_ms,
+            id: entry.id,
+            other: entry.other,
+            other_account,
+            other_at,
+            at: entry.site,
+            credit: entry.credit,
+            credit_text: Digits(entry.credit),
+            debit: entry.debit,
+            debit_text: Digits(entry.debit),
+            balance: entry.balance,
+            balance_text: Digits(entry.balance),
+            unit: UnitJson::further_of(account),
+            reference,
+            note,
+            refund_of,
+            debt: entry.details.as_ref().and_then(|details| details.debt),
+            unsettled: entry.is_unsettled,
+        }
+    }
+}
+
+/// All payments with a reference, from the answers of all nodes.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Payments))]
+pub(crate) struct PaymentsJson {
+    /// Payments with the reference, the newest first. At most 1,000.
+    payments: Vec<PaymentJson>,
+    /// Nodes that did not respond. They may have approved payments with the reference that no block contains yet.
+    not_heard: BTreeSet<NodeId>,
+}
+
+impl From<&Findings<Referred>> for PaymentsJson {
+    fn from(findings: &Findings<Referred>) -> Self {
+        let payment = |paid| PaymentJson {
+            duplicate_of: findings.duplicate_of(paid).map(|first| first.id),
+            ..PaymentJson::from(paid)
+        };
+        Self {
+            payments: findings.found.iter().map(payment).collect(),
+            not_heard: findings.not_heard.keys().copied().collect(),
+        }
+    }
+}
+
+/// A payment that was found by its reference.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Payment))]
+pub(crate) struct PaymentJson {
+    /// Id of the payment.
+    pub(crate) id: TransferId,
+    /// The account that paid.
+    pub(crate) from: AccountId,
+    /// The account that was paid.
+    pub(crate) to: AccountId,
+    #[serde(flatten)]
+    parties: PartiesJson,
+    /// The amount.
+    pub(crate) amount: Amount,
+    /// `amount` as a text.
+    pub(crate) amount_text: Digits,
+    /// The unit of the amounts. Absent for the bank's own unit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<UnitJson>,
+    /// Height of the block that contains the payment; 0 if it is not settled yet.
+    pub(crate) height: Height,
+    /// Time of approval, to the second, in UTC.
+    pub(crate) time: String,
+    /// Time of approval, in milliseconds since 1970.
+    pub(crate) time_ms: u64,
+    #[serde(flatten)]
+    details: DetailsJson,
+    /// The sum of its refunds. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refunded: Option<Amount>,
+    /// `refunded` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refunded_text: Option<Digits>,
+    /// An earlier payment of the same account with this reference, by another site. The order is paid twice: refund
+    /// this payment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    duplicate_of: Option<TransferId>,
+}
+
+impl From<&Referred> for PaymentJson {
+    fn from(referred: &Referred) -> Self {
+        let Referred { id, from, to, amount, height, time_ms, .. } = *referred;
+        let (amount_text, details) = (Digits(amount), DetailsJson::of(Some(&referred.details)));
+        let refunded = referred.refunded.filter(|refunded| *refunded > Amount::ZERO);
+        Self {
+            id,
+            from,
+            to,
+            parties: PartiesJson::new(Some(from), Some(to)),
+            amount,
+            amount_text,
+            unit: UnitJson::further_of(from),
+            height,
+            time: time(time_ms),
+            time_ms,
+            details,
+            refunded,
+            refunded_text: refunded.map(Digits),
+            duplicate_of: None,
+        }
+    }
+}

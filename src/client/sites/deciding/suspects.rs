@@ -1,0 +1,95 @@
+//! Finds the sites that may have made a request without saying so, and looks for their approval in the chain.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::SiteRequest;
+use crate::client::reading::reads::{MoreAnswers, is_impossible_share};
+use crate::client::sites::survey::Survey;
+use crate::client::{Client, ClientError, Payer, Receipt};
+use crate::ledger::{Found, Verdict};
+use crate::types::{AccountId, NodeId, TransferId};
+use crate::wire::client::{CallBody, Known, ReplyBody};
+
+impl Client {
+    /// Returns the parts of an account whose sites have this memory of an id. `None` stands for silent sites.
+    pub(in crate::client) fn parts_with(
+        &self,
+        survey: &Survey,
+        (id, account): (TransferId, AccountId),
+        known: Option<Known>,
+    ) -> Vec<AccountId> {
+        let (nodes, parts) = (self.directory.homes(), self.parts_of(Payer::Account(account)).into_iter());
+        let is_in_bank = |part: &AccountId| nodes.contains_key(&self.directory.serving_node(part.home()));
+        parts.filter(|part| survey.known(id, *part) == known && is_in_bank(part)).collect()
+    }
+
+    /// Returns the parts that may have made a request without saying so: their sites are silent, or have forgotten ids
+    /// of that age. A share that is in no block has never had money.
+    pub(in crate::client) async fn suspects(
+        &self,
+        request: SiteRequest,
+        survey: &Survey,
+        patience: Duration,
+    ) -> Vec<AccountId> {
+        let Some(id) = request.sent_id else { return Vec::new() };
+        let parts = [None, Some(Known::Forgotten)].map(|known| self.parts_with(survey, (id, request.account()), known));
+        let mut suspects = self.parts_with(survey, (id, request.account()), Some(Known::Approved));
+        suspects.retain(|part| request.avoids(*part, survey));
+        for part in parts.concat() {
+            if !part.is_share() || self.may_exist(part, survey, patience).await {
+                suspects.push(part);
+            }
+        }
+        suspects
+    }
+
+    /// Returns false if all sites that can decide say that their chains lack an account, and not all are cut off.
+    pub(in crate::client) async fn may_exist(&self, account: AccountId, survey: &Survey, patience: Duration) -> bool {
+        let sites: Vec<_> = survey.able_sites().filter(|_| !patience.is_zero()).collect();
+        let until = Instant::now() + patience;
+        let is_missing = |error: ClientError| error.code() == "unknown_account" || is_impossible_share(account, &error);
+        for site in &sites {
+            if !self.settled_at(*site, account, until).await.is_err_and(is_missing) {
+                return true;
+            }
+        }
+        // The other nodes may have opened the account in a block that these sites lack.
+        let nodes = self.directory.homes().into_keys().filter(|node| self.directory.serving_node(*node) == *node);
+        let count = nodes.count();
+        sites.iter().all(|site| survey.is_outvoted(*site, count))
+    }
+
+    /// Returns the outcome of a request if a block has its id for one of these parts.
+    pub(super) async fn settled_outcome(
+        &self,
+        request: SiteRequest,
+        parts: &[AccountId],
+        survey: &Survey,
+        patience: Duration,
+    ) -> Option<Result<Receipt, ClientError>> {
+        request.outcome_of(&self.settled_use(request.sent_id?, parts, survey, patience).await?)
+    }
+
+    /// Finds the approval of an id for one of these parts, in the chains of the sites that can decide.
+    pub(in crate::client) async fn settled_use(
+        &self,
+        id: TransferId,
+        parts: &[AccountId],
+        survey: &Survey,
+        patience: Duration,
+    ) -> Option<Found> {
+        let sites: Vec<NodeId> = survey.able_sites().filter(|_| !parts.is_empty() && !patience.is_zero()).collect();
+        let (until, mut approval) = (Instant::now() + patience, None);
+        let is_wanted = |found: &Found| parts.contains(&found.from) && matches!(found.verdict, Verdict::Approved(_));
+        let take = |_, reply| {
+            if let ReplyBody::Traces { traces, .. } = reply {
+                approval = approval.take().or(traces.into_iter().find(is_wanted));
+            }
+            Ok(if approval.is_some() { MoreAnswers::Optional } else { MoreAnswers::Needed })
+        };
+        self.ask_each(sites.into_iter(), until, |site| self.try_once(site, until, CallBody::Trace { id }), take).await;
+        approval
+    }
+}
